@@ -27,6 +27,8 @@ ARGS     ?=
 MB       ?= 200
 SECONDS ?= 60
 ONLY     ?=
+REGISTRY ?=
+TAG      ?= dev
 FUZZTIME ?= 20s
 BENCHTIME ?= 1x
 # Curve arithmetic is excluded from race detection. It shares no state between goroutines, and
@@ -199,6 +201,21 @@ chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm char
 
 chart-golden: $(CHART_STAMP) ## Update the chart's golden files, then test the chart
 	@tools/setup/chart-test.sh --update
+
+.PHONY: test-alerts k8s-e2e images release-check
+test-alerts: postgres build nats-server ## Check dashboards and alerts under faults (needs root, prometheus and pgbouncer)
+	@unshare --mount bin/chaos alerts
+
+k8s-e2e: $(CHART_STAMP) ## Install, scale and upgrade the chart in the current kubectl context (REGISTRY, TAG, ARGS for Helm)
+	@REGISTRY=$(REGISTRY) TAG=$(TAG) deploy/k8s/e2e.sh $(ARGS)
+
+images: ## Build the container images (REGISTRY, TAG; ARGS=--push publishes them)
+	@for s in $(SERVICES) apiary; do docker buildx build -f deploy/docker/Dockerfile --build-arg SERVICE=$$s \
+		--build-arg VERSION=$(TAG) -t $(REGISTRY:%=%/)apiary/$$s:$(TAG) $(or $(ARGS),--load) .; done
+
+release-check: ## Lint the release configuration (needs goreleaser and actionlint)
+	@goreleaser check
+	@actionlint
 
 kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/kubeschema/schemas && \

@@ -80,7 +80,7 @@ defaults:
   # -- Number of pods. Ignored when autoscaling is enabled.
   replicas: 2
   autoscaling:
-    # -- Create a HorizontalPodAutoscaler.
+    # -- Create a HorizontalPodAutoscaler, or a ScaledObject with keda.enabled.
     enabled: false
     # -- Minimum number of pods.
     minReplicas: 2
@@ -90,6 +90,9 @@ defaults:
     targetCPU: 70
     # -- Target memory utilization, in percent of the request. null disables this metric.
     targetMemory: null
+    # -- Target value per pod of the component's own gauges, such as apiary_gateway_connections: 10000.
+    # Requires KEDA or prometheus-adapter.
+    targetGauges: {}
     # -- Additional autoscaling/v2 metrics.
     metrics: []
     # -- Scaling behavior. Scale-down is slow because each removed pod causes reconnections.
@@ -200,10 +203,11 @@ audit:
 
 # -- Stores and serves uploaded files.
 media:
-  # -- Resource requests and limits. Decoding an image of the maximum size can take 800 MB.
+  # -- Resource requests and limits. Decoding an image of the maximum size can take 800 MB,
+  # and git processes up to 1 GiB.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
-    limits: {memory: 2Gi}
+    limits: {memory: 3Gi}
   s3:
     # -- Existing S3 bucket for the files. If empty, a single pod stores them on a volume.
     bucket: ""
@@ -215,7 +219,7 @@ media:
     existingSecret: ""
   persistence:
     # -- Size of the volume that is used without a bucket. It is kept after helm uninstall.
-    storage: 20Gi
+    storage: 30Gi
     # -- Storage class of the volume. Empty uses the cluster's default.
     storageClassName: ""
 
@@ -320,9 +324,33 @@ serviceMonitor:
   # -- Scrape interval.
   interval: 30s
 
-test:
-  # -- Hostname of the open community that helm test creates.
-  host: helm-test.invalid
+prometheusRule:
+  # -- Create a PrometheusRule with the alerts and SLO recording rules.
+  enabled: false
+  # -- Labels that match your Prometheus's ruleSelector.
+  labels: {}
+  # -- Labels added to every alert, for routing.
+  alertLabels: {}
+  # -- Names of alerts to omit.
+  disabled: []
+  # -- Overrides of SLO objectives, such as write-availability: 0.9995.
+  objectives: {}
+
+dashboards:
+  # -- Create a ConfigMap with the dashboards, for Grafana's sidecar. One release per Grafana is enough.
+  enabled: false
+  # -- Labels that the sidecar watches.
+  labels: {grafana_dashboard: "1"}
+  # -- ConfigMap annotations, for example to select a folder.
+  annotations: {}
+
+keda:
+  # -- Autoscale with KEDA ScaledObjects instead of HorizontalPodAutoscalers.
+  enabled: false
+  # -- URL of the Prometheus server that KEDA queries for autoscaling.targetGauges.
+  prometheusURL: ""
+  # -- Name of a TriggerAuthentication with a bearer token for Prometheus.
+  authentication: ""
 
 # Bundled Postgres and three-node NATS. NOT FOR PRODUCTION: no backups, no TLS, plaintext passwords.
 evaluation:

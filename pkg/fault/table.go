@@ -2,6 +2,7 @@ package fault
 
 import (
 	"net/http"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 
@@ -99,6 +100,14 @@ func Code(r Reason) codes.Code { return lookup(r).code }
 // HTTPStatus returns the HTTP status for a failure with reason r. Duplicate maps to 409, so check
 // Succeeded first when r is an event verdict.
 func HTTPStatus(r Reason) int { return lookup(r).status }
+
+// Label returns the name of r in metrics and traces, such as "accepted" or "rate_limited".
+func Label(r Reason) string {
+	if r == Accepted {
+		return "accepted"
+	}
+	return strings.ToLower(strings.TrimPrefix(r.String(), reasonPrefix))
+}
 
 // Retryable reports whether resending the same request may succeed.
 func Retryable(r Reason) bool { return lookup(r).retryable }

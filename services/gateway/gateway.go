@@ -264,6 +264,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })
 
+	s.metrics.Init(ctx)
 	s.log.LogAttrs(ctx, slog.LevelInfo, "listening for clients", slog.String("address", tcp.Addr().String()))
 	ready()
 

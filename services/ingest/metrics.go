@@ -3,7 +3,6 @@ package ingest
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -115,7 +114,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	for reason := range x.verdicts {
 		for class, name := range classNames {
 			x.verdicts[reason][class] = metric.WithAttributeSet(attribute.NewSet(
-				attribute.String("reason", reasonLabel(fault.Reason(reason))), attribute.String("kind_class", name)))
+				attribute.String("reason", fault.Label(fault.Reason(reason))), attribute.String("kind_class", name)))
 		}
 	}
 	for i, name := range []string{"ok", "failed"} {
@@ -206,12 +205,4 @@ func (x *metrics) recordCommit(ctx context.Context, events int, took time.Durati
 	}
 	x.commit.Record(ctx, took.Seconds(), x.outcomes[outcome])
 	x.batch.Record(ctx, int64(events))
-}
-
-// reasonLabel is "accepted", "duplicate", "rate_limited" and so on.
-func reasonLabel(r fault.Reason) string {
-	if r == fault.Accepted {
-		return "accepted"
-	}
-	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
 }

@@ -296,7 +296,7 @@ func (s *submission) endSpan(v policy.Verdict) {
 	if s.span == nil {
 		return
 	}
-	s.span.SetAttributes(attribute.String(telemetry.KeyReason, reasonLabel(v.Reason)),
+	s.span.SetAttributes(attribute.String(telemetry.KeyReason, fault.Label(v.Reason)),
 		attribute.Int64(telemetry.KeyCommunity, s.job.Submission.Community))
 	if c := s.job.Candidate; c != nil {
 		s.span.SetAttributes(attribute.Int(telemetry.KeyKind, int(c.Event.Kind)))

@@ -75,7 +75,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)
 			x.outcomes[outcome{call, r}] = metric.WithAttributeSet(attribute.NewSet(
-				attribute.String("call", call), attribute.String(telemetry.KeyReason, r.String())))
+				attribute.String("call", call), attribute.String(telemetry.KeyReason, fault.Label(r))))
 		}
 	}
 	return x, errors.Join(errs...)

@@ -43,15 +43,15 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]uint64{
-		"apiary_search_query_duration driver=time":                             2,
-		"apiary_search_query_duration driver=kinds":                            1,
-		"apiary_search_rows driver=time":                                       2,
-		"apiary_search_rows driver=kinds":                                      1,
-		"apiary_search_count_duration driver=authors":                          1,
-		"apiary_search_count_duration driver=time":                             1,
-		"apiary_search_request_duration call=query,reason=REASON_UNSPECIFIED":  2,
-		"apiary_search_request_duration call=count,reason=REASON_UNSPECIFIED":  2,
-		"apiary_search_request_duration call=access,reason=REASON_UNSPECIFIED": 1,
-		"apiary_search_request_duration call=resolve,reason=REASON_NOT_FOUND":  1,
+		"apiary_search_query_duration driver=time":                     2,
+		"apiary_search_query_duration driver=kinds":                    1,
+		"apiary_search_rows driver=time":                               2,
+		"apiary_search_rows driver=kinds":                              1,
+		"apiary_search_count_duration driver=authors":                  1,
+		"apiary_search_count_duration driver=time":                     1,
+		"apiary_search_request_duration call=query,reason=accepted":    2,
+		"apiary_search_request_duration call=count,reason=accepted":    2,
+		"apiary_search_request_duration call=access,reason=accepted":   1,
+		"apiary_search_request_duration call=resolve,reason=not_found": 1,
 	}, counts)
 }

@@ -4,6 +4,7 @@
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
 //	chaos --ha [--only NAME]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
+//	chaos alerts
 //	chaos workflow [--runs 500] [--burst]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
@@ -13,6 +14,8 @@
 //
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
+//
+// "chaos alerts" checks the dashboards and alerts; see package monitoring.
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
 //
@@ -59,6 +62,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case len(args) > 0 && args[0] == "workflow":
 		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "alerts":
+		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "watch":
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)

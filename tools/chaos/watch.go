@@ -8,10 +8,15 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"os/signal"
+	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/tools/chaos/internal/checker"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/load"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/mixedload"
 	"github.com/apiary-relay/apiary/tools/chaos/internal/scenario"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -24,6 +29,7 @@ type watchOptions struct {
 	options
 	address, host string
 	load          scenario.Load
+	mixed         bool
 }
 
 // parseWatch parses the arguments of "chaos watch". Private channels are off by default because
@@ -35,7 +41,8 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	flags.SetOutput(help)
 	relay := flags.String("url", "", "ws://HOST[:PORT] of an open community on a relay that you operate")
 	flags.StringVar(&o.address, "connect", "", "HOST:PORT to connect to (default: taken from --url)")
-	flags.IntVar(&o.seconds, "seconds", 60, "how long to publish, in seconds")
+	flags.IntVar(&o.seconds, "seconds", 60, "how long to publish, in seconds; SIGUSR1 ends this period early")
+	flags.BoolVar(&o.mixed, "mixed", false, "also upload files and run workflows")
 	flags.IntVar(&o.load.Subscribers, "subscribers", 300, "number of subscribers")
 	flags.IntVar(&o.load.Private, "private", o.load.Private, "number of private channels with changing members")
 	flags.IntVar(&o.load.Rate, "rate", o.load.Rate, "events per second, at most 5 per channel")
@@ -77,7 +84,14 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	fmt.Fprintf(out, "%d subscribers connected; publishing for %d s\n", o.load.Subscribers, o.seconds)
 	loadCtx, stop := context.WithTimeout(ctx, time.Duration(o.seconds)*time.Second)
 	defer stop()
-	if err := clients.Run(loadCtx); err != nil {
+	loadCtx, stopSignals := signal.NotifyContext(loadCtx, syscall.SIGUSR1)
+	defer stopSignals()
+	loads, loadCtx := errgroup.WithContext(loadCtx)
+	loads.Go(func() error { return clients.Run(loadCtx) })
+	if o.mixed {
+		loads.Go(func() error { return runMixed(ctx, loadCtx.Done(), o, out) })
+	}
+	if err := loads.Wait(); err != nil {
 		return err
 	}
 	waitForCatchUp(ctx, log, o.catchUpTimeout)
@@ -98,4 +112,17 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 		return errViolations
 	}
 	return ctx.Err()
+}
+
+func runMixed(ctx context.Context, stop <-chan struct{}, o watchOptions, out io.Writer) error {
+	r, err := mixedload.Run(ctx, stop, o.host, o.address)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d uploads and %[1]d workflow runs: missed %d, duplicated %d, retried requests %d\n",
+		r.Rounds, r.Missed, r.Duplicated, r.Retries)
+	if r.Missed+r.Duplicated > 0 {
+		return errViolations
+	}
+	return nil
 }

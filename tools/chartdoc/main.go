@@ -1,4 +1,4 @@
-// Command chartdoc generates the Helm chart's README.md and values.schema.json:
+// Command chartdoc generates the Helm chart's README.md, values.schema.json and dashboards:
 //
 //	chartdoc [-chart DIR] [-settings FILE] [-o DIR]
 //
@@ -67,7 +67,15 @@ func write(chart, settingsPath, out string) error {
 	if err != nil {
 		return err
 	}
-	for name, text := range map[string][]byte{"values.schema.json": schema, "README.md": page} {
+	files, err := dashboards()
+	if err != nil {
+		return err
+	}
+	files["values.schema.json"], files["README.md"] = schema, page
+	for name, text := range files {
+		if err := os.MkdirAll(filepath.Join(out, filepath.Dir(name)), 0o750); err != nil {
+			return err
+		}
 		if err := os.WriteFile(filepath.Join(out, name), text, 0o644); err != nil { //nolint:gosec // part of the repository
 			return err
 		}

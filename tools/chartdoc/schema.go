@@ -25,6 +25,8 @@ func orNull(o object) object { return object{"oneOf": []object{o, {"type": "null
 
 func listOf(item object) object { return typed("array", object{"items": item}) }
 
+func mapOf(value object) object { return typed("object", object{"additionalProperties": value}) }
+
 var (
 	name       = typed("string", object{"minLength": 1})
 	anyObject  = object{"type": "object"}
@@ -84,15 +86,19 @@ var overrides = map[string]object{
 	"networkPolicy.postgresPort": port, "networkPolicy.natsPort": port,
 	"serviceMonitor.labels": stringMap, "migrations.activeDeadlineSeconds": count,
 	"migrations.resources": resources, "evaluation.postgres.resources": resources, "evaluation.nats.resources": resources,
-	"test.host": host,
+
+	"prometheusRule.labels": stringMap, "prometheusRule.alertLabels": stringMap, "prometheusRule.disabled": listOf(name),
+	"prometheusRule.objectives": mapOf(typed("number", object{"exclusiveMinimum": 0, "exclusiveMaximum": 1})),
+	"dashboards.labels":         stringMap, "dashboards.annotations": stringMap,
 
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
 	"networkPolicy.workflowEgress": objectList,
 
 	"*.replicas": count, "*.autoscaling.minReplicas": count, "*.autoscaling.maxReplicas": count,
 	"*.autoscaling.targetCPU": percent, "*.autoscaling.targetMemory": percent, "*.autoscaling.metrics": objectList,
-	"*.autoscaling.behavior": anyObject,
-	"*.resources":            resources, "*.pdb.maxUnavailable": {
+	"*.autoscaling.targetGauges": mapOf(count),
+	"*.autoscaling.behavior":     anyObject,
+	"*.resources":                resources, "*.pdb.maxUnavailable": {
 		"oneOf": []object{count, typed("string", object{"pattern": "^[1-9][0-9]*%$"})},
 	},
 	"*.drain.preStopSeconds": seconds, "*.drain.timeoutSeconds": typed("integer", object{"minimum": 1, "maximum": 3600}),

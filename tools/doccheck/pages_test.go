@@ -82,6 +82,18 @@ func TestServiceMap_ListsEveryTable(t *testing.T) {
 	}
 }
 
+func TestAlerts_HaveRunbooksAndTests(t *testing.T) {
+	t.Parallel()
+	rules := readFile(t, "charts/apiary/monitoring/rules.yaml")
+	alerts := captures(`- alert: (\w+)`, rules)
+	require.NotEmpty(t, alerts)
+	require.ElementsMatch(t, alerts, captures(`^## (\w+)`, page(t, "reference/runbooks.md")))
+	require.Subset(t, captures(`alertname="(\w+)"`, readFile(t, "charts/apiary/monitoring/rules_test.yaml")), alerts)
+	for _, alert := range alerts {
+		require.Contains(t, rules, "/runbooks.md#"+strings.ToLower(alert)+"\n")
+	}
+}
+
 func TestMonitoring_CitedMetricsExist(t *testing.T) {
 	t.Parallel()
 	code := readAll(t, productionFiles(t, ".go", "pkg", "services"))

@@ -16,7 +16,7 @@ fail() {
 render() { helm template apiary "$chart" --namespace apiary --kube-version "$kube" "$@"; }
 # conforms VALUES RENDER checks that RENDER matches the Kubernetes schemas and has no blank lines.
 conforms() {
-	kubeconform -strict -summary -skip HTTPRoute,ServiceMonitor -schema-location 'tools/kubeschema/schemas/{{.ResourceKind}}{{.KindSuffix}}.json' "$2" ||
+	kubeconform -strict -summary -skip HTTPRoute,ServiceMonitor,PrometheusRule,ScaledObject -schema-location 'tools/kubeschema/schemas/{{.ResourceKind}}{{.KindSuffix}}.json' "$2" ||
 		fail "$1: rendered resources are invalid for Kubernetes $kube"
 	if grep -nE '^[[:space:]]*$' "$2"; then fail "$1: the render has empty lines"; fi
 }
@@ -34,8 +34,8 @@ for values in "$chart"/ci/*-values.yaml; do
 	passed=$((passed + 1))
 done
 
-# Edge cases that must render valid resources.
-for values in "$chart"/testdata/valid/*.yaml; do
+# Examples and edge cases that must render valid resources.
+for values in "$chart"/testdata/valid/*.yaml "$chart"/examples/*-values.yaml; do
 	render -f "$values" >"$work/valid.yaml" || fail "$values was rejected"
 	conforms "$values" "$work/valid.yaml"
 	passed=$((passed + 1))
@@ -49,6 +49,10 @@ for values in "$chart"/testdata/invalid/*.yaml; do
 	grep -qF -- "$wants" "$work/out" || fail "$values: want error \"$wants\", got: $(cat "$work/out")"
 	passed=$((passed + 1))
 done
+
+command -v promtool >/dev/null || fail "promtool is not on the PATH: install Prometheus"
+promtool check rules --lint-fatal "$chart/monitoring/rules.yaml"
+promtool test rules "$chart/monitoring/rules_test.yaml"
 
 helm-unittest --strict "$chart"
 echo "$passed passed, 0 failed"

@@ -8,3 +8,4 @@ fanout: {resources: {requests: {cpu: 25m}}}
 search: {resources: {requests: {cpu: 25m}}}
 workflow: {resources: {requests: {cpu: 25m}}}
 audit: {resources: {requests: {cpu: 25m}}}
+media: {resources: {requests: {cpu: 25m}}}

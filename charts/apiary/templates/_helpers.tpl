@@ -27,6 +27,9 @@ media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest],
 {{- end -}}
 {{- end -}}
 
+{{- /* The value of the relay label, by which rules and dashboards tell deployments apart. */ -}}
+{{- define "apiary.relay" -}}{{ .Release.Namespace }}/{{ include "apiary.fullname" . }}{{- end -}}
+
 {{- /* A component's values merged over the defaults. Arguments: root, name. */ -}}
 {{- define "apiary.settings" -}}
 {{- $s := mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) -}}
@@ -163,7 +166,7 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{ include "apiary.authKey" . }}
 - name: APIARY_AUTH_TRUSTED_KEYS
   valueFrom: {secretKeyRef: {name: {{ include "apiary.authSecret" .root | quote }}, key: trusted-keys}}
-{{- with $v.relayKey.existingSecret }}
+{{- with $v.relayKey.existingSecret | default (and $v.evaluation.enabled (include "apiary.evaluationSecret" .root)) }}
 {{- if eq $.name "gateway" }}
 - name: APIARY_GATEWAY_RELAY_PUBKEY
   valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.relayKey.publicKey | quote }}}}

@@ -57,18 +57,3 @@ spec:
         - {name: {{ $service }}, port: {{ $s.service.port }}}
 {{- end }}
 {{- end }}
-{{- if .Values.serviceMonitor.enabled }}
----
-apiVersion: monitoring.coreos.com/v1
-kind: ServiceMonitor
-metadata:
-  {{- include "apiary.metadata" (dict "root" . "name" "metrics" "labels" .Values.serviceMonitor.labels) | nindent 2 }}
-spec:
-  jobLabel: app.kubernetes.io/component
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: {{ include "apiary.name" . | quote }}
-      app.kubernetes.io/instance: {{ .Release.Name | quote }}
-  endpoints:
-    - {port: admin, path: /metrics, interval: {{ .Values.serviceMonitor.interval | quote }}}
-{{- end }}

@@ -14,6 +14,11 @@ stringData:
   # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: {{ $e.nats.password | quote | quote }}
   nats-url: nats://apiary:{{ include "apiary.userinfo" $e.nats.password }}@{{ $full }}-nats:4222
+  {{- if not .Values.relayKey.existingSecret }}
+  # This key is a BIP-340 test vector. Set relayKey.existingSecret to use your own.
+  {{ .Values.relayKey.secretKey | quote }}: b7e151628aed2a6abf7158809cf4f3c762e7160f38b4da56a784d9045190cfef
+  {{ .Values.relayKey.publicKey | quote }}: dff1d77f2a671c5f36183726db2341be58feae1da2deced843240f7b502ba659
+  {{- end }}
   {{- if not .Values.auth.existingSecret }}
   # These keys are public. Set auth.existingSecret to use your own.
   {{- range append (include "apiary.components" . | fromYaml | keys | sortAlpha) "operator" }}

@@ -23,8 +23,14 @@
 {{- if gt (int $a.minReplicas) (int $a.maxReplicas) -}}
 {{- $errors = append $errors (printf "%s.autoscaling: minReplicas %d exceeds maxReplicas %d" $name (int $a.minReplicas) (int $a.maxReplicas)) -}}
 {{- end -}}
-{{- if not (or $a.targetCPU $a.targetMemory $a.metrics) -}}
-{{- $errors = append $errors (printf "%s.autoscaling requires targetCPU, targetMemory or metrics" $name) -}}
+{{- if not (or $a.targetCPU $a.targetMemory $a.targetGauges $a.metrics) -}}
+{{- $errors = append $errors (printf "%s.autoscaling requires targetCPU, targetMemory, targetGauges or metrics" $name) -}}
+{{- end -}}
+{{- if and $v.keda.enabled $a.metrics -}}
+{{- $errors = append $errors (printf "%s.autoscaling.metrics conflicts with keda.enabled; use targetGauges" $name) -}}
+{{- end -}}
+{{- if and $v.keda.enabled $a.targetGauges (not $v.keda.prometheusURL) -}}
+{{- $errors = append $errors (printf "keda.prometheusURL is required for %s.autoscaling.targetGauges" $name) -}}
 {{- end -}}
 {{- range $metric := list "CPU" "Memory" -}}
 {{- $resource := lower $metric -}}

@@ -145,7 +145,42 @@ spec:
   ports:
     - {name: {{ $component.protocol }}, port: {{ $component.port }}, targetPort: {{ $component.protocol }}, appProtocol: {{ eq $component.protocol "grpc" | ternary "kubernetes.io/h2c" "http" }}}
     - {name: admin, port: {{ include "apiary.adminPort" . }}, targetPort: admin, appProtocol: http}
-{{- if $s.autoscaling.enabled }}
+{{- if and $s.autoscaling.enabled $.Values.keda.enabled }}
+---
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+metadata:
+  {{- include "apiary.metadata" $ctx | nindent 2 }}
+spec:
+  scaleTargetRef: {name: {{ include "apiary.fullname" $ }}-{{ $name }}}
+  minReplicaCount: {{ $s.autoscaling.minReplicas }}
+  maxReplicaCount: {{ $s.autoscaling.maxReplicas }}
+  triggers:
+    {{- range $type, $target := dict "cpu" $s.autoscaling.targetCPU "memory" $s.autoscaling.targetMemory }}
+    {{- with $target }}
+    - {type: {{ $type }}, metricType: Utilization, metadata: {value: "{{ . }}"}}
+    {{- end }}
+    {{- end }}
+    {{- range $gauge, $target := $s.autoscaling.targetGauges }}
+    - type: prometheus
+      metadata:
+        serverAddress: {{ $.Values.keda.prometheusURL | quote }}
+        query: {{ printf "sum(%s{relay=%q, job=%q})" $gauge (include "apiary.relay" $) $name | quote }}
+        threshold: "{{ int64 $target }}"
+        # Missing metrics must not look like an idle service.
+        ignoreNullValues: "false"
+      {{- with $.Values.keda.authentication }}
+        authModes: bearer
+      authenticationRef: {name: {{ . | quote }}}
+      {{- end }}
+    {{- end }}
+  {{- with $s.autoscaling.behavior }}
+  advanced:
+    horizontalPodAutoscalerConfig:
+      behavior:
+        {{- toYaml . | nindent 8 }}
+  {{- end }}
+{{- else if $s.autoscaling.enabled }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -161,6 +196,9 @@ spec:
     {{- end }}
     {{- with $s.autoscaling.targetMemory }}
     - {type: Resource, resource: {name: memory, target: {type: Utilization, averageUtilization: {{ . }}}}}
+    {{- end }}
+    {{- range $gauge, $target := $s.autoscaling.targetGauges }}
+    - {type: Pods, pods: {metric: {name: {{ $gauge }}}, target: {type: AverageValue, averageValue: "{{ int64 $target }}"}}}
     {{- end }}
     {{- with $s.autoscaling.metrics }}
     {{- toYaml . | nindent 4 }}

@@ -902,6 +902,9 @@ stringData:
   # Quoted twice because NATS parses environment variables as configuration syntax.
   nats-password: "\"evaluation\""
   nats-url: nats://apiary:evaluation@apiary-nats:4222
+  # This key is a BIP-340 test vector. Set relayKey.existingSecret to use your own.
+  "relay-key": b7e151628aed2a6abf7158809cf4f3c762e7160f38b4da56a784d9045190cfef
+  "relay-pubkey": dff1d77f2a671c5f36183726db2341be58feae1da2deced843240f7b502ba659
   # These keys are public. Set auth.existingSecret to use your own.
   audit.key: insecure-evaluation-only-key-audit
   fanout.key: insecure-evaluation-only-key-fanout
@@ -1152,7 +1155,7 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: "20Gi"}
+    requests: {storage: "30Gi"}
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -1715,6 +1718,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: gateway.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_GATEWAY_RELAY_PUBKEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-pubkey"}}
           ports:
             - {name: http, containerPort: 3000}
             - {name: admin, containerPort: 9090}
@@ -1828,6 +1833,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
               valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: trusted-keys}}
+            - name: APIARY_INGEST_RELAY_KEY
+              valueFrom: {secretKeyRef: {name: "apiary-evaluation", key: "relay-key"}}
           ports:
             - {name: grpc, containerPort: 7401}
             - {name: admin, containerPort: 9090}
@@ -1963,9 +1970,9 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 2Gi
+              memory: 3Gi
             requests:
-              cpu: 100m
+              cpu: 25m
               memory: 256Mi
           volumeMounts:
             - mountPath: /data
@@ -2412,8 +2419,8 @@ spec:
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: postgres
 ---
-# Source: apiary/templates/tests/ping.yaml
-# Creates a test community, publishes an event and waits for it on a second connection.
+# Source: apiary/templates/tests/selftest.yaml
+# Exercises every service in a temporary community.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -2442,11 +2449,14 @@ spec:
     fsGroup: 65532
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: {type: RuntimeDefault}
-  initContainers:
-    - name: community
+  containers:
+    - name: selftest
       image: apiary/apiary:dev
       imagePullPolicy: IfNotPresent
-      args: [community, create, "helm-test.invalid", --access, open, --if-missing, --ingest, apiary-ingest-peers:7401]
+      args:
+        - selftest
+        - --ingest=apiary-ingest-peers:7401
+        - --gateway=apiary-gateway:80
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
@@ -2457,23 +2467,9 @@ spec:
           secretKeyRef:
             key: operator.key
             name: apiary-evaluation
-      resources: &resources
+      resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  containers:
-    - name: ping
-      image: apiary/apiary:dev
-      imagePullPolicy: IfNotPresent
-      args: [client, ping, --key, /key/client.key, --relay, "ws://helm-test.invalid", --connect, apiary-gateway:80]
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      resources: *resources
-      volumeMounts:
-        - {name: key, mountPath: /key}
-  volumes:
-    - {name: key, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
 ---
 # Source: apiary/templates/communities.yaml
 apiVersion: batch/v1

@@ -303,7 +303,7 @@ metadata:
 spec:
   accessModes: [ReadWriteOnce]
   resources:
-    requests: {storage: "20Gi"}
+    requests: {storage: "30Gi"}
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -1065,7 +1065,7 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 2Gi
+              memory: 3Gi
             requests:
               cpu: 100m
               memory: 256Mi
@@ -1448,7 +1448,7 @@ spec:
     - backendRefs:
         - {name: apiary-gateway, port: 80}
 ---
-# Source: apiary/templates/clients.yaml
+# Source: apiary/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -1470,10 +1470,15 @@ spec:
       app.kubernetes.io/name: "apiary"
       app.kubernetes.io/instance: "apiary"
   endpoints:
-    - {port: admin, path: /metrics, interval: "30s"}
+    - port: admin
+      path: /metrics
+      interval: "30s"
+      relabelings:
+        - {action: replace, targetLabel: relay, replacement: "apiary/apiary"}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 ---
-# Source: apiary/templates/tests/ping.yaml
-# Creates a test community, publishes an event and waits for it on a second connection.
+# Source: apiary/templates/tests/selftest.yaml
+# Exercises every service in a temporary community.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -1502,11 +1507,14 @@ spec:
     fsGroup: 65532
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: {type: RuntimeDefault}
-  initContainers:
-    - name: community
+  containers:
+    - name: selftest
       image: apiary/apiary:dev
       imagePullPolicy: IfNotPresent
-      args: [community, create, "helm-test.invalid", --access, open, --if-missing, --ingest, apiary-ingest-peers:7401]
+      args:
+        - selftest
+        - --ingest=apiary-ingest-peers:7401
+        - --gateway=apiary-gateway:80
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
@@ -1517,20 +1525,6 @@ spec:
           secretKeyRef:
             key: operator.key
             name: apiary-auth
-      resources: &resources
+      resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  containers:
-    - name: ping
-      image: apiary/apiary:dev
-      imagePullPolicy: IfNotPresent
-      args: [client, ping, --key, /key/client.key, --relay, "ws://helm-test.invalid", --connect, apiary-gateway:80]
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      resources: *resources
-      volumeMounts:
-        - {name: key, mountPath: /key}
-  volumes:
-    - {name: key, emptyDir: {medium: Memory, sizeLimit: 1Mi}}

@@ -1908,7 +1908,7 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 2Gi
+              memory: 3Gi
             requests:
               cpu: 100m
               memory: 256Mi
@@ -2458,8 +2458,8 @@ spec:
     - ports:
       - port: 4317
 ---
-# Source: apiary/templates/tests/ping.yaml
-# Creates a test community, publishes an event and waits for it on a second connection.
+# Source: apiary/templates/tests/selftest.yaml
+# Exercises every service in a temporary community.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -2496,11 +2496,14 @@ spec:
     fsGroup: 65532
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: {type: RuntimeDefault}
-  initContainers:
-    - name: community
+  containers:
+    - name: selftest
       image: registry.example/apiary/apiary:1.2.3
       imagePullPolicy: IfNotPresent
-      args: [community, create, "helm-test.invalid", --access, open, --if-missing, --ingest, apiary-ingest-peers:7401]
+      args:
+        - selftest
+        - --ingest=apiary-ingest-peers:7401
+        - --gateway=apiary-gateway:443
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
@@ -2517,29 +2520,10 @@ spec:
       - mountPath: /etc/postgres
         name: ca
         readOnly: true
-      resources: &resources
+      resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  containers:
-    - name: ping
-      image: registry.example/apiary/apiary:1.2.3
-      imagePullPolicy: IfNotPresent
-      args: [client, ping, --key, /key/client.key, --relay, "ws://helm-test.invalid", --connect, apiary-gateway:443]
-      securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      env:
-        - name: PGSSLROOTCERT
-          value: /etc/postgres/ca.crt
-      resources: *resources
-      volumeMounts:
-        - {name: key, mountPath: /key}
-        - mountPath: /etc/postgres
-          name: ca
-          readOnly: true
   volumes:
-    - {name: key, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
     - configMap:
         name: postgres-ca
       name: ca

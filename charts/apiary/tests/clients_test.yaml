@@ -2,18 +2,19 @@ suite: client Service and ServiceMonitor
 values: [../testdata/base.yaml]
 release: {name: apiary, namespace: apiary}
 capabilities: {majorVersion: "1", minorVersion: "37"}
-templates: [templates/clients.yaml]
 set:
   commonLabels: {team: chat, release: other}
   commonAnnotations: {owner: platform, note: from all}
 tests:
   - it: merges Service annotations over the common annotations
+    templates: [templates/clients.yaml]
     set: {gateway.service.annotations: {note: from service}}
     documentSelector: {path: kind, value: Service}
     asserts:
       - equal: {path: metadata.annotations, value: {owner: platform, note: from service}}
   - it: applies common metadata and selector labels to the ServiceMonitor
-    set: {serviceMonitor: {enabled: true, labels: {release: prometheus}}}
+    templates: [templates/monitoring.yaml]
+    set: {networkPolicy.enabled: false, serviceMonitor: {enabled: true, labels: {release: prometheus}}}
     documentSelector: {path: kind, value: ServiceMonitor}
     asserts:
       - equal: {path: metadata.name, value: apiary-metrics}

@@ -32,13 +32,13 @@ tests:
       - equal: {path: "spec.template.spec.initContainers[0].volumeMounts[0].mountPath", value: /ca}
       - contains: {path: "spec.template.spec.containers[0].env", content: {name: PGSSLROOTCERT, value: /ca/ca.crt}}
   - it: applies them to the test pod
-    templates: [templates/tests/ping.yaml]
+    templates: [templates/tests/selftest.yaml]
     asserts:
       - equal: {path: metadata.labels.tier, value: jobs}
       - equal: {path: 'metadata.labels["apiary/operator"]', value: "true"}
       - equal: {path: "spec.tolerations[0].key", value: pool}
-      - equal: {path: "spec.volumes[1].name", value: ca}
-      - equal: {path: "spec.containers[0].volumeMounts[1].mountPath", value: /ca}
+      - equal: {path: "spec.volumes[0].name", value: ca}
+      - equal: {path: "spec.containers[0].volumeMounts[0].mountPath", value: /ca}
   - it: annotates a plain migration Job
     templates: [templates/migrate.yaml]
     set: {migrations: {useHelmHooks: false, annotations: {argocd.argoproj.io/sync-wave: "-1"}}}

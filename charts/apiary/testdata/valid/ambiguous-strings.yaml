@@ -12,4 +12,3 @@ defaults: {priorityClassName: "true", nodeSelector: {"3": "1e3"}, config: {log.l
 ingress: {enabled: true, className: "1", hosts: ["10.example"], tls: [{secretName: "1e3"}]}
 serviceMonitor: {enabled: true, interval: "30", labels: {"4": "5"}}
 networkPolicy: {metricsFrom: [{podSelector: {}}]}
-test: {host: "1.2"}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -132,16 +131,9 @@ func New(m metric.Meter) (*Metrics, error) {
 		x.outcomes[o] = set(attribute.String("outcome", o))
 	}
 	for r := range commonv1.Reason_name {
-		x.okReasons[fault.Reason(r)] = set(attribute.String("reason", reasonLabel(fault.Reason(r))))
+		x.okReasons[fault.Reason(r)] = set(attribute.String("reason", fault.Label(fault.Reason(r))))
 	}
 	return x, errors.Join(b.errs...)
-}
-
-func reasonLabel(r fault.Reason) string {
-	if r == fault.Accepted {
-		return "accepted"
-	}
-	return strings.ToLower(strings.TrimPrefix(r.String(), "REASON_"))
 }
 
 // labelsFor returns the attribute set for k. An unknown key, such as a reason from a newer ingest,
@@ -155,6 +147,13 @@ func labelsFor[K comparable](labels map[K]metric.AddOption, k K) metric.AddOptio
 
 func set(kv ...attribute.KeyValue) metric.AddOption {
 	return metric.WithAttributeSet(attribute.NewSet(kv...))
+}
+
+// Init exports the series that autoscalers and dashboards need before the first client connects.
+func (x *Metrics) Init(ctx context.Context) {
+	x.connections.Add(ctx, 0)
+	x.subs.Add(ctx, 0)
+	x.lagged.Add(ctx, 0, x.outcomes[OutcomePositionLost])
 }
 
 // Connected adjusts the number of open connections by n.

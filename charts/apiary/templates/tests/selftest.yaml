@@ -4,7 +4,7 @@
 {{- $s := include "apiary.settings" (dict "root" . "name" "gateway") | fromYaml -}}
 {{- $image := include "apiary.image" (dict "root" . "name" "apiary") -}}
 {{- $ingest := index (include "apiary.components" . | fromYaml) "ingest" -}}
-# Creates a test community, publishes an event and waits for it on a second connection.
+# Exercises every service in a temporary community.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -17,36 +17,24 @@ spec:
   restartPolicy: Never
   securityContext:
     {{- include "apiary.podSecurity" 65532 | nindent 4 }}
-  initContainers:
-    - name: community
+  containers:
+    - name: selftest
       image: {{ $image }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      args: [community, create, {{ .Values.test.host | quote }}, --access, open, --if-missing, --ingest, {{ $full }}-ingest-peers:{{ $ingest.port }}]
+      args:
+        - selftest
+        - --ingest={{ $full }}-ingest-peers:{{ $ingest.port }}
+        - --gateway={{ $full }}-gateway:{{ $s.service.port }}
+        {{- with get (default dict $s.config) "gateway.path-prefix" }}
+        - --path-prefix={{ . }}
+        {{- end }}
       securityContext:
         {{- include "apiary.containerSecurity" . | nindent 8 }}
       {{- include "apiary.operatorContainer" . | nindent 6 }}
-      resources: &resources
+      resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 128Mi}
-  containers:
-    - name: ping
-      image: {{ $image }}
-      imagePullPolicy: {{ .Values.image.pullPolicy }}
-      args: [client, ping, --key, /key/client.key, --relay, {{ printf "ws://%s" .Values.test.host | quote }}, --connect, {{ $full }}-gateway:{{ $s.service.port }}]
-      securityContext:
-        {{- include "apiary.containerSecurity" . | nindent 8 }}
-      {{- with .Values.jobs.extraEnv }}
-      env:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-      resources: *resources
-      volumeMounts:
-        - {name: key, mountPath: /key}
-        {{- with .Values.jobs.extraVolumeMounts }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+  {{- with .Values.jobs.extraVolumes }}
   volumes:
-    - {name: key, emptyDir: {medium: Memory, sizeLimit: 1Mi}}
-    {{- with .Values.jobs.extraVolumes }}
     {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- end }}

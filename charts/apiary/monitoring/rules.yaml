@@ -1,0 +1,220 @@
+# Prometheus rules for Apiary. Each scrape target needs two labels: "relay" names the deployment, and
+# "job" names the service. The chart narrows every relay!="" matcher to its own release.
+groups:
+  - name: apiary-slos
+    rules:
+      - record: apiary:slo_objective:ratio
+        labels: {slo: write-availability}
+        expr: 0.999 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: write-availability}
+        expr: sum by (relay) (rate(apiary_gateway_event_results_total{relay!=""}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: write-availability}
+        expr: sum by (relay) (rate(apiary_gateway_event_results_total{relay!="", reason!~"overloaded|timeout|internal"}[5m]))
+
+      - record: apiary:slo_objective:ratio
+        labels: {slo: write-latency}
+        expr: 0.99 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: write-latency}
+        expr: sum by (relay) (rate(apiary_gateway_event_duration_seconds_count{relay!=""}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: write-latency}
+        expr: sum by (relay) (rate(apiary_gateway_event_duration_seconds_bucket{relay!="", le="0.5"}[5m]))
+
+      - record: apiary:slo_objective:ratio
+        labels: {slo: read-availability}
+        expr: 0.999 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: read-availability}
+        expr: sum by (relay) (rate(apiary_search_request_duration_seconds_count{relay!=""}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: read-availability}
+        expr: sum by (relay) (rate(apiary_search_request_duration_seconds_count{relay!="", reason!~"overloaded|timeout|internal"}[5m]))
+
+      - record: apiary:slo_objective:ratio
+        labels: {slo: read-latency}
+        expr: 0.99 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: read-latency}
+        expr: sum by (relay) (rate(apiary_gateway_req_duration_seconds_count{relay!=""}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: read-latency}
+        expr: sum by (relay) (rate(apiary_gateway_req_duration_seconds_bucket{relay!="", le="2.5"}[5m]))
+
+      - record: apiary:slo_objective:ratio
+        labels: {slo: delivery-latency}
+        expr: 0.99 * group by (relay) (up{relay!=""})
+      - record: apiary:slo_requests:rate5m
+        labels: {slo: delivery-latency}
+        expr: sum by (relay) (rate(apiary_fanout_commit_to_delivery_seconds_count{relay!=""}[5m]))
+      - record: apiary:slo_successes:rate5m
+        labels: {slo: delivery-latency}
+        expr: sum by (relay) (rate(apiary_fanout_commit_to_delivery_seconds_bucket{relay!="", le="0.5"}[5m]))
+
+      - record: apiary:slo_errors:rate5m
+        expr: |-
+          apiary:slo_requests:rate5m{relay!=""} - apiary:slo_successes:rate5m{relay!=""}
+          or apiary:slo_requests:rate5m{relay!=""}
+      # A burn rate of 1 spends the error budget in exactly the SLO period.
+      - record: apiary:slo_burn:rate5m
+        expr: |-
+          apiary:slo_errors:rate5m{relay!=""} / (apiary:slo_requests:rate5m{relay!=""} > 0)
+          / (1 - apiary:slo_objective:ratio{relay!=""})
+      - record: apiary:slo_burn:rate30m
+        expr: |-
+          sum_over_time(apiary:slo_errors:rate5m{relay!=""}[30m])
+          / (sum_over_time(apiary:slo_requests:rate5m{relay!=""}[30m]) > 0)
+          / (1 - apiary:slo_objective:ratio{relay!=""})
+      - record: apiary:slo_burn:rate1h
+        expr: |-
+          sum_over_time(apiary:slo_errors:rate5m{relay!=""}[1h])
+          / (sum_over_time(apiary:slo_requests:rate5m{relay!=""}[1h]) > 0)
+          / (1 - apiary:slo_objective:ratio{relay!=""})
+      - record: apiary:slo_burn:rate6h
+        expr: |-
+          sum_over_time(apiary:slo_errors:rate5m{relay!=""}[6h])
+          / (sum_over_time(apiary:slo_requests:rate5m{relay!=""}[6h]) > 0)
+          / (1 - apiary:slo_objective:ratio{relay!=""})
+      # The last condition requires about ten failures, so that one cannot page on a quiet relay.
+      - alert: ApiaryErrorBudgetFastBurn
+        expr: |-
+          apiary:slo_burn:rate1h{relay!=""} > 14.4 and apiary:slo_burn:rate5m{relay!=""} > 14.4
+          and avg_over_time(apiary:slo_errors:rate5m{relay!=""}[1h]) * 3600 > 10
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.slo }} SLO used 2% of its 30-day error budget in an hour."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryerrorbudgetfastburn
+      - alert: ApiaryErrorBudgetSlowBurn
+        expr: |-
+          apiary:slo_burn:rate6h{relay!=""} > 6 and apiary:slo_burn:rate30m{relay!=""} > 6
+          and avg_over_time(apiary:slo_errors:rate5m{relay!=""}[6h]) * 21600 > 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.slo }} SLO used 5% of its 30-day error budget in six hours."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryerrorbudgetslowburn
+
+  - name: apiary
+    rules:
+      # Averaging also catches a full disk, which fails its check only after each attempted write.
+      # The offset ignores replicas that have just started.
+      - record: apiary:dependency_up:avg2m
+        expr: |-
+          min by (relay, dependency) (
+            avg_over_time(apiary_dependency_up{relay!=""}[2m])
+            and apiary_dependency_up{relay!=""} and apiary_dependency_up{relay!=""} offset 2m)
+      - alert: ApiaryServiceDown
+        expr: |-
+          group by (relay, job) (last_over_time(up{relay!=""}[24h]))
+          unless max by (relay, job) (up{relay!=""}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No replica of {{ $labels.job }} is up."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryservicedown
+      - alert: ApiaryReplicaRestarting
+        expr: max by (relay, job) (changes(process_start_time_seconds{relay!=""}[30m])) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "A replica of {{ $labels.job }} keeps restarting."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryreplicarestarting
+      - alert: ApiaryPostgresFailing
+        expr: apiary:dependency_up:avg2m{relay!="", dependency="postgres"} < 0.6
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Postgres is unreachable, out of disk space or waiting for its standby."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypostgresfailing
+      - alert: ApiaryNATSFailing
+        expr: apiary:dependency_up:avg2m{relay!="", dependency="nats"} < 0.6
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "NATS is unreachable, out of disk space or without a quorum."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarynatsfailing
+      - alert: ApiaryDependencyFailing
+        expr: apiary:dependency_up:avg2m{relay!="", dependency!~"postgres|nats"} < 0.6
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.dependency }} health check is failing."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydependencyfailing
+      - alert: ApiaryDeliveryStalled
+        expr: max by (relay) (apiary_ingest_outbox_oldest_age_seconds{relay!=""}) > 30
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Events are stored but not published for live delivery."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeliverystalled
+      - alert: ApiaryFanoutBacklog
+        expr: max by (relay) (apiary_fanout_pending_messages{relay!=""}) > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A fanout replica cannot keep up with the event stream."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryfanoutbacklog
+      - alert: ApiaryConsumerLagging
+        expr: max by (relay, consumer) (apiary_ingest_log_consumer_lag_seconds{relay!=""}) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.consumer }} consumer is behind the commit log."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconsumerlagging
+      - alert: ApiaryConsumerLostData
+        expr: sum by (relay) (increase(apiary_ingest_log_dropped_batches_total{relay!=""}[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Commit log batches expired before a consumer processed them."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconsumerlostdata
+      - alert: ApiaryDeadLetters
+        expr: max by (relay, consumer) (apiary_ingest_log_dead_letters{relay!=""}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.consumer }} consumer could not process some messages."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeadletters
+      - alert: ApiaryPurgeStalled
+        expr: max by (relay, consumer) (apiary_ingest_log_pending_purges{relay!=""}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.consumer }} service has not finished a deletion."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypurgestalled
+      - alert: ApiaryConnectionLimitReached
+        expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome="connection_limit"}[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Gateways are rejecting connections because they are full."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconnectionlimitreached
+      - alert: ApiaryAuditLogCorrupt
+        expr: max by (relay) (apiary_audit_corrupt_logs{relay!=""}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An audit log failed verification."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryauditlogcorrupt
+      - alert: ApiaryAuditLogResigned
+        expr: sum by (relay) (increase(apiary_audit_resigned_logs_total{relay!=""}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "An audit log did not match its checkpoint."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryauditlogresigned
+      - alert: ApiaryMediaErrors
+        expr: |-
+          sum by (relay) (rate(apiary_media_request_duration_seconds_count{relay!="", status=~"500|503"}[5m]))
+          / sum by (relay) (rate(apiary_media_request_duration_seconds_count{relay!=""}[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5% of media requests fail."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarymediaerrors
+      - alert: ApiaryWorkflowBacklog
+        expr: max by (relay) (apiary_workflow_unfinished_runs{relay!="", status="pending"}) > 100
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Workflow runs are waiting to start."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryworkflowbacklog

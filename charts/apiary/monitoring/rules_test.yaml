@@ -1,0 +1,173 @@
+# Run by "make chart-test". Each case lists all alerts that fire, so an extra alert fails it too.
+rule_files: [rules.yaml]
+tests:
+  - name: one failure on a quiet relay
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x480}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+1x90}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="timeout"}', values: 0x59 1x30}
+    promql_expr_test:
+      - expr: &firing count by (alertname, slo, job, consumer) (ALERTS{alertstate="firing"})
+        eval_time: 63m
+        exp_samples: []
+  - name: rejections that clients cause
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x480}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="rate_limited"}', values: 0+600x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+  - name: outage and recovery
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x480}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+600x60 36000x9 36600+600x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="overloaded"}', values: 0x60 600+600x9 6000x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 67m
+        exp_samples:
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="write-availability"}', value: 1}
+      - expr: *firing
+        eval_time: 110m
+        exp_samples: []
+  - name: one percent of writes fail
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x480}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="accepted"}', values: 0+990x60}
+      - {series: 'apiary_gateway_event_results_total{relay="r", reason="internal"}', values: 0+10x60}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="ApiaryErrorBudgetSlowBurn", slo="write-availability"}', value: 1}
+  - name: slow requests and no successful read
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="gateway"}', values: 1x480}
+      - {series: 'apiary_search_request_duration_seconds_count{relay="r", reason="timeout"}', values: 0+100x10}
+      - {series: 'apiary_gateway_event_duration_seconds_count{relay="r"}', values: 0+100x10}
+      - {series: 'apiary_gateway_event_duration_seconds_bucket{relay="r", le="0.5"}', values: 0+50x10}
+      - {series: 'apiary_gateway_req_duration_seconds_count{relay="r"}', values: 0+100x10}
+      - {series: 'apiary_gateway_req_duration_seconds_bucket{relay="r", le="2.5"}', values: 0+50x10}
+      - {series: 'apiary_fanout_commit_to_delivery_seconds_count{relay="r"}', values: 0+100x10}
+      - {series: 'apiary_fanout_commit_to_delivery_seconds_bucket{relay="r", le="0.5"}', values: 0+50x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="write-latency"}', value: 1}
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="read-latency"}', value: 1}
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="delivery-latency"}', value: 1}
+          - {labels: '{alertname="ApiaryErrorBudgetFastBurn", slo="read-availability"}', value: 1}
+  - name: brief failover and a starting replica
+    interval: 1m
+    input_series:
+      - {series: 'apiary_dependency_up{relay="r", dependency="postgres"}', values: 1x5 0 1x5}
+      - {series: 'apiary_dependency_up{relay="r", dependency="nats"}', values: _x5 0 1x5}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 8m
+        exp_samples: []
+  - name: NATS quorum loss
+    interval: 1m
+    input_series:
+      - {series: 'apiary_dependency_up{relay="r", dependency="nats"}', values: 1x5 0x10}
+      - {series: 'apiary_dependency_up{relay="r", dependency="postgres"}', values: 1x15}
+      - {series: 'apiary_ingest_outbox_oldest_age_seconds{relay="r"}', values: 0x5 60+60x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="ApiaryNATSFailing"}', value: 1}
+          - {labels: '{alertname="ApiaryDeliveryStalled"}', value: 1}
+  - name: full Postgres disk with occasional writes
+    interval: 1m
+    input_series:
+      - {series: 'apiary_dependency_up{relay="r", dependency="postgres"}', values: 1x5 0 0 1 0 0 1}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="ApiaryPostgresFailing"}', value: 1}
+  - name: audit scaled to zero
+    interval: 1m
+    input_series:
+      - {series: 'up{relay="r", job="audit"}', values: 1x5 stale}
+      - {series: 'up{relay="r", job="search", instance="a"}', values: 1x20}
+      - {series: 'up{relay="r", job="search", instance="b"}', values: 0x20}
+      - {series: 'apiary_ingest_log_consumer_lag_seconds{relay="r", consumer="audit"}', values: 0x5 60+60x15}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="ApiaryServiceDown", job="audit"}', value: 1}
+          - {labels: '{alertname="ApiaryConsumerLagging", consumer="audit"}', value: 1}
+  - name: integrity problems
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_log_dropped_batches_total{relay="r"}', values: 0x5 3x10}
+      - {series: 'apiary_ingest_log_dead_letters{relay="r", consumer="search"}', values: 0x5 1x10}
+      - {series: 'apiary_audit_corrupt_logs{relay="r"}', values: 0x5 1x10}
+      - {series: 'apiary_audit_resigned_logs_total{relay="r"}', values: 0x5 1x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="ApiaryConsumerLostData"}', value: 1}
+          - {labels: '{alertname="ApiaryDeadLetters", consumer="search"}', value: 1}
+          - {labels: '{alertname="ApiaryAuditLogCorrupt"}', value: 1}
+          - {labels: '{alertname="ApiaryAuditLogResigned"}', value: 1}
+  - name: saturation
+    interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{relay="r", job="media"}', values: 0+60x20}
+      - {series: 'apiary_dependency_up{relay="r", dependency="object-store"}', values: 0x20}
+      - {series: 'apiary_fanout_pending_messages{relay="r"}', values: 5000x20}
+      - {series: 'apiary_gateway_upgrades_total{relay="r", outcome="connection_limit"}', values: 0+5x20}
+      - {series: 'apiary_media_request_duration_seconds_count{relay="r", status="503"}', values: 0+5x20}
+      - {series: 'apiary_workflow_unfinished_runs{relay="r", status="pending"}', values: 500x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ApiaryReplicaRestarting", job="media"}', value: 1}
+          - {labels: '{alertname="ApiaryDependencyFailing"}', value: 1}
+          - {labels: '{alertname="ApiaryFanoutBacklog"}', value: 1}
+          - {labels: '{alertname="ApiaryConnectionLimitReached"}', value: 1}
+          - {labels: '{alertname="ApiaryMediaErrors"}', value: 1}
+          - {labels: '{alertname="ApiaryWorkflowBacklog"}', value: 1}
+  - name: unfinished deletion
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_log_pending_purges{relay="r", consumer="media"}', values: 1x420}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5h
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7h
+        exp_samples:
+          - {labels: '{alertname="ApiaryPurgeStalled", consumer="media"}', value: 1}

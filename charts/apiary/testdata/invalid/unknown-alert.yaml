@@ -1,0 +1,2 @@
+# wants: unknown alert or SLO ApiaryTypo
+prometheusRule: {enabled: true, disabled: [ApiaryTypo]}

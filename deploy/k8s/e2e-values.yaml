@@ -1,0 +1,11 @@
+# Applied by e2e.sh on top of the evaluation values.
+fanout:
+  # The request lies between the idle and the busy CPU usage.
+  resources: {requests: {cpu: 10m}}
+  autoscaling:
+    enabled: true
+    minReplicas: 1
+    maxReplicas: 3
+    targetCPU: 100
+    behavior:
+      scaleDown: {stabilizationWindowSeconds: 10, policies: [{type: Pods, value: 1, periodSeconds: 5}]}

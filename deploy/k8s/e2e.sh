@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# Installs, tests, autoscales and upgrades the chart under load, in a temporary namespace of the
+# current kubectl context. See verify.md.
+#
+# usage: [REGISTRY=HOST] [TAG=dev] [KEEP=1] e2e.sh [HELM FLAGS...]
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+namespace=apiary-e2e-$RANDOM
+image=${REGISTRY:+$REGISTRY/}apiary/apiary:${TAG:=dev}
+release=(apiary charts/apiary -n "$namespace" --wait --timeout 10m
+	-f charts/apiary/ci/evaluation-values.yaml -f deploy/k8s/e2e-values.yaml
+	--set-string "image.registry=${REGISTRY:-},image.tag=$TAG" "$@")
+
+k() { kubectl -n "$namespace" "$@"; }
+step() { printf '\n== %s (at %d s)\n' "$1" "$SECONDS"; }
+fail() {
+	echo "k8s-e2e: $*" >&2
+	exit 1
+}
+cleanup() {
+	if [ $? != 0 ]; then
+		tail -n 30 "$work"/*.log 2>/dev/null || true
+		k get pods,hpa || true
+		k get events --field-selector type=Warning | tail -n 20 || true
+	fi
+	rm -rf "$work"
+	[ -n "${KEEP:-}" ] || kubectl delete namespace "$namespace" --wait=false >/dev/null
+}
+# await COMMAND... retries for five minutes.
+await() {
+	local deadline=$((SECONDS + 300))
+	until "$@"; do
+		[ $SECONDS -lt $deadline ] || fail "timed out waiting for: $*"
+		sleep 2
+	done
+}
+pods() { k get pods -l "app.kubernetes.io/component in ($1)" "${@:2}"; }
+# fanouts N succeeds if there are exactly N fanout pods and all are ready.
+fanouts() {
+	[ "$(pods fanout -o name | wc -l)" -eq "$1" ] &&
+		[ "$(k get deployment apiary-fanout -o 'jsonpath={.status.readyReplicas}')" = "$1" ]
+}
+connected() {
+	kill -0 "$load" 2>/dev/null || fail "the clients exited"
+	grep -q 'subscribers connected' "$work/load.log"
+}
+
+step "create namespace $namespace in context $(kubectl config current-context)"
+kubectl create namespace "$namespace"
+work=$(mktemp -d)
+trap cleanup EXIT
+kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=restricted
+
+step install
+helm install "${release[@]}" >/dev/null
+helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'
+
+# The clients run in the cluster, because a port forward would end when its gateway is replaced.
+step "start the client pod"
+sed "s|IMAGE|$image|" deploy/k8s/e2e-clients.yaml | k apply -f -
+k wait --for=condition=Ready --timeout=5m pod/clients
+GOOS=linux GOARCH=$(k exec clients -- dpkg --print-architecture) CGO_ENABLED=${CGO_ENABLED:-0} \
+	go build -o "$work/chaos" ./tools/chaos
+k exec -i clients -- sh -c 'cat >/tmp/chaos && chmod +x /tmp/chaos' <"$work/chaos"
+k exec clients -- /service doctor --ingest apiary-ingest-peers:7401
+
+step "connect 300 sockets and wait for the autoscaler to add fanout pods"
+await fanouts 1
+k exec clients -- sh -c 'echo $$ >/tmp/pid; exec /tmp/chaos watch --url ws://chat.example \
+	--connect apiary-gateway:80 --subscribers 300 --private 2 --mixed --seconds 1800' >"$work/load.log" 2>&1 &
+load=$!
+await connected
+await fanouts 3
+k get hpa
+k exec clients -- /service status --ingest apiary-ingest-peers:7401
+
+step "upgrade all seven services"
+services=gateway,ingest,fanout,search,audit,workflow,media
+old=$(pods $services -o name)
+release+=(--set-string defaults.podAnnotations.upgraded=true)
+helm upgrade "${release[@]}" >/dev/null
+# shellcheck disable=SC2086 # one argument per pod
+k wait --for=delete --timeout=5m $old >/dev/null
+
+# Raising the target instead of stopping the clients keeps the removed pods under full load.
+step "raise the target and wait for the autoscaler to remove fanout pods"
+metrics=$(k get hpa apiary-fanout -o 'jsonpath={.spec.metrics}' | sed -E 's/"average(Value|Utilization)":"?[0-9]+/&00/g')
+k patch hpa apiary-fanout --type merge --patch "{\"spec\":{\"metrics\":$metrics}}"
+await fanouts 1
+
+step verify
+helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'
+if pods $services -o 'jsonpath={..restartCount}' | grep -q '[1-9]'; then fail "a container restarted"; fi
+k exec clients -- sh -c 'kill -USR1 $(cat /tmp/pid)'
+wait "$load" || fail "the clients found a problem"
+cat "$work/load.log"

@@ -1,0 +1,244 @@
+// Package monitoring tests the chart's dashboards and alerts with a real Prometheus server, on a
+// local cluster under load.
+package monitoring
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/mixedload"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
+)
+
+const (
+	chartDir     = "charts/apiary/monitoring"
+	awaitTimeout = 3 * time.Minute
+)
+
+// fault is an outage and its expected symptoms.
+type fault struct {
+	name         string
+	inject, heal func() error
+	// alerts lists the only alerts that may fire, in sorted order.
+	alerts []string
+	// diagnosis must appear in the output of "apiary doctor".
+	diagnosis string
+}
+
+type test struct {
+	*local.Cluster
+	prometheus *prometheus
+	bin, disk  string
+	out        io.Writer
+}
+
+// Run starts a high-availability cluster, checks that every dashboard query returns data, and that
+// each fault fires its alerts. It must run as root, to put Postgres on a small file system.
+func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
+	rules, err := os.ReadFile(chartDir + "/rules.yaml")
+	if err != nil {
+		return err
+	}
+	t := &test{bin: cfg.Bin, disk: filepath.Join(cfg.Data, "postgres-1"), out: out}
+	text, err := output(ctx, "mount", "-t", "tmpfs", "-o", "size=256m,mode=0700,X-mount.mkdir", "tmpfs", t.disk)
+	if err != nil {
+		return fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
+	}
+	defer func() { _, _ = output(context.WithoutCancel(ctx), "umount", "--lazy", t.disk) }()
+	cfg.HA, cfg.Environment = true, []string{"APIARY_AUDIT_VERIFY_INTERVAL=20s"}
+	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, t.Close(ctx)) }()
+	if t.prometheus, err = startPrometheus(ctx, cfg.Data, string(rules), t.Plan); err != nil {
+		return err
+	}
+	defer t.prometheus.stop()
+	defer t.startLoad(ctx)()
+
+	queries, err := dashboardQueries(chartDir + "/dashboards")
+	if err != nil {
+		return err
+	}
+	// A rule with a misspelled metric or bucket would never fire.
+	inputs := regexp.MustCompile(`\b(apiary|process)_\w+(\{[^}]*le="[^}]*\})?`).FindAllString(string(rules), -1)
+	if err := t.awaitData(ctx, slices.Concat(queries, inputs)); err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "all %d dashboard queries return data\n", len(queries))
+	faults := t.faults(ctx)
+	for _, f := range faults {
+		if err := t.check(ctx, f); err != nil {
+			return fmt.Errorf("%s: %w", f.name, err)
+		}
+	}
+	fmt.Fprintf(out, "RESULT {\"queries\":%d,\"faults_detected\":%d}\n", len(queries), len(faults))
+	return nil
+}
+
+func (t *test) faults(ctx context.Context) []fault {
+	ballast := filepath.Join(t.disk, "ballast")
+	return []fault{{
+		name:      "stopped audit consumer",
+		inject:    func() error { return t.Leave(ctx, "audit-1") },
+		heal:      func() error { return t.Join(ctx, "audit-1") },
+		alerts:    []string{"ApiaryConsumerLagging:audit", "ApiaryDependencyFailing:audit", "ApiaryServiceDown:audit"},
+		diagnosis: "no response from audit",
+	}, {
+		name:      "NATS quorum loss",
+		inject:    func() error { return errors.Join(t.Leave(ctx, "nats-1"), t.Leave(ctx, "nats-2")) },
+		heal:      func() error { return errors.Join(t.Join(ctx, "nats-1"), t.Join(ctx, "nats-2")) },
+		alerts:    []string{"ApiaryDeliveryStalled", "ApiaryNATSFailing:nats"},
+		diagnosis: "quorum",
+	}, {
+		name:      "full Postgres disk",
+		inject:    func() error { return fill(ballast) },
+		heal:      func() error { return os.Remove(ballast) },
+		alerts:    []string{"ApiaryPostgresFailing:postgres"},
+		diagnosis: "No space left on device",
+	}}
+}
+
+func (t *test) check(ctx context.Context, f fault) error {
+	if err := t.awaitAlerts(ctx, nil); err != nil {
+		return err
+	}
+	start := time.Now()
+	if err := f.inject(); err != nil {
+		return err
+	}
+	if err := t.awaitAlerts(ctx, f.alerts); err != nil {
+		return err
+	}
+	fmt.Fprintf(t.out, "%-24s %6s  %s\n", f.name, time.Since(start).Round(time.Second), strings.Join(f.alerts, " "))
+	if err := await(ctx, func() error { return t.diagnose(ctx, f.diagnosis) }); err != nil {
+		return err
+	}
+	if err := f.heal(); err != nil {
+		return err
+	}
+	return t.awaitAlerts(ctx, nil)
+}
+
+func (t *test) diagnose(ctx context.Context, want string) error {
+	key, err := os.ReadFile(t.Plan.OperatorKey)
+	if err != nil {
+		return err
+	}
+	ingest := t.Plan.Inner[slices.IndexFunc(t.Plan.Inner, func(p topology.Process) bool { return p.Service == "ingest" })]
+	text, err := output(ctx, filepath.Join(t.bin, "apiary"), "doctor", "--ingest", ingest.Address,
+		"--auth.key", strings.TrimSpace(string(key)))
+	if err == nil || !strings.Contains(text, want) {
+		return fmt.Errorf("apiary doctor did not report %q:\n%s", want, text)
+	}
+	return nil
+}
+
+// awaitAlerts waits until exactly the given alerts are firing.
+func (t *test) awaitAlerts(ctx context.Context, want []string) error {
+	return await(ctx, func() error {
+		got, err := t.prometheus.firing(ctx)
+		if err == nil && !slices.Equal(got, want) {
+			return fmt.Errorf("firing alerts are %v, want %v", got, want)
+		}
+		return err
+	})
+}
+
+func (t *test) awaitData(ctx context.Context, queries []string) error {
+	return await(ctx, func() error {
+		queries = slices.DeleteFunc(queries, func(expr string) bool {
+			series, _ := t.prometheus.query(ctx, expr)
+			return len(series) > 0
+		})
+		if len(queries) > 0 {
+			return fmt.Errorf("queries failed or returned no data:\n%s", strings.Join(queries, "\n"))
+		}
+		return nil
+	})
+}
+
+// startLoad generates traffic until stop is called. Errors are expected during the faults.
+func (t *test) startLoad(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	address := t.Plan.Gateways[0].Address
+	var running sync.WaitGroup
+	running.Go(func() { _, _ = mixedload.Run(ctx, ctx.Done(), "localhost", address) })
+	running.Go(func() {
+		for lifecycle.Sleep(ctx, time.Second/2) {
+			_ = chat(ctx, address)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// chat connects, subscribes, and publishes a note that is large enough to need new disk pages.
+func chat(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	key, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return err
+	}
+	c, err := client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: address, Key: key})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	sub, err := c.Subscribe(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Limit: new(1)})
+	if err != nil {
+		return err
+	}
+	noise := make([]byte, 2<<10)
+	_, _ = rand.Read(noise)
+	note := &nostr.Event{Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Content: fmt.Sprintf("note %x", noise)}
+	if err := note.Sign(key); err != nil {
+		return err
+	}
+	if _, err := c.Publish(ctx, note); err != nil {
+		return err
+	}
+	_, err = sub.Next(ctx)
+	return err
+}
+
+// fill creates a file that takes all free space of its file system.
+func fill(path string) error {
+	err := os.WriteFile(path, make([]byte, 256<<20), 0o600)
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil
+	}
+	return errors.Join(errors.New("the disk did not fill up"), err)
+}
+
+func await(ctx context.Context, check func() error) error {
+	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, check() },
+		backoff.WithBackOff(backoff.NewConstantBackOff(time.Second)), backoff.WithMaxElapsedTime(awaitTimeout))
+	return err
+}
+
+func output(ctx context.Context, name string, args ...string) (string, error) {
+	text, err := exec.CommandContext(ctx, name, args...).CombinedOutput() //nolint:gosec // not user input
+	return string(text), err
+}

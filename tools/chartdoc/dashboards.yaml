@@ -1,0 +1,88 @@
+# Source of the Grafana dashboards. See the panel type in dashboards.go, and run "make doc".
+# In an expression, {} selects the current relay and [] is Grafana's rate interval.
+overview:
+  title: Overview
+  panels:
+    - {title: Connections, stat: true, expr: "sum(apiary_gateway_connections{})"}
+    - {title: Events submitted, stat: true, rate: apiary_ingest_events_total}
+    - {title: Live deliveries, stat: true, rate: apiary_gateway_live_deliveries_total}
+    - {title: Failing health checks, stat: true, expr: "sum(1 - apiary_dependency_up{})"}
+    - title: Error budget burn rate
+      help: Averaged over an hour. Above 1, the SLO will be missed. Requires the recording rules.
+      expr: "apiary:slo_burn:rate1h{}"
+      by: slo
+    - {title: Replicas up, expr: "sum by (job) (up{})", by: job}
+    - title: Dependency health
+      help: Share of replicas whose check passes. Run "apiary doctor" to see the cause of a failure.
+      expr: "avg by (dependency) (apiary_dependency_up{})"
+      by: dependency
+      unit: percentunit
+    - {title: Write latency, quantiles: apiary_gateway_event_duration_seconds}
+    - {title: Delivery latency, quantiles: apiary_fanout_commit_to_delivery_seconds}
+    - {title: Read latency, quantiles: apiary_gateway_req_duration_seconds}
+    - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}
+    - {title: Memory of the largest replica, expr: "max by (job) (process_resident_memory_bytes{})", by: job, unit: bytes}
+    - {title: Replicas by version, expr: "count by (service_version) (target_info{})", by: service_version}
+writes:
+  title: Write path
+  panels:
+    - {title: Results sent to clients, rate: apiary_gateway_event_results_total, by: reason}
+    - {title: EVENT to OK, quantiles: apiary_gateway_event_duration_seconds}
+    - {title: Events per ingest replica, rate: apiary_ingest_events_total, by: instance}
+    - {title: Signature verification, quantiles: apiary_ingest_verify_duration_seconds}
+    - {title: Postgres commit, quantiles: apiary_ingest_commit_duration_seconds}
+    - {title: NATS publish, quantiles: apiary_ingest_publish_duration_seconds}
+    - {title: Transactions, rate: apiary_ingest_commit_duration_seconds_count, by: outcome}
+    - {title: Events per transaction, quantiles: apiary_ingest_batch_events, unit: short}
+    - {title: Postgres connections in use, expr: "sum by (job) (pgxpool_acquired_connections{})", by: job}
+    - {title: NATS messages, rate: apiary_bus_published_messages_total, by: outcome}
+    - {title: Outbox rows, expr: "max(apiary_ingest_outbox_backlog_rows{})"}
+    - title: Oldest outbox row
+      help: Grows while stored events cannot reach NATS. They are delivered after it recovers.
+      expr: "max(apiary_ingest_outbox_oldest_age_seconds{})"
+      unit: s
+delivery:
+  title: Delivery
+  panels:
+    - title: Commit to delivery
+      help: Has no samples while delivery is stopped. See the outbox on the write path dashboard.
+      quantiles: apiary_fanout_commit_to_delivery_seconds
+    - {title: Deliveries per gateway, rate: apiary_gateway_live_deliveries_total, by: instance}
+    - {title: Sent to clients, rate: apiary_gateway_sent_bytes_total, unit: Bps}
+    - {title: Connections per gateway, expr: "apiary_gateway_connections{}", by: instance}
+    - {title: Connection attempts, rate: apiary_gateway_upgrades_total, by: outcome}
+    - {title: Closed connections, rate: apiary_gateway_closed_connections_total, by: outcome}
+    - {title: Subscriptions per fanout replica, expr: "apiary_fanout_subscriptions{}", by: instance}
+    - {title: Unconsumed stream messages, expr: "apiary_fanout_pending_messages{}", by: instance}
+    - {title: Queued for gateways, expr: "apiary_fanout_queue_bytes{}", by: instance, unit: bytes}
+    - {title: Matching, quantiles: apiary_fanout_match_duration_seconds}
+    - {title: Events consumed, rate: apiary_fanout_envelopes_total, by: instance}
+    - {title: Subscriptions closed as lagged, rate: apiary_gateway_lagged_subscriptions_total, by: outcome}
+reads:
+  title: Reads
+  panels:
+    - {title: Client messages, rate: apiary_gateway_received_frames_total, by: label}
+    - {title: HTTP API requests, rate: apiary_gateway_http_requests_total, by: outcome}
+    - {title: REQ to EOSE, quantiles: apiary_gateway_req_duration_seconds}
+    - {title: Wait for a query slot, quantiles: apiary_gateway_query_wait_seconds}
+    - {title: Search service calls, rate: apiary_search_request_duration_seconds_count, by: call}
+    - {title: Search service results, rate: apiary_search_request_duration_seconds_count, by: reason}
+    - {title: Filters by plan, rate: apiary_search_query_duration_seconds_count, by: driver}
+    - {title: Filter execution by plan (p99), quantiles: apiary_search_query_duration_seconds, by: driver}
+    - {title: Events per filter, quantiles: apiary_search_rows, unit: short}
+background:
+  title: Background services
+  panels:
+    - {title: Dead letters, stat: true, expr: "sum(max by (consumer) (apiary_ingest_log_dead_letters{}))"}
+    - {title: Corrupt audit logs, stat: true, expr: "max(apiary_audit_corrupt_logs{})"}
+    - {title: Commit log size, stat: true, expr: "max(apiary_ingest_log_size_bytes{})", unit: bytes}
+    - {title: Media stored, stat: true, expr: "max(apiary_media_stored_bytes{})", unit: bytes}
+    - {title: Consumer lag, expr: "max by (consumer) (apiary_ingest_log_consumer_lag_seconds{})", by: consumer, unit: s}
+    - {title: Documents indexed, rate: apiary_search_indexed_documents_total}
+    - {title: Audit entries, rate: apiary_audit_entries_total}
+    - {title: Finished workflow runs, rate: apiary_workflow_runs_total, by: status}
+    - {title: Unfinished workflow runs, expr: "max by (status) (apiary_workflow_unfinished_runs{})", by: status}
+    - {title: Workflow steps (p99), quantiles: apiary_workflow_step_duration_seconds, by: action}
+    - {title: Media requests, rate: apiary_media_request_duration_seconds_count, by: status}
+    - {title: Media uploaded, rate: apiary_media_received_bytes_total, unit: Bps}
+    - {title: Media downloaded, rate: apiary_media_sent_bytes_total, unit: Bps}
