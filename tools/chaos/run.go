@@ -145,6 +145,9 @@ func runScenario(
 	}
 	waitForCatchUp(ctx, log, opts.catchUpTimeout)
 	clients.Close()
+	if s.Load.Resume {
+		opts.logger.InfoContext(ctx, "subscriptions resumed from cursors", slog.Int("count", clients.Resumed()))
+	}
 	if n := clients.Abandoned(); n > 0 {
 		opts.logger.InfoContext(ctx, "some events were never acknowledged", slog.Int("count", n))
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -97,23 +97,28 @@ func TestAPITokens(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, status, fields)
 	}
 
-	// Admins can list and revoke a member's tokens. Other members cannot.
-	call := func(name, method, path string, out any) error {
-		api := client.NewHTTP(client.Config{
-			URL: "ws://" + host, Addr: c.Gateway(0)[len("ws://"):], Key: nostrtest.Key(name),
-		})
-		defer api.Close()
-		return api.Call(t.Context(), method, path, nil, out)
+	connect := func(cfg sdk.Config) *sdk.Client {
+		cfg.URL, cfg.Addr = "http://"+host, c.Gateway(0)[len("ws://"):]
+		client := sdk.New(cfg)
+		t.Cleanup(client.Close)
+		return client
 	}
-	var list apitoken.List
-	require.ErrorContains(t, call("carol", "GET", "/api/tokens?issuer="+reader.Issuer.String(), &list), "only owners")
-	require.NoError(t, call("alice", "GET", "/api/tokens?issuer="+reader.Issuer.String(), &list))
-	require.Len(t, list.Tokens, 3)
-	require.NotZero(t, list.Tokens[1].LastUsedAt)
-	require.Empty(t, list.Tokens[1].Secret)
-	require.Empty(t, list.Tokens[1].Channels)
-	require.ErrorContains(t, call("carol", "DELETE", "/api/tokens/"+reader.ID, &list), "not found")
-	require.NoError(t, call("alice", "DELETE", "/api/tokens/"+reader.ID, &list))
+	events, err := sdk.Collect(connect(sdk.Config{Token: reader.Secret}).Events(t.Context(), byAuthor("bob")))
+	require.NoError(t, err)
+	require.Len(t, events, 1)
+
+	// Admins can list and revoke a member's tokens. Other members cannot.
+	admin, member := connect(sdk.Config{Key: nostrtest.Key("alice")}), connect(sdk.Config{Key: nostrtest.Key("carol")})
+	_, err = member.Tokens(t.Context(), reader.Issuer)
+	require.ErrorContains(t, err, "only owners")
+	list, err := admin.Tokens(t.Context(), reader.Issuer)
+	require.NoError(t, err)
+	require.Len(t, list, 3)
+	require.NotZero(t, list[1].LastUsedAt)
+	require.Empty(t, list[1].Secret)
+	require.Empty(t, list[1].Channels)
+	require.ErrorContains(t, member.RevokeToken(t.Context(), reader.ID), "not found")
+	require.NoError(t, admin.RevokeToken(t.Context(), reader.ID))
 	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)))
 
 	db, err := pgx.Connect(t.Context(), c.DatabaseURL())

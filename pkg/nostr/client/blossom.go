@@ -112,7 +112,9 @@ func (c *HTTPClient) callBlossom(req *http.Request, verb blossom.Verb, hash blos
 
 // doBlossom signs and sends req, and returns the response if it has a 2xx status.
 func (c *HTTPClient) doBlossom(req *http.Request, verb blossom.Verb, hash blossom.Hash) (*http.Response, error) {
-	if c.cfg.Key != nil {
+	if c.cfg.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
+	} else if c.cfg.Key != nil {
 		token, err := c.cfg.BlossomAuthorization(verb, hash)
 		if err != nil {
 			return nil, err

@@ -34,6 +34,9 @@ type Config struct {
 
 	// Key signs authentication events. A client without a key is anonymous.
 	Key *nostr.SecretKey
+	// Token is an API token that authenticates HTTP requests in place of Key. WebSocket connections do
+	// not use it.
+	Token string
 	// AuthTags are added to every authentication event. An agent puts its NIP-OA attestation here.
 	AuthTags nostr.Tags
 

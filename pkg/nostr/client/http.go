@@ -74,7 +74,9 @@ func (c *HTTPClient) Do(ctx context.Context, method, path string, header http.He
 		return Response{}, err
 	}
 	maps.Copy(req.Header, header)
-	if c.cfg.Key != nil {
+	if c.cfg.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.cfg.Token)
+	} else if c.cfg.Key != nil {
 		token, err := c.cfg.Authorization(method, req.URL.String(), body)
 		if err != nil {
 			return Response{}, err

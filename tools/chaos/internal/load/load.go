@@ -63,6 +63,7 @@ type Load struct {
 	running     sync.WaitGroup
 	opened      sync.WaitGroup // subscriptions waiting for their first EOSE
 	published   atomic.Int64   // source of unique event content
+	resumed     atomic.Int64
 	abandoned   atomic.Int64
 }
 
@@ -143,7 +144,11 @@ func (l *Load) Prepare(ctx context.Context) error {
 	}
 	l.topics = append(l.topics, &topic{name: global})
 	for _, s := range l.subscribers {
-		l.running.Go(func() { s.run(runCtx) })
+		run := s.run
+		if l.cfg.Load.Resume {
+			run = s.runSDK
+		}
+		l.running.Go(func() { run(runCtx) })
 	}
 	all := make(chan struct{})
 	go func() {

@@ -62,7 +62,8 @@ func (l *Load) runPublisher(ctx context.Context, n int) error {
 		index := int(number) % len(l.topics)
 		t := l.topics[index]
 		kind := t.kind()
-		if t.name != global && !l.cfg.Restarts && (int(number)/len(l.topics)+index)%ephemeralEvery == 0 {
+		if t.name != global && !l.cfg.Restarts && !l.cfg.Load.Resume &&
+			(int(number)/len(l.topics)+index)%ephemeralEvery == 0 {
 			kind = nostr.KindTyping
 		}
 		inFlight.Go(func() error {
@@ -80,6 +81,10 @@ func (l *Load) publish(ctx context.Context, s *publisher, t *topic, kind nostr.K
 		channel = ""
 	}
 	event, err := l.sign(s.key, kind, channel, content)
+	if err == nil && l.cfg.Load.Resume && event.ID[0]%2 == 0 {
+		event.CreatedAt -= int64(backdate / time.Second)
+		err = event.Sign(s.key)
+	}
 	if err != nil {
 		return err
 	}

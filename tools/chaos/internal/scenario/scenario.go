@@ -54,6 +54,9 @@ type Load struct {
 	Churners int `yaml:"churners"`
 	// Churn is the interval between membership changes in one channel; 500 ms by default.
 	Churn time.Duration `yaml:"churn"`
+	// Resume makes subscribers use the SDK's resumable subscriptions. Half of the events are then
+	// backdated, and none are ephemeral.
+	Resume bool `yaml:"resume"`
 }
 
 // Topics returns the number of channels plus one for the global topic.
