@@ -190,6 +190,7 @@ func TestServe_EndToEnd(t *testing.T) {
 	require.Contains(t, get(t, "http"+strings.TrimPrefix(second.url, "ws")+"/api/join-policy"), "Be kind.")
 	createViaOperatorAPI(t, dir, second.url)
 	joinByPolicy(t, dir, second.url)
+	manageTokens(t, dir, second.url)
 	requireStored(t, dir, second.url)
 	second.stop()
 
