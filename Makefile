@@ -86,6 +86,14 @@ test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work
 
+.PHONY: test-git
+test-git: postgres versitygw ## Test Git hosting and its guide, and compare its speed with git http-backend (COMMITS)
+	@$(MAKE) -s bin/apiary
+	@go run ./tools/walk --bin bin services/docs/how-to/git.md
+	@go run ./tools/pgtmp -- go test -count=1 ./services/media/internal/git
+	@go run ./tools/pgtmp -- go test -count=1 -v ./tools/e2e -run '^TestGit' -git-commits $(or $(COMMITS),2000) | \
+		awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
+
 interop: postgres build nats-server ## Run nostr-tools, NDK and go-nostr against both topologies
 	@tools/interop/run.sh
 
@@ -98,6 +106,7 @@ conformance-local: postgres build nats-server ## Start both topologies and run t
 walkthrough: postgres ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
 	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
+	@go run ./tools/walk --bin bin services/docs/how-to/git.md
 
 bench: postgres build ## Measure throughput and latency (ARGS)
 	@bin/bench $(ARGS)

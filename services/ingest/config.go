@@ -33,6 +33,7 @@ type Config struct {
 	ChannelsPerCommunity      int `help:"Maximum number of channels per community, including archived ones. 0 disables the limit." default:"10000" min:"0" group:"Quotas"`
 	ConversationsPerMember    int `help:"Maximum number of direct message conversations that a member and their agents can start. Owners and admins are exempt. 0 disables the limit." default:"1000" min:"0" group:"Quotas"`
 	ConversationsPerCommunity int `help:"Maximum number of direct message conversations per community. 0 disables the limit." default:"100000" min:"0" group:"Quotas"`
+	RepositoriesPerKey        int `help:"Maximum number of hosted Git repositories that one key can own in a community. 0 disables the limit." default:"100" min:"0" group:"Quotas"`
 	CommunitiesPerOwner       int `help:"Maximum number of communities that one key can own, including archived ones. 0 disables the limit." default:"100" min:"0" group:"Quotas"`
 
 	JoinTerms          string `help:"Terms of use that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" group:"Invites"`

@@ -43,7 +43,10 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.DirectoryService_ReleaseHost_FullMethodName,
 			},
 			"workflow": {ingestv1.RelayService_PublishAsRelay_FullMethodName},
-			"media":    {ingestv1.AgentService_Attest_FullMethodName},
+			"media": {
+				ingestv1.AgentService_Attest_FullMethodName,
+				ingestv1.RelayService_PublishRepositoryState_FullMethodName,
+			},
 			serviceauth.Operator: {
 				ingestv1.DirectoryService_ServiceDesc.ServiceName, statusv1.StatusService_ServiceDesc.ServiceName,
 				ingestv1.HistoryService_ServiceDesc.ServiceName,

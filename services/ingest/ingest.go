@@ -34,6 +34,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
@@ -93,6 +94,7 @@ type Service struct {
 	tokens      *tokens.Server
 	directory   *directory.Store
 	relayKeys   *relaykey.Store
+	repos       *repos.Store
 	verifier    *verify.Pool
 	commits     *commit.Queue
 	ephemerals  *commit.Queue

@@ -63,6 +63,7 @@ func (s *Service) jobs() []job {
 			whileFull(channelPage, s.channels.SignMemberLists),
 			whileFull(channelPage, s.members.SignMemberLists),
 		)},
+		{name: "repository-state", interval: 2 * time.Second, step: whileFull(channelPage, s.repos.PublishOutdated)},
 		{name: "channels", interval: 10 * time.Second, step: sequence(
 			whileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
 			whileFull(channelPage, s.channels.SignSnapshots),
@@ -77,6 +78,7 @@ func (s *Service) jobs() []job {
 			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
 			whileFull(rowPage, s.moderation.ExpireBans),
+			whileFull(rowPage, s.repos.MarkOrphans),
 		)},
 		{name: "commit-log", interval: 5 * time.Second, step: sequence(
 			whileFull(rowPage, s.trimJournal),

@@ -62,6 +62,13 @@ func (r *relayServer) PublishAsRelay(
 	return resp, nil
 }
 
+// PublishRepositoryState implements ingestv1.RelayServiceServer.
+func (r *relayServer) PublishRepositoryState(
+	ctx context.Context, req *ingestv1.PublishRepositoryStateRequest,
+) (*ingestv1.PublishRepositoryStateResponse, error) {
+	return &ingestv1.PublishRepositoryStateResponse{}, r.service.repos.PublishState(ctx, req.GetCommunity(), req.GetName())
+}
+
 // prepare signs and validates a draft, and stores the result in it.
 func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.RelayDraft) (v policy.Verdict) {
 	if r.key == nil {

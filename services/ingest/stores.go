@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
+	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -37,6 +38,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
+	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
 	s.moderation = moderation.New(s.store)
 	s.directory = directory.New(s.store, s.cfg.CommunitiesPerOwner)
@@ -44,6 +46,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.channels.Register(commands)
 	s.members.Register(commands)
 	moderation.Register(commands)
+	s.repos.Register(commands)
 	workflows.Register(commands)
 	return commands
 }

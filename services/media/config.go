@@ -1,6 +1,7 @@
 package media
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/services/media/internal/git"
 	"github.com/apiary-relay/apiary/services/media/internal/server"
 )
 
@@ -20,6 +22,7 @@ type Config struct {
 	CommunityQuota int64           `help:"Maximum total size of a community's files. 0 disables the limit." default:"100GiB" type:"size" min:"0"`
 	SpoolSize      int64           `help:"Maximum disk space for uploads in progress, in the data directory of each replica." default:"10GiB" type:"size" advanced:""`
 	S3             objstore.Config `embed:"" prefix:"s3."`
+	Git            git.Config      `embed:"" prefix:"git."`
 }
 
 // maxRedirectTTL is the longest validity of a signed URL that S3 accepts.
@@ -44,5 +47,5 @@ func (c *Config) Validate() error {
 			return fmt.Errorf("allow-types and deny-types take patterns such as image/png or image/*, not %q", pattern)
 		}
 	}
-	return config.CheckRanges(c)
+	return cmp.Or(config.CheckRanges(c), c.Git.Validate())
 }

@@ -15,7 +15,7 @@ const Role = "apiary_media"
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
 		Name:        "media",
-		Summary:     "Stores and serves files over the Blossom protocol.",
+		Summary:     "Stores and serves files (Blossom) and Git repositories.",
 		Config:      cfg,
 		Database:    boot.Database{Role: Role},
 		Peers:       []string{"ingest"},
@@ -24,6 +24,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Agents: ingestv1.NewAgentServiceClient(env.Peers["ingest"]),
+				Relay:   ingestv1.NewRelayServiceClient(env.Peers["ingest"]),
 				DataDir: env.DataDir, Log: env.Log, Meter: env.Meter,
 			})
 			if err != nil {

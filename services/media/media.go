@@ -2,7 +2,8 @@
 // directory or an S3 bucket, and serves them through the gateway.
 //
 // An upload passes through the internal packages in this order: server authorizes it, spool
-// receives and hashes it, inspect validates it, and catalog stores it.
+// receives and hashes it, inspect validates it, and catalog stores it. Package git serves Git
+// repositories from the same storage.
 package media
 
 import (
@@ -12,6 +13,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,19 +27,23 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/git"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
+	"github.com/apiary-relay/apiary/services/media/internal/members"
 	"github.com/apiary-relay/apiary/services/media/internal/server"
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 
-// collectInterval is the delay between garbage collections.
-const collectInterval = 30 * time.Second
+// jobInterval is the delay between runs of a maintenance job.
+const jobInterval = 30 * time.Second
 
 // Deps holds the service's dependencies. All are required.
 type Deps struct {
 	// DB is a pool on the primary that uses Role.
 	DB     *pgxpool.Pool
 	Agents ingestv1.AgentServiceClient
-	// DataDir holds uploads in progress and, without an S3 bucket, the stored files.
+	Relay  ingestv1.RelayServiceClient
+	// DataDir holds uploads in progress, the Git cache and, without an S3 bucket, the stored files.
 	DataDir string
 	Log     *slog.Logger
 	Meter   metric.Meter
@@ -45,10 +51,10 @@ type Deps struct {
 
 // Service is one replica of the media service.
 type Service struct {
-	http.Handler
-
+	blobs           http.Handler
 	log             *slog.Logger
 	catalog         *catalog.Catalog
+	git             *git.Server
 	stored, garbage metric.Int64Gauge
 }
 
@@ -67,32 +73,57 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s := &Service{log: deps.Log, catalog: &catalog.Catalog{
 		DB: deps.DB, Objects: objects, KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota,
+		MaxRepositorySize: cfg.Git.MaxRepoSize,
 	}}
-	var errs [3]error
-	s.Handler, errs[0] = server.New(cfg.Config, server.Deps{
-		Catalog: s.catalog, Spool: uploads, Agents: deps.Agents, Log: deps.Log, Meter: deps.Meter,
+	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.CacheSize, s.catalog)
+	if err != nil {
+		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
+	}
+	checker := members.New(s.catalog, deps.Agents)
+	var errs [4]error
+	s.blobs, errs[0] = server.New(cfg.Config, server.Deps{
+		Catalog: s.catalog, Spool: uploads, Members: checker, Log: deps.Log, Meter: deps.Meter,
 	})
 	s.stored, errs[1] = deps.Meter.Int64Gauge("apiary_media_stored", metric.WithUnit("By"),
 		metric.WithDescription("Bytes counted against community quotas in the whole cluster."))
 	s.garbage, errs[2] = deps.Meter.Int64Gauge("apiary_media_garbage_objects",
 		metric.WithDescription("Deleted or uncommitted objects in the whole cluster."))
+	s.git, errs[3] = git.New(cfg.Git, git.Deps{
+		Catalog: s.catalog, Cache: cache, Members: checker, Relay: deps.Relay, Log: deps.Log, Meter: deps.Meter,
+	})
 	return s, errors.Join(errs[:]...)
 }
 
-// Run processes purges and collects garbage until ctx is done. It implements lifecycle.Service.
+// ServeHTTP handles a request that the gateway has forwarded.
+func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/git/") {
+		s.git.ServeHTTP(w, r)
+	} else {
+		s.blobs.ServeHTTP(w, r)
+	}
+}
+
+// Run processes purges and runs maintenance jobs until ctx is done. It implements
+// lifecycle.Service.
 func (s *Service) Run(ctx context.Context, ready func()) error {
+	defer s.git.Cache.Close()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			if err := panics.Catch(ctx, s.log, func() error { return s.collect(ctx) }); err != nil && ctx.Err() == nil {
-				s.log.LogAttrs(ctx, slog.LevelWarn, "garbage collection failed", slog.Any(telemetry.KeyError, err))
-			}
-			lifecycle.Sleep(ctx, collectInterval)
-		}
-	})
+	wg.Go(func() { s.runJob(ctx, "garbage", s.collect) })
+	wg.Go(func() { s.runJob(ctx, "deleted-repositories", s.catalog.DeleteOrphans) })
+	wg.Go(func() { s.runJob(ctx, "repack", s.git.Maintain) })
 	purges := &commitlog.Consumer{Name: "media", DB: s.catalog.DB, Log: s.log, Purge: s.catalog.Purge}
 	return purges.Run(ctx, ready)
+}
+
+func (s *Service) runJob(ctx context.Context, name string, job func(context.Context) error) {
+	for ctx.Err() == nil {
+		if err := panics.Catch(ctx, s.log, func() error { return job(ctx) }); err != nil && ctx.Err() == nil {
+			s.log.LogAttrs(ctx, slog.LevelWarn, "maintenance job failed, retrying",
+				slog.String("job", name), slog.Any(telemetry.KeyError, err))
+		}
+		lifecycle.Sleep(ctx, jobInterval)
+	}
 }
 
 func (s *Service) collect(ctx context.Context) error {

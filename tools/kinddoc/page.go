@@ -22,7 +22,7 @@ func page() []byte {
 	for _, row := range kind.All() {
 		for _, cell := range []string{
 			kindRange(row), row.Name, row.Description, row.Source, classes[row.Class], scopes[row.Scope],
-			senders[row.Sender], readers[row.Readers], constraints[row.Constraint], describeShape(row.Shape),
+			describeSender(row.Rules), readers[row.Readers], constraints[row.Constraint], describeShape(row.Shape),
 			describeAge(row.MaxAge), flagLetters(row.Rules),
 		} {
 			b.WriteString("| ")
@@ -64,6 +64,13 @@ func describeShape(f kind.Shape) string {
 		parts = append(parts, "encrypted")
 	}
 	return strings.Join(parts, ", ")
+}
+
+func describeSender(r kind.Rules) string {
+	if r.CommandTag != "" {
+		return "command with `" + r.CommandTag + "`"
+	}
+	return senders[r.Sender]
 }
 
 // flagLetters returns the contents of the Flags column.

@@ -96,6 +96,8 @@ type Rules struct {
 	Readers    Readers
 	Constraint Constraint
 	Shape      Shape
+	// CommandTag, if set, names a tag that makes an otherwise ordinary event a command.
+	CommandTag string
 	// MaxAge is how old a new event may be, in addition to the tolerated clock skew, or AnyAge.
 	MaxAge time.Duration
 	// Searchable kinds are added to the full-text index (NIP-50).
@@ -126,6 +128,15 @@ type Info struct {
 
 // Of returns the rules for k in constant time.
 func Of(k nostr.Kind) Rules { return rules[index[k]] }
+
+// RepositoryChannelTag asks the relay to host an announced Git repository for a channel's members.
+const RepositoryChannelTag = "buzz-channel"
+
+// IsCommand reports whether the relay executes ev as a command.
+func IsCommand(ev *nostr.Event) bool {
+	r := Of(ev.Kind)
+	return r.Sender == Command || r.CommandTag != "" && ev.Tags.Count(r.CommandTag) > 0
+}
 
 // All returns a copy of the registry in ascending order of kind.
 func All() []Info { return slices.Clone(rows) }

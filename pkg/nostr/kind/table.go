@@ -367,12 +367,9 @@ var standardKinds = []Info{
 	},
 	{
 		First: nostr.KindGitRepository, Name: "GitRepository", Description: "repository announcement", Source: "NIP-34",
-		Rules: Rules{Scope: Global},
+		Rules: Rules{Scope: Global, CommandTag: RepositoryChannelTag},
 	},
-	{
-		First: nostr.KindGitState, Name: "GitState", Description: "repository state", Source: "NIP-34",
-		Rules: Rules{Scope: Global},
-	},
+	{First: nostr.KindGitState, Name: "GitState", Description: "repository state", Source: "NIP-34"},
 	{
 		First: nostr.KindWorkflow, Name: "Workflow", Description: "workflow definition",
 		Rules: Rules{Scope: Channel, Sender: Command},

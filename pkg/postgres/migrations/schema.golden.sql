@@ -170,6 +170,21 @@ CREATE FUNCTION media.lock_community(community bigint) RETURNS void
     INSERT INTO media.communities AS c VALUES (community) ON CONFLICT (id) DO UPDATE SET blobs = c.blobs WHERE false
 $$;
 
+CREATE FUNCTION media.pack_changed() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    IF TG_OP = 'INSERT' THEN
+        UPDATE media.communities SET bytes = bytes + NEW.size WHERE id = NEW.community_id;
+    ELSE
+        UPDATE media.communities SET bytes = bytes - OLD.size WHERE id = OLD.community_id;
+        -- The delay lets a fetch that has read the row download the pack.
+        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 hour');
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION media.upload_changed() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -946,6 +961,51 @@ CREATE VIEW media.live_blobs AS
           WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))
          OFFSET 0));
 
+CREATE TABLE media.packs (
+    community_id bigint NOT NULL,
+    repository text NOT NULL COLLATE pg_catalog."C",
+    object_key text NOT NULL,
+    size bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    pack_size bigint NOT NULL
+);
+
+CREATE TABLE media.repositories (
+    community_id bigint NOT NULL,
+    name text NOT NULL COLLATE pg_catalog."C",
+    owner bytea NOT NULL,
+    channel_id bigint NOT NULL,
+    announcement bytea NOT NULL,
+    rules jsonb NOT NULL,
+    head text DEFAULT 'refs/heads/main'::text NOT NULL,
+    refs jsonb DEFAULT '{}'::jsonb NOT NULL,
+    pusher bytea NOT NULL,
+    state_key bytea,
+    repack_at timestamp with time zone,
+    orphaned_at timestamp with time zone,
+    CONSTRAINT repositories_owner_check CHECK ((octet_length(owner) = 32))
+);
+
+CREATE VIEW media.repository_members AS
+ SELECT r.community_id,
+    r.name,
+    m.pubkey,
+    ch.h,
+    (ch.archived_at IS NOT NULL) AS archived,
+        CASE
+            WHEN ((m.pubkey = r.owner) OR (m.pubkey = ( SELECT a.owner
+               FROM ingest.agents a
+              WHERE ((a.community_id = r.community_id) AND (a.pubkey = r.owner))))) THEN 'owner'::text
+            ELSE m.role
+        END AS role
+   FROM ((media.repositories r
+     JOIN ingest.channels ch ON (((ch.community_id = r.community_id) AND (ch.id = r.channel_id))))
+     JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = r.channel_id))))
+  WHERE (EXISTS ( SELECT
+           FROM ingest.event_ids e
+          WHERE ((e.community_id = r.community_id) AND (e.id = r.announcement))
+         OFFSET 0));
+
 CREATE TABLE public.apiary_migrations (
     id integer NOT NULL,
     version_id bigint NOT NULL,
@@ -1306,6 +1366,12 @@ ALTER TABLE ONLY media.garbage
 ALTER TABLE ONLY media.key_usage
     ADD CONSTRAINT key_usage_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY media.packs
+    ADD CONSTRAINT packs_pkey PRIMARY KEY (community_id, repository, object_key);
+
+ALTER TABLE ONLY media.repositories
+    ADD CONSTRAINT repositories_pkey PRIMARY KEY (community_id, name);
+
 ALTER TABLE ONLY media.uploads
     ADD CONSTRAINT uploads_pkey PRIMARY KEY (community_id, sha256, pubkey);
 
@@ -1448,6 +1514,12 @@ CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
 CREATE INDEX garbage_due ON media.garbage USING btree (due_at);
 
+CREATE INDEX repositories_owner ON media.repositories USING btree (owner, community_id);
+
+CREATE INDEX repositories_repack ON media.repositories USING btree (repack_at) WHERE (repack_at IS NOT NULL);
+
+CREATE INDEX repositories_state ON media.repositories USING btree (state_key);
+
 CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, uploaded_at, sha256);
 
 CREATE INDEX documents_author ON search.documents USING btree (pubkey, community_id, created_at);
@@ -1507,6 +1579,8 @@ ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_communit
 ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW EXECUTE FUNCTION media.blob_changed();
+
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW EXECUTE FUNCTION media.pack_changed();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW EXECUTE FUNCTION media.upload_changed();
 
@@ -1584,6 +1658,9 @@ ALTER TABLE ONLY media.blobs
 
 ALTER TABLE ONLY media.blocked
     ADD CONSTRAINT blocked_community_id_fkey FOREIGN KEY (community_id) REFERENCES media.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY media.packs
+    ADD CONSTRAINT packs_community_id_repository_fkey FOREIGN KEY (community_id, repository) REFERENCES media.repositories(community_id, name) ON DELETE CASCADE;
 
 ALTER TABLE ONLY media.uploads
     ADD CONSTRAINT uploads_community_id_sha256_fkey FOREIGN KEY (community_id, sha256) REFERENCES media.blobs(community_id, sha256);
@@ -1668,6 +1745,8 @@ GRANT ALL ON FUNCTION media.block_blob(community bigint, hash bytea) TO apiary_i
 
 REVOKE ALL ON FUNCTION media.lock_community(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
+
+REVOKE ALL ON FUNCTION media.pack_changed() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
 
@@ -1870,6 +1949,13 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_uploads TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_blobs TO apiary_media;
 GRANT SELECT ON TABLE media.live_blobs TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE ON TABLE media.packs TO apiary_media;
+
+GRANT SELECT,DELETE,UPDATE ON TABLE media.repositories TO apiary_media;
+GRANT SELECT,INSERT,UPDATE ON TABLE media.repositories TO apiary_ingest;
+
+GRANT SELECT ON TABLE media.repository_members TO apiary_media;
 
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
@@ -27,6 +28,7 @@ type Commands struct {
 	Client    clientcmd.Commands   `cmd:"" help:"Read and publish events as a Nostr client."`
 	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
 	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
+	Git       gitcmd.Commands      `cmd:"" help:"Manage hosted Git repositories."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`

@@ -269,7 +269,7 @@ func (s *syncer) push(ctx context.Context, have map[nostr.ID]bool) (*pushResult,
 		}
 		_ = bar.Add(1)
 		rules := kind.Of(ev.Kind)
-		if rules.Sender == kind.Relay || rules.Sender == kind.Command || ev.Tags.Count("-") > 0 ||
+		if rules.Sender == kind.Relay || kind.IsCommand(ev) || ev.Tags.Count("-") > 0 ||
 			channel != "" && !scoped || rules.Readers != kind.Public && len(s.filter.Kinds) == 0 {
 			result.Withheld++
 			return nil

@@ -74,6 +74,8 @@ const (
 
 	ReportResolved Action = "report.resolved"
 
+	RepositorySaved Action = "repository.saved"
+
 	TokenCreated Action = "token.created"
 	TokenRevoked Action = "token.revoked"
 

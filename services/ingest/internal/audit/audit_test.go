@@ -132,6 +132,11 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		},
 		{nostr.KindGrantApproval, "owner", tags{tag("d", nostr.ID{1}.String())}, `approval.granted` + approvalObject},
 		{nostr.KindDenyApproval, "owner", tags{tag("d", nostr.ID{2}.String())}, `approval.denied` + approvalObject},
+		{
+			nostr.KindGitRepository, "owner",
+			tags{tag("d", "site"), tag("buzz-channel", "hall")},
+			`repository.saved repository:site #hall`,
+		},
 		{nostr.KindDeleteGroup, "owner", tags{hall}, `channel.deleted channel:hall #hall`},
 
 		{nostr.KindOpenConversation, "bob", tags{storetest.P("owner")}, `conversation.opened channel:` + dm + ` #` + dm},

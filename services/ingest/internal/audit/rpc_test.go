@@ -44,6 +44,8 @@ var unaudited = map[string]string{
 	"SignOverlays":     "stateless",
 	"ReportSessions":   "presence is ephemeral",
 	"ConsumeToken":     "replay protection; the authenticated request is audited instead",
+
+	"PublishRepositoryState": "media audits the push",
 }
 
 // rpcCall is a server method bound to a request.

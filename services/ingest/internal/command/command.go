@@ -2,8 +2,8 @@
 // change state, such as adding a member. It executes in the transaction of its batch.
 //
 // To add a kind, write a Handler in the feature's package and pass it to Register. The kind's row
-// in pkg/nostr/kind must have Sender set to Command. That row also determines whether the event is
-// stored and whether it needs an h tag.
+// in pkg/nostr/kind must have Sender set to Command, or a CommandTag. That row also determines
+// whether the event is stored and whether it needs an h tag.
 //
 // The caller of Execute has already handled locking, bans, timeouts, closed communities, duplicates
 // and stale versions of addressable commands. Channel access is the handler's responsibility.
@@ -79,7 +79,7 @@ func Register[P any](r *Registry, h Handler[P]) {
 
 func (h Handler[P]) validate(r *Registry) error {
 	switch rules := kind.Of(h.Kind); {
-	case rules.Sender != kind.Command:
+	case rules.Sender != kind.Command && rules.CommandTag == "":
 		return errors.New("pkg/nostr/kind does not list it as a command")
 	case r.Supports(h.Kind):
 		return errors.New("already registered")

@@ -27,7 +27,7 @@ var checks = []func(*Candidate, Limits, time.Time) Verdict{
 	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkContent(c.Event.Content, l.Content) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkAuthor() },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkWorkflowTag() },
-	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event.Kind, l.Commands) },
+	func(c *Candidate, l Limits, _ time.Time) Verdict { return checkSupported(c.Event, l.Commands) },
 	func(c *Candidate, _ Limits, now time.Time) Verdict { return c.checkExpiry(now) },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return c.checkChannel() },
 	func(c *Candidate, _ Limits, _ time.Time) Verdict { return checkAddress(c.Event) },
@@ -103,7 +103,7 @@ func (c *Candidate) checkAuthor() Verdict {
 		return Verdict{}
 	case isProtected(c.Event.Tags):
 		return Protected
-	case kind.Of(c.Event.Kind).Sender == kind.Command, c.Event.Kind == nostr.KindPresence:
+	case kind.IsCommand(c.Event), c.Event.Kind == nostr.KindPresence:
 		return c.wrongSender()
 	}
 	c.Forwarded = c.isAnonymous() || !c.Event.Kind.IsGiftWrap()

@@ -64,11 +64,11 @@ const (
 
 // checkSupported rejects commands without a handler. Storing one with OK true would imply that it
 // was executed.
-func checkSupported(k nostr.Kind, commands CommandParser) Verdict {
-	if kind.Of(k).Sender != kind.Command || commands != nil && commands.Supports(k) {
+func checkSupported(ev *nostr.Event, commands CommandParser) Verdict {
+	if !kind.IsCommand(ev) || commands != nil && commands.Supports(ev.Kind) {
 		return Verdict{}
 	}
-	return Verdict{fault.Unsupported, fmt.Sprintf("kind %d is not supported", k)}
+	return Verdict{fault.Unsupported, fmt.Sprintf("kind %d is not supported", ev.Kind)}
 }
 
 // singleTags are the tags of which commands read only one. A second one would be ignored.
@@ -81,7 +81,7 @@ var singleTags = []string{
 // parseCommand sets c.Command if the event is a command.
 func (c *Candidate) parseCommand(commands CommandParser, now time.Time) (v Verdict) {
 	switch {
-	case kind.Of(c.Event.Kind).Sender != kind.Command:
+	case !kind.IsCommand(c.Event):
 		return Verdict{}
 	case !c.IsStored():
 		v = checkTime(c.Event.CreatedAt, commandWindow, now)

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -49,6 +50,7 @@ type Fixture struct {
 	Members    *membership.Store
 	Moderation *moderation.Store
 	Directory  *directory.Store
+	Repos      *repos.Store
 
 	pool *pgxpool.Pool
 	cfg  Config
@@ -72,20 +74,22 @@ func (f *Fixture) build() {
 	f.Members = membership.New(f.Events, f.cfg.JoinPolicy)
 	f.Moderation = moderation.New(f.Events)
 	f.Directory = directory.New(f.Events, f.cfg.MaxOwned)
-	register(f.Commands, f.Channels, f.Members)
+	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
+	register(f.Commands, f.Channels, f.Members, f.Repos)
 }
 
-func register(r *command.Registry, channels *channel.Store, members *membership.Store) {
+func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
 	channels.Register(r)
 	members.Register(r)
 	moderation.Register(r)
+	repositories.Register(r)
 	workflows.Register(r)
 }
 
 // Parser returns a parser for all commands. It needs no database.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
-	register(r, channel.New(nil, channel.Config{}), membership.New(nil, nil))
+	register(r, channel.New(nil, channel.Config{}), membership.New(nil, nil), &repos.Store{})
 	return r
 }
 

@@ -23,6 +23,8 @@ SELECT access <> 'closed' OR EXISTS (SELECT FROM ingest.effective_members WHERE 
 FROM ingest.communities WHERE id = $1 AND archived_at IS NULL`
 )
 
+var errTimedOut = fault.New(fault.Restricted, "you are timed out in this community")
+
 // Access is a user's current status in a community.
 type Access struct {
 	Member    bool // true for every key in an open community
@@ -68,7 +70,7 @@ func (a Access) CheckUpload(signedAt int64) error {
 	case err != nil:
 		return err
 	case a.timedOut:
-		return fault.New(fault.Restricted, "you are timed out in this community")
+		return errTimedOut
 	case a.vanishedUntil != nil && signedAt <= *a.vanishedUntil:
 		return fault.New(fault.Blocked, "the token predates your request to vanish")
 	}

@@ -1,6 +1,6 @@
-// Package catalog stores blobs: their metadata, uploaders and quotas in Postgres, and their bytes
-// in an object store. A blob is visible only after its bytes are durable, and a crash at any point
-// leaves nothing that garbage collection cannot find.
+// Package catalog stores blobs and Git repositories: their metadata and quotas in Postgres, and
+// their bytes in an object store. Data is visible only after its bytes are durable, and a crash at
+// any point leaves nothing that garbage collection cannot find.
 package catalog
 
 import (
@@ -31,6 +31,8 @@ type Catalog struct {
 	Objects objstore.Store
 	// KeyQuota and CommunityQuota limit the stored bytes. Zero is unlimited.
 	KeyQuota, CommunityQuota int64
+	// MaxRepositorySize limits the stored bytes of a Git repository.
+	MaxRepositorySize int64
 }
 
 // User is a key in a community.

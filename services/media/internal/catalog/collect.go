@@ -33,6 +33,10 @@ DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(
 	sqlPurgeCommunity = `
 DELETE FROM media.uploads WHERE ctid = ANY (ARRAY(SELECT ctid FROM media.uploads WHERE community_id = $1 LIMIT $2))`
 
+	sqlPurgeRepository = `
+DELETE FROM media.repositories
+WHERE community_id = $1 AND name = (SELECT min(name) FROM media.repositories WHERE community_id = $1)`
+
 	sqlDeleteCommunity = `
 DELETE FROM media.communities WHERE id = $1 AND blobs = 0
     AND ($2 OR NOT EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND deleting_at IS NULL))`
@@ -72,6 +76,11 @@ func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 		sql, args = sqlPurgeUser, append(args, p.PubKey[:], p.Until)
 	}
 	err = c.locked(ctx, p.Community, func(tx pgx.Tx) error {
+		if p.PubKey == nil { // a vanished user's repositories become orphans instead
+			if tag, err := tx.Exec(ctx, sqlPurgeRepository, p.Community); err != nil || tag.RowsAffected() > 0 {
+				return err
+			}
+		}
 		tag, err := tx.Exec(ctx, sql, args...)
 		if done = tag.RowsAffected() < batchSize; err != nil || !done {
 			return err

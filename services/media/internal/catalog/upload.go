@@ -113,10 +113,7 @@ func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, th
 	defer cancel()
 	// Keys are never reused, so collecting a deleted copy cannot race with a new upload.
 	b.ObjectKey = fmt.Sprintf("blobs/%d/%x/%s.%s", u.Community, b.Hash[:1], b.Hash, rand.Text())
-	err := postgres.InTx(ctx, c.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlReserve, b.ObjectKey, reservationTTL)
-		return err
-	})
+	err := c.reserve(ctx, b.ObjectKey)
 	if err != nil {
 		return err
 	}
@@ -130,13 +127,21 @@ func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, th
 	return nil
 }
 
-// Discard ends the reservation of a blob whose Write succeeded and whose Commit failed, because no
+// reserve records an object before it is written, so that it is collected after a crash.
+func (c *Catalog) reserve(ctx context.Context, objectKey string) error {
+	return postgres.InTx(ctx, c.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, sqlReserve, objectKey, reservationTTL)
+		return err
+	})
+}
+
+// Discard ends the reservation of an object that was written but failed to commit, because no
 // quota covers its bytes. It has no effect if the commit took effect after all.
-func (c *Catalog) Discard(ctx context.Context, b Blob) {
+func (c *Catalog) Discard(ctx context.Context, objectKey string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
 	// If this fails, the reservation still expires.
-	_, _ = c.DB.Exec(ctx, `UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`, b.ObjectKey)
+	_, _ = c.DB.Exec(ctx, `UPDATE media.garbage SET due_at = now() WHERE object_key = $1 AND NOT collecting`, objectKey)
 }
 
 // Commit makes b visible as an upload by u, and sets b.UploadedAt. b must come from Write or

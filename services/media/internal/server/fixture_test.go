@@ -30,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/members"
 	"github.com/apiary-relay/apiary/services/media/internal/server"
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
@@ -90,7 +91,9 @@ func (f *fixture) start() {
 	log := slog.New(slog.NewTextHandler(f.Output(), nil))
 	uploads, err := spool.New(f.dir+"/spool", cmp.Or(f.spoolSize, 1<<30))
 	require.NoError(f, err)
-	handler, err := server.New(f.cfg, server.Deps{Catalog: f.catalog, Spool: uploads, Log: log, Meter: noop.Meter{}})
+	handler, err := server.New(f.cfg, server.Deps{
+		Catalog: f.catalog, Spool: uploads, Log: log, Meter: noop.Meter{}, Members: members.New(f.catalog, nil),
+	})
 	require.NoError(f, err)
 	backend := httptest.NewServer(handler)
 	f.Cleanup(backend.Close)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -22,9 +21,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/inspect"
+	"github.com/apiary-relay/apiary/services/media/internal/members"
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 
@@ -44,12 +43,12 @@ type Config struct {
 type Deps struct {
 	Catalog *catalog.Catalog
 	Spool   *spool.Spool
-	Agents  ingestv1.AgentServiceClient
+	Members *members.Checker
 	Log     *slog.Logger
 	Meter   metric.Meter
 }
 
-// maxRateLimitKeys is the number of clients that each rate limiter tracks.
+// maxRateLimitKeys is the number of clients that the rate limiter tracks.
 const maxRateLimitKeys = 1 << 16
 
 type server struct {
@@ -60,7 +59,6 @@ type server struct {
 	mirrorClient *http.Client
 	slots        *uploadSlots
 	uploadRate   *limit.Keyed[catalog.User]
-	attestRate   *limit.Keyed[netip.Prefix]
 
 	requests       metric.Float64Histogram
 	sent, received metric.Int64Counter
@@ -83,7 +81,6 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 			minShareBytes: 2 * cfg.MaxBlobSize, // stripping metadata makes a copy
 		},
 		uploadRate: limit.NewKeyed[catalog.User](float64(cfg.UploadRate)/60, cfg.UploadRate, maxRateLimitKeys),
-		attestRate: limit.NewKeyed[netip.Prefix](attestsPerMinute/60.0, attestsPerMinute, maxRateLimitKeys),
 	}
 	mux := http.NewServeMux()
 	for pattern, h := range s.routes() {

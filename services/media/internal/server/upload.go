@@ -196,7 +196,7 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 		return b, err
 	}
 	if err = s.Catalog.Commit(ctx, u.User, &b, u.signedAt); err != nil && created {
-		s.Catalog.Discard(ctx, b)
+		s.Catalog.Discard(ctx, b.ObjectKey)
 	}
 	return b, err
 }

@@ -28,6 +28,7 @@ var owner = nostrtest.PubKey("owner")
 // fixture drives an engine one transition at a time, without starting River. It also acts as
 // ingest.
 type fixture struct {
+	ingestv1.RelayServiceClient // only PublishAsRelay is implemented
 	*testing.T
 	*Engine
 	admin *pgxpool.Pool

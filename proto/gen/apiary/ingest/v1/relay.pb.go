@@ -270,6 +270,98 @@ func (x *RelayResult) GetMessage() string {
 	return ""
 }
 
+// PublishRepositoryStateRequest identifies a repository.
+type PublishRepositoryStateRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// name is the d tag of the repository's announcement.
+	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishRepositoryStateRequest) Reset() {
+	*x = PublishRepositoryStateRequest{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishRepositoryStateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishRepositoryStateRequest) ProtoMessage() {}
+
+func (x *PublishRepositoryStateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishRepositoryStateRequest.ProtoReflect.Descriptor instead.
+func (*PublishRepositoryStateRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PublishRepositoryStateRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *PublishRepositoryStateRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// PublishRepositoryStateResponse is empty.
+type PublishRepositoryStateResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PublishRepositoryStateResponse) Reset() {
+	*x = PublishRepositoryStateResponse{}
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PublishRepositoryStateResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PublishRepositoryStateResponse) ProtoMessage() {}
+
+func (x *PublishRepositoryStateResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_relay_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PublishRepositoryStateResponse.ProtoReflect.Descriptor instead.
+func (*PublishRepositoryStateResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_relay_proto_rawDescGZIP(), []int{5}
+}
+
 var File_apiary_ingest_v1_relay_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
@@ -292,9 +384,14 @@ const file_apiary_ingest_v1_relay_proto_rawDesc = "" +
 	"\vRelayResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2s\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\"Q\n" +
+	"\x1dPublishRepositoryStateRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\" \n" +
+	"\x1ePublishRepositoryStateResponse2\xf0\x01\n" +
 	"\fRelayService\x12c\n" +
-	"\x0ePublishAsRelay\x12'.apiary.ingest.v1.PublishAsRelayRequest\x1a(.apiary.ingest.v1.PublishAsRelayResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
+	"\x0ePublishAsRelay\x12'.apiary.ingest.v1.PublishAsRelayRequest\x1a(.apiary.ingest.v1.PublishAsRelayResponse\x12{\n" +
+	"\x16PublishRepositoryState\x12/.apiary.ingest.v1.PublishRepositoryStateRequest\x1a0.apiary.ingest.v1.PublishRepositoryStateResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
 	file_apiary_ingest_v1_relay_proto_rawDescOnce sync.Once
@@ -308,24 +405,28 @@ func file_apiary_ingest_v1_relay_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_relay_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_apiary_ingest_v1_relay_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_apiary_ingest_v1_relay_proto_goTypes = []any{
-	(*PublishAsRelayRequest)(nil),  // 0: apiary.ingest.v1.PublishAsRelayRequest
-	(*RelayDraft)(nil),             // 1: apiary.ingest.v1.RelayDraft
-	(*PublishAsRelayResponse)(nil), // 2: apiary.ingest.v1.PublishAsRelayResponse
-	(*RelayResult)(nil),            // 3: apiary.ingest.v1.RelayResult
-	(*OverlayTag)(nil),             // 4: apiary.ingest.v1.OverlayTag
-	(v1.Reason)(0),                 // 5: apiary.common.v1.Reason
+	(*PublishAsRelayRequest)(nil),          // 0: apiary.ingest.v1.PublishAsRelayRequest
+	(*RelayDraft)(nil),                     // 1: apiary.ingest.v1.RelayDraft
+	(*PublishAsRelayResponse)(nil),         // 2: apiary.ingest.v1.PublishAsRelayResponse
+	(*RelayResult)(nil),                    // 3: apiary.ingest.v1.RelayResult
+	(*PublishRepositoryStateRequest)(nil),  // 4: apiary.ingest.v1.PublishRepositoryStateRequest
+	(*PublishRepositoryStateResponse)(nil), // 5: apiary.ingest.v1.PublishRepositoryStateResponse
+	(*OverlayTag)(nil),                     // 6: apiary.ingest.v1.OverlayTag
+	(v1.Reason)(0),                         // 7: apiary.common.v1.Reason
 }
 var file_apiary_ingest_v1_relay_proto_depIdxs = []int32{
 	1, // 0: apiary.ingest.v1.PublishAsRelayRequest.drafts:type_name -> apiary.ingest.v1.RelayDraft
-	4, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
+	6, // 1: apiary.ingest.v1.RelayDraft.tags:type_name -> apiary.ingest.v1.OverlayTag
 	3, // 2: apiary.ingest.v1.PublishAsRelayResponse.results:type_name -> apiary.ingest.v1.RelayResult
-	5, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
+	7, // 3: apiary.ingest.v1.RelayResult.reason:type_name -> apiary.common.v1.Reason
 	0, // 4: apiary.ingest.v1.RelayService.PublishAsRelay:input_type -> apiary.ingest.v1.PublishAsRelayRequest
-	2, // 5: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
-	5, // [5:6] is the sub-list for method output_type
-	4, // [4:5] is the sub-list for method input_type
+	4, // 5: apiary.ingest.v1.RelayService.PublishRepositoryState:input_type -> apiary.ingest.v1.PublishRepositoryStateRequest
+	2, // 6: apiary.ingest.v1.RelayService.PublishAsRelay:output_type -> apiary.ingest.v1.PublishAsRelayResponse
+	5, // 7: apiary.ingest.v1.RelayService.PublishRepositoryState:output_type -> apiary.ingest.v1.PublishRepositoryStateResponse
+	6, // [6:8] is the sub-list for method output_type
+	4, // [4:6] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name
@@ -343,7 +444,7 @@ func file_apiary_ingest_v1_relay_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_relay_proto_rawDesc), len(file_apiary_ingest_v1_relay_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

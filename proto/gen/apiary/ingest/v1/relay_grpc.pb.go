@@ -19,19 +19,23 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	RelayService_PublishAsRelay_FullMethodName = "/apiary.ingest.v1.RelayService/PublishAsRelay"
+	RelayService_PublishAsRelay_FullMethodName         = "/apiary.ingest.v1.RelayService/PublishAsRelay"
+	RelayService_PublishRepositoryState_FullMethodName = "/apiary.ingest.v1.RelayService/PublishRepositoryState"
 )
 
 // RelayServiceClient is the client API for RelayService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RelayService publishes events that are signed with the relay's key. Called by workflow.
+// RelayService publishes events that are signed with the relay's key. Called by workflow and media.
 type RelayServiceClient interface {
 	// PublishAsRelay signs and stores events in order, accepting or rejecting each one separately. It
 	// is idempotent, because an identical draft has the same event ID. After an error, some of the
 	// events may be stored.
 	PublishAsRelay(ctx context.Context, in *PublishAsRelayRequest, opts ...grpc.CallOption) (*PublishAsRelayResponse, error)
+	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
+	// is up to date.
+	PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error)
 }
 
 type relayServiceClient struct {
@@ -52,16 +56,29 @@ func (c *relayServiceClient) PublishAsRelay(ctx context.Context, in *PublishAsRe
 	return out, nil
 }
 
+func (c *relayServiceClient) PublishRepositoryState(ctx context.Context, in *PublishRepositoryStateRequest, opts ...grpc.CallOption) (*PublishRepositoryStateResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PublishRepositoryStateResponse)
+	err := c.cc.Invoke(ctx, RelayService_PublishRepositoryState_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RelayServiceServer is the server API for RelayService service.
 // All implementations must embed UnimplementedRelayServiceServer
 // for forward compatibility.
 //
-// RelayService publishes events that are signed with the relay's key. Called by workflow.
+// RelayService publishes events that are signed with the relay's key. Called by workflow and media.
 type RelayServiceServer interface {
 	// PublishAsRelay signs and stores events in order, accepting or rejecting each one separately. It
 	// is idempotent, because an identical draft has the same event ID. After an error, some of the
 	// events may be stored.
 	PublishAsRelay(context.Context, *PublishAsRelayRequest) (*PublishAsRelayResponse, error)
+	// PublishRepositoryState publishes a hosted Git repository's refs as kind 30618, unless that event
+	// is up to date.
+	PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error)
 	mustEmbedUnimplementedRelayServiceServer()
 }
 
@@ -74,6 +91,9 @@ type UnimplementedRelayServiceServer struct{}
 
 func (UnimplementedRelayServiceServer) PublishAsRelay(context.Context, *PublishAsRelayRequest) (*PublishAsRelayResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PublishAsRelay not implemented")
+}
+func (UnimplementedRelayServiceServer) PublishRepositoryState(context.Context, *PublishRepositoryStateRequest) (*PublishRepositoryStateResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PublishRepositoryState not implemented")
 }
 func (UnimplementedRelayServiceServer) mustEmbedUnimplementedRelayServiceServer() {}
 func (UnimplementedRelayServiceServer) testEmbeddedByValue()                      {}
@@ -114,6 +134,24 @@ func _RelayService_PublishAsRelay_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RelayService_PublishRepositoryState_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PublishRepositoryStateRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RelayServiceServer).PublishRepositoryState(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RelayService_PublishRepositoryState_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RelayServiceServer).PublishRepositoryState(ctx, req.(*PublishRepositoryStateRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RelayService_ServiceDesc is the grpc.ServiceDesc for RelayService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -124,6 +162,10 @@ var RelayService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PublishAsRelay",
 			Handler:    _RelayService_PublishAsRelay_Handler,
+		},
+		{
+			MethodName: "PublishRepositoryState",
+			Handler:    _RelayService_PublishRepositoryState_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1,0 +1,59 @@
+// Package gitrepo defines hosted Git repositories: their announcements (NIP-34), refs and branch
+// protection rules. The tags and default permissions are those of Buzz.
+package gitrepo
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// ProtectTag holds a protection rule: ["buzz-protect", pattern, restriction, ...].
+const ProtectTag = "buzz-protect"
+
+const maxRules = 50
+
+var namePattern = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)
+
+// ValidName reports whether name can identify a hosted repository.
+func ValidName(name string) bool {
+	return namePattern.MatchString(name) && !strings.Contains(name, "..") && !strings.HasSuffix(name, ".git")
+}
+
+// Path returns the path of a repository's clone URL.
+func Path(owner nostr.PubKey, name string) string { return "/git/" + owner.String() + "/" + name }
+
+// Announcement is a kind 30617 event that asks the relay to host a repository.
+type Announcement struct {
+	Name string
+	// Channel is the h value of the channel whose members have access.
+	Channel string
+	Rules   Rules
+}
+
+// ParseAnnouncement validates ev. Its errors are safe to show to clients.
+func ParseAnnouncement(ev *nostr.Event) (Announcement, error) {
+	a := Announcement{Name: ev.DTag(), Rules: Rules{}}
+	a.Channel, _ = ev.Tags.First(kind.RepositoryChannelTag)
+	switch {
+	case !ValidName(a.Name):
+		return a, errors.New(`a repository name has 1 to 64 letters, digits, dots, dashes or underscores, ` +
+			`and must not start with a dot, contain ".." or end in ".git"`)
+	case ev.Tags.Count(kind.RepositoryChannelTag) != 1 || !nostr.ValidChannelID(a.Channel):
+		return a, errors.New("a hosted repository needs one " + kind.RepositoryChannelTag + " tag with a channel ID")
+	case ev.Tags.Count(ProtectTag) > maxRules:
+		return a, fmt.Errorf("a repository can have at most %d protection rules", maxRules)
+	}
+	for tag := range ev.Tags.All(ProtectTag) {
+		rule, err := parseRule(tag[1:])
+		if err != nil {
+			return a, fmt.Errorf("%s: %w", ProtectTag, err)
+		}
+		a.Rules = append(a.Rules, rule)
+	}
+	return a, nil
+}

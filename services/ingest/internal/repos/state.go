@@ -1,0 +1,141 @@
+package repos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// maxStateBytes limits the total length of the ref names and object IDs in a state event.
+const maxStateBytes = 64 << 10
+
+const (
+	sqlLocate = `
+SELECT r.community_id, r.name, ch.h FROM media.repositories r
+JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
+JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL`
+
+	// Index: repositories_pkey.
+	sqlOne = sqlLocate + ` WHERE r.community_id = $1 AND r.name = $2`
+
+	// Includes state that was signed before a key rotation. Index: repositories_state.
+	sqlOutdated = sqlLocate + `
+WHERE r.state_key IS NULL
+    OR r.state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
+LIMIT $2`
+
+	// The row lock orders state events like the pushes that they describe. Index: repositories_pkey.
+	sqlTakeState = `
+UPDATE media.repositories SET state_key = $4
+WHERE community_id = $1 AND name = $2 AND channel_id = $3 AND state_key IS DISTINCT FROM $4
+RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex')`
+
+	// An announcement that was replaced by one without a channel does not orphan its repository, so a
+	// client that drops unknown tags cannot destroy it. The CASE is postgres.TagKey for valid names.
+	// Scans media.repositories.
+	sqlMarkOrphans = `
+UPDATE media.repositories r SET orphaned_at = now(), state_key = NULL
+FROM (
+    SELECT community_id, name, announcement FROM media.repositories r
+    WHERE orphaned_at IS NULL AND NOT EXISTS (SELECT FROM ingest.addresses a
+        WHERE a.community_id = r.community_id AND a.kind = 30617 AND a.pubkey = r.owner
+            AND a.d = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
+                ELSE convert_to(name, 'UTF8') END OFFSET 0)
+    LIMIT $1) AS q
+WHERE (r.community_id, r.name, r.announcement) = (q.community_id, q.name, q.announcement)`
+)
+
+type location struct {
+	Community     int64
+	Name, Channel string
+}
+
+// PublishState publishes a repository's refs as kind 30618, unless that event is up to date.
+func (s *Store) PublishState(ctx context.Context, community int64, name string) error {
+	if s.Key == nil {
+		return nil
+	}
+	_, err := s.publishAll(ctx, sqlOne, community, name)
+	return err
+}
+
+// PublishOutdated publishes the state of up to limit repositories and returns how many it found.
+func (s *Store) PublishOutdated(ctx context.Context, limit int) (int, error) {
+	if s.Key == nil {
+		return 0, nil
+	}
+	signer := s.Key.PubKey()
+	return s.publishAll(ctx, sqlOutdated, signer[:], limit)
+}
+
+// MarkOrphans schedules the deletion of up to limit repositories whose announcements were deleted,
+// and returns how many it found.
+func (s *Store) MarkOrphans(ctx context.Context, limit int) (found int, err error) {
+	err = s.DB.WithConn(ctx, func(conn *pgx.Conn) error {
+		tag, err := conn.Exec(ctx, sqlMarkOrphans, limit)
+		found = int(tag.RowsAffected())
+		return err
+	})
+	return found, err
+}
+
+func (s *Store) publishAll(ctx context.Context, query string, args ...any) (int, error) {
+	var found []location
+	err := s.DB.WithConn(ctx, func(conn *pgx.Conn) (err error) {
+		rows, _ := conn.Query(ctx, query, args...) // CollectRows reports the error
+		found, err = pgx.CollectRows(rows, pgx.RowToStructByPos[location])
+		return err
+	})
+	for _, at := range found {
+		locks := txn.Locks{}
+		locks.Shared(txn.CommunityLock(at.Community))
+		locks.Shared(txn.ChannelLock(policy.ChannelKey{Community: at.Community, H: at.Channel}))
+		err = errors.Join(err, s.DB.Transact(ctx, locks, func(tx *txn.Tx) error { return emitState(ctx, tx, at) }))
+	}
+	if err != nil {
+		return 0, fmt.Errorf("publish repository state: %w", err)
+	}
+	return len(found), nil
+}
+
+// emitState emits the state in the repository's channel, because branch names can be confidential.
+func emitState(ctx context.Context, tx *txn.Tx, at location) error {
+	if err := tx.Enter(ctx, at.Community); err != nil {
+		return err
+	}
+	ch, err := channel.Load(ctx, tx, at.Channel, nostr.PubKey{})
+	if err != nil {
+		return err
+	}
+	var head, pusher string
+	var refs gitrepo.Refs
+	signer := tx.Key.PubKey()
+	err = tx.Conn.QueryRow(ctx, sqlTakeState, at.Community, at.Name, ch.ID, signer[:]).Scan(&head, &refs, &pusher)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil // already published, moved or deleted
+	} else if err != nil {
+		return err
+	}
+	tags, size := nostr.Tags{{"d", at.Name}, {"h", at.Channel}, {"HEAD", "ref: " + head}, {"p", pusher}}, 0
+	for _, ref := range slices.Sorted(maps.Keys(refs)) {
+		if !strings.HasPrefix(ref, gitrepo.BranchPrefix) && !strings.HasPrefix(ref, gitrepo.TagPrefix) {
+			continue
+		}
+		if size += len(ref) + len(refs[ref]); size <= maxStateBytes || ref == head {
+			tags = append(tags, nostr.Tag{ref, refs[ref]})
+		}
+	}
+	tx.Emit(txn.Draft{Kind: nostr.KindGitState, Tags: tags, Channel: at.Channel})
+	return nil
+}

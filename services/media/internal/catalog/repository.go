@@ -1,0 +1,203 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/dustin/go-humanize"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+// Errors of repository operations.
+var (
+	// ErrNoRepository is returned alike for repositories that are missing or hidden.
+	ErrNoRepository = fault.New(fault.NotFound, "repository not found")
+	// ErrStale means that the operation must be repeated on a new snapshot.
+	ErrStale = fault.New(fault.Conflict, "the repository changed, try again")
+)
+
+const (
+	// repackThreshold is the number of packs at which a push schedules a repack.
+	repackThreshold = 32
+	// maxPacks stops pushes if repacking cannot keep up.
+	maxPacks = 1000
+)
+
+// Every statement uses primary keys only.
+const (
+	whereRepository = ` WHERE community_id = $1 AND name = $2`
+
+	snapshotColumns = `head, refs, (
+    SELECT json_agg(json_build_object('Key', object_key, 'Size', size, 'PackSize', pack_size,
+        'SHA256', encode(sha256, 'hex')))
+    FROM media.packs WHERE community_id = $1 AND repository = $2)`
+
+	sqlRepository = `
+SELECT ` + snapshotColumns + `, h, archived, role, rules
+FROM media.repositories JOIN media.repository_members USING (community_id, name)` + whereRepository + `
+    AND owner = $3 AND pubkey = $4`
+
+	// The delay lets one repack cover a series of pushes.
+	sqlUpdateRefs = `
+UPDATE media.repositories SET refs = $3, head = $4, pusher = $5, state_key = NULL,
+    repack_at = coalesce(repack_at, CASE WHEN $6 THEN now() + interval '1 minute' END)` + whereRepository
+)
+
+// Snapshot is the state of a repository at one instant. Packs hold every object reachable from
+// Refs.
+type Snapshot struct {
+	Head  string
+	Refs  gitrepo.Refs
+	Packs []Pack
+}
+
+// Size returns the stored size of the packs in bytes.
+func (s Snapshot) Size() (size int64) {
+	for _, p := range s.Packs {
+		size += p.Size
+	}
+	return size
+}
+
+// Repository is a snapshot of a repository and of one user's permissions in it.
+type Repository struct {
+	Snapshot
+	User          User
+	Owner         nostr.PubKey
+	Name, Channel string
+
+	archived, timedOut bool
+	role               gitrepo.Role
+	rules              gitrepo.Rules
+}
+
+// Repository returns a repository that u may read. It returns ErrNoRepository unless u is a member
+// of the repository's channel.
+func (c *Catalog) Repository(ctx context.Context, u User, owner nostr.PubKey, name string) (*Repository, error) {
+	return readRepository(ctx, c.DB, u, owner, name)
+}
+
+func readRepository(ctx context.Context, db querier, u User, owner nostr.PubKey, name string) (*Repository, error) {
+	access, err := readAccess(ctx, db, u)
+	if err != nil {
+		return nil, err
+	}
+	if err := access.CheckRead(); err != nil {
+		return nil, err
+	}
+	r := &Repository{User: u, Owner: owner, Name: name, timedOut: access.timedOut}
+	err = db.QueryRow(ctx, sqlRepository, u.Community, name, owner[:], u.PubKey[:]).
+		Scan(&r.Head, &r.Refs, &r.Packs, &r.Channel, &r.archived, &r.role, &r.rules)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, ErrNoRepository
+	}
+	return r, err
+}
+
+// CheckWrite returns an error if the user may not push at all.
+func (r *Repository) CheckWrite() error {
+	switch {
+	case r.timedOut:
+		return errTimedOut
+	case r.archived:
+		return fault.New(fault.Restricted, "channel is archived (read-only)")
+	case !r.role.AtLeast(gitrepo.Member):
+		return fault.New(fault.Restricted, "push denied: guests have read-only access")
+	}
+	return nil
+}
+
+// CheckPush returns the refs after the updates, or an error if the user may not make them.
+func (r *Repository) CheckPush(updates []gitrepo.Update) (gitrepo.Refs, error) {
+	if err := r.CheckWrite(); err != nil {
+		return nil, err
+	}
+	for _, u := range updates {
+		if err := r.rules.Check(r.role, u); err != nil {
+			return nil, fault.New(fault.Restricted, err.Error())
+		}
+	}
+	refs, err := r.Refs.Apply(updates)
+	if err != nil {
+		return nil, fault.New(fault.Conflict, err.Error())
+	}
+	return refs, nil
+}
+
+// CommitPush atomically applies updates that were validated against base, and adds their packs. It
+// repeats every check on the current state, so concurrent pushes conflict only if their refs do. It
+// returns ErrStale if a repack may have dropped objects that the push relies on.
+func (c *Catalog) CommitPush(ctx context.Context, base *Repository, updates []gitrepo.Update, packs []Pack) error {
+	u := base.User
+	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
+		// Wait for a concurrent change to the protection rules.
+		_, err := tx.Exec(ctx, `SELECT FROM media.repositories`+whereRepository+` FOR UPDATE`, u.Community, base.Name)
+		if err != nil {
+			return err
+		}
+		r, err := readRepository(ctx, tx, u, base.Owner, base.Name)
+		if err != nil {
+			return err
+		}
+		if slices.ContainsFunc(base.Packs, func(p Pack) bool { return !slices.Contains(r.Packs, p) }) {
+			return ErrStale
+		}
+		refs, err := r.CheckPush(updates)
+		if err != nil {
+			return err
+		}
+		if r.Packs = append(r.Packs, packs...); len(packs) > 0 {
+			if err := addPacks(ctx, tx, u.Community, r.Name, packs); err != nil {
+				return err
+			}
+			if err := c.checkRepositorySize(ctx, tx, u.Community, r.Snapshot); err != nil {
+				return err
+			}
+		}
+		repack := len(r.Packs) >= repackThreshold ||
+			slices.ContainsFunc(updates, func(u gitrepo.Update) bool { return u.Forced || u.New == "" })
+		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack)
+		if err != nil {
+			return err
+		}
+		return commitlog.AppendAudit(ctx, tx, r.auditRecords(updates)...)
+	})
+}
+
+// checkRepositorySize runs after the packs of s have been added in tx.
+func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community tenant.ID, s Snapshot) error {
+	var used int64
+	switch err := tx.QueryRow(ctx, sqlUsage, community).Scan(nil, &used); {
+	case err != nil:
+		return err
+	case len(s.Packs) > maxPacks:
+		return fault.New(fault.RateLimited, "too many recent pushes, try again in a few minutes")
+	case s.Size() > c.MaxRepositorySize:
+		return fault.New(fault.Restricted,
+			"the push exceeds the repository size limit of "+humanize.IBytes(uint64(c.MaxRepositorySize)))
+	case c.CommunityQuota > 0 && used > c.CommunityQuota:
+		return fault.New(fault.Restricted,
+			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(c.CommunityQuota)))
+	}
+	return nil
+}
+
+func (r *Repository) auditRecords(updates []gitrepo.Update) (records []*busv1.AuditRecord) {
+	for _, u := range updates {
+		records = append(records, &busv1.AuditRecord{
+			Community: int64(r.User.Community), Actor: r.User.PubKey[:], Channel: r.Channel,
+			Action: "repository.pushed", ObjectType: "repository", ObjectId: r.Name,
+			Details: map[string]string{"ref": u.Ref, "old": u.Old, "new": u.New, "forced": strconv.FormatBool(u.Forced)},
+		})
+	}
+	return records
+}

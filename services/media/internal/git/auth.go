@@ -1,0 +1,75 @@
+package git
+
+import (
+	"fmt"
+	"net/http"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+)
+
+// challenge offers both schemes. Buzz's credential helper needs the method parameter, and git
+// before 2.46 supports only Basic.
+func challenge(h http.Header, method string) {
+	h.Set("WWW-Authenticate", fmt.Sprintf(`Nostr realm="apiary", method=%q`, method))
+	h.Add("WWW-Authenticate", `Basic realm="apiary"`)
+}
+
+// authorize returns the requested repository if the client may read it.
+func (s *Server) authorize(r *http.Request) (*catalog.Repository, error) {
+	caller := httpauth.CallerFrom(r.Context())
+	pubkey, err := s.authenticate(r, caller)
+	if err != nil {
+		return nil, err
+	}
+	scope := apitoken.ReposRead
+	if requestedService(r) == "git-receive-pack" {
+		scope = apitoken.ReposWrite
+	}
+	if !caller.Grant.HasScope(scope) {
+		return nil, fault.New(fault.Restricted, fmt.Sprintf("the API token does not have the %s scope", scope))
+	}
+	name := strings.TrimSuffix(r.PathValue("repo"), ".git")
+	owner, err := nostr.ParsePubKey(r.PathValue("owner"))
+	if err != nil || !gitrepo.ValidName(name) {
+		return nil, catalog.ErrNoRepository
+	}
+	repo, err := s.Catalog.Repository(r.Context(), catalog.User{Community: caller.Community, PubKey: pubkey}, owner, name)
+	if err == nil && !caller.Grant.HasChannel(repo.Channel) {
+		return nil, catalog.ErrNoRepository
+	}
+	return repo, err
+}
+
+func requestedService(r *http.Request) string {
+	if r.Method == http.MethodPost {
+		return path.Base(r.URL.Path)
+	}
+	return r.URL.Query().Get("service")
+}
+
+// authenticate verifies a NIP-98 token, which may be sent as a Basic password.
+func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.PubKey, error) {
+	if caller.Grant != nil { // the gateway has verified an API token
+		return caller.PubKey, nil
+	}
+	header := r.Header.Get("Authorization")
+	if _, password, ok := r.BasicAuth(); ok {
+		header = "Nostr " + password
+	}
+	target := caller.PathPrefix + "/git/" + r.PathValue("owner") + "/" + r.PathValue("repo")
+	token, err := auth.CheckGitToken(header, target, caller.Hosts, time.Now())
+	if err != nil {
+		return nostr.PubKey{}, fault.New(fault.AuthRequired, err.Error()+`; see "apiary git setup --help"`)
+	}
+	_, err = s.Members.Check(r, token)
+	return token.PubKey, err
+}

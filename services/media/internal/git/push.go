@@ -1,0 +1,155 @@
+package git
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
+)
+
+const (
+	// maxUpdates limits the refs in one push. Each gets an audit record.
+	maxUpdates = 2000
+	// publishTimeout is how long a committed push waits for its state event.
+	publishTimeout = 2 * time.Second
+)
+
+// pushRequest is a push in progress.
+type pushRequest struct {
+	*commands
+	pack        *gitdir.TempFile
+	diagnostics string
+}
+
+// push reports failures in the status report, because git does not display the body of a failed
+// POST.
+func (s *Server) push(w *response, r *http.Request, repo *catalog.Repository) error {
+	if err := repo.CheckWrite(); err != nil {
+		return err
+	}
+	body, err := openBody(w, r, "git-receive-pack")
+	if err != nil {
+		return err
+	}
+	p := &pushRequest{}
+	if p.commands, err = readCommands(body); err != nil || len(p.updates) == 0 {
+		return err // git sends an empty list to test its credentials before a large push
+	}
+	err = classify(r.Context(), s.receive(r.Context(), w, body, repo, p))
+	_, _ = io.Copy(io.Discard, r.Body) // git reads the response only after it has sent everything
+	_, _ = io.WriteString(w, p.report(p.diagnostics, err))
+	return err
+}
+
+func (s *Server) receive(
+	ctx context.Context, w io.Writer, body io.Reader, repo *catalog.Repository, p *pushRequest,
+) (err error) {
+	if len(p.updates) > maxUpdates {
+		return fault.New(fault.Invalid, fmt.Sprintf("a push can update at most %d refs", maxUpdates))
+	}
+	if _, err := repo.CheckPush(p.updates); err != nil {
+		return err
+	}
+	if p.pack, err = s.Cache.NewTempFile(); err != nil {
+		return err
+	}
+	defer p.pack.Close()
+	if err := s.readPack(p.pack, body); err != nil {
+		return err
+	}
+	if p.sideband {
+		defer keepAlive(w)()
+	}
+	// Repacks are at least a minute apart, so one retry is enough.
+	if err = s.apply(ctx, repo, p); errors.Is(err, catalog.ErrStale) {
+		if repo, err = s.Catalog.Repository(ctx, repo.User, repo.Owner, repo.Name); err == nil {
+			err = s.apply(ctx, repo, p)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// Clients read the state right after a push. If this call fails, ingest publishes it later.
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	_, _ = s.Relay.PublishRepositoryState(ctx,
+		&ingestv1.PublishRepositoryStateRequest{Community: int64(repo.User.Community), Name: repo.Name})
+	return nil
+}
+
+func (s *Server) readPack(file io.Writer, body io.Reader) error {
+	switch size, err := io.Copy(file, io.LimitReader(body, s.cfg.MaxPackSize+1)); {
+	case errors.As(err, new(*fault.Error)), errors.As(err, new(*fs.PathError)):
+		return err
+	case err != nil:
+		return fault.Wrap(fault.Invalid, "the pack could not be read", err)
+	case size > s.cfg.MaxPackSize:
+		return fault.New(fault.Invalid,
+			"the push is larger than "+humanize.IBytes(uint64(s.cfg.MaxPackSize))+"; push fewer commits at a time")
+	}
+	return nil
+}
+
+// apply validates a push against a snapshot, stores its pack and commits its refs.
+func (s *Server) apply(ctx context.Context, repo *catalog.Repository, p *pushRequest) error {
+	dir, err := s.Cache.Open(ctx, repo.Snapshot)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := p.validate(ctx, dir); err != nil {
+		return err
+	}
+	if _, err := repo.CheckPush(p.updates); err != nil { // forced updates are known only now
+		return err
+	}
+	packs, err := dir.StorePacks(ctx, repo.User.Community)
+	if err != nil {
+		return err
+	}
+	if err = s.Catalog.CommitPush(ctx, repo, p.updates, packs); err != nil {
+		s.discard(ctx, packs)
+	}
+	return err
+}
+
+// validate has git check the pack, its connectivity and the ref names, and marks forced updates.
+func (p *pushRequest) validate(ctx context.Context, dir *gitdir.Dir) (err error) {
+	var report bytes.Buffer
+	pack := p.pack.Reader()
+	request := io.MultiReader(strings.NewReader(p.encoded.String()), pack)
+	if p.diagnostics, err = dir.ReceivePack(ctx, &report, request, pack.Size()); err != nil {
+		return blameClient(err)
+	}
+	if err := p.checkReport(&report); err != nil {
+		return err
+	}
+	for i, u := range p.updates {
+		if u.Old != "" && u.New != "" {
+			fastForward, err := dir.IsAncestor(ctx, u.Old, u.New)
+			if err != nil {
+				return err
+			}
+			p.updates[i].Forced = !fastForward
+		}
+	}
+	return nil
+}
+
+func (s *Server) discard(ctx context.Context, packs []catalog.Pack) {
+	for _, p := range packs {
+		s.Catalog.Discard(ctx, p.Key)
+	}
+}

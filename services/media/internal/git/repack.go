@@ -1,0 +1,81 @@
+package git
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+)
+
+const (
+	// maxRepackRounds limits how often a repack catches up with concurrent pushes.
+	maxRepackRounds = 8
+	// cacheTTL is how long an unused pack is cached. It bounds how long deleted data stays on disk.
+	cacheTTL = 24 * time.Hour
+)
+
+// Maintain expires cached packs and repacks the repositories that are due. Every replica calls it
+// periodically. A failed repack is logged and retried when its lease expires.
+func (s *Server) Maintain(ctx context.Context) error {
+	for s.installed {
+		start := time.Now()
+		s.Cache.Expire(start.Add(-cacheTTL))
+		id, err := s.Catalog.LeaseRepack(ctx, s.cfg.Timeout)
+		if errors.Is(err, catalog.ErrNotFound) {
+			break
+		} else if err != nil {
+			return err
+		}
+		ctx := tenant.With(ctx, id.Community)
+		s.observe(ctx, "repack", start, classify(ctx, s.repack(ctx, id)))
+	}
+	return nil
+}
+
+// repack replaces a repository's packs with one that omits unreachable objects. It never blocks
+// pushes: if the refs change meanwhile, it adds a pack with the difference and tries again.
+func (s *Server) repack(ctx context.Context, id catalog.RepositoryID) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Timeout)
+	defer cancel()
+	var refs gitrepo.Refs
+	var packs, added []catalog.Pack
+	for range maxRepackRounds {
+		if refs, added, err = s.packSince(ctx, id, refs); err != nil {
+			break
+		}
+		packs = append(packs, added...)
+		if err = s.Catalog.CommitRepack(ctx, id, refs, packs); !errors.Is(err, catalog.ErrStale) {
+			break
+		}
+	}
+	if err != nil {
+		s.discard(ctx, packs)
+		return fmt.Errorf("repack %s: %w", id.Name, err)
+	}
+	return nil
+}
+
+// packSince stores the objects that are reachable from the current refs but not from packed. It
+// returns those refs and the new packs.
+func (s *Server) packSince(
+	ctx context.Context, id catalog.RepositoryID, packed gitrepo.Refs,
+) (gitrepo.Refs, []catalog.Pack, error) {
+	snapshot, err := s.Catalog.Snapshot(ctx, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	dir, err := s.Cache.Open(ctx, snapshot)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer dir.Close()
+	if err := dir.Pack(ctx, snapshot.Refs, packed, snapshot.Size()); err != nil {
+		return nil, nil, err
+	}
+	packs, err := dir.StorePacks(ctx, id.Community)
+	return snapshot.Refs, packs, err
+}

@@ -1,0 +1,188 @@
+// Package git serves repositories over Git's smart HTTP protocol.
+//
+// Each request reads a snapshot from package catalog and runs git on a private copy of it from
+// package gitdir. A push is acknowledged only after its pack is in the object store and its refs
+// are committed to Postgres.
+package git
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os/exec"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
+	"github.com/apiary-relay/apiary/services/media/internal/members"
+)
+
+// Config holds the git.* settings.
+type Config struct {
+	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size"`
+	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size"`
+	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica." default:"10GiB" type:"size" advanced:""`
+	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half, and a key an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
+	Timeout       time.Duration `help:"Maximum duration of a Git request or a repack, up to 1h." default:"10m" advanced:""`
+}
+
+// Validate reports invalid settings.
+func (c *Config) Validate() error {
+	minCache := c.MaxRepoSize + c.MaxPackSize + gitdir.ScratchSize(max(c.MaxRepoSize, c.MaxPackSize))
+	switch {
+	case c.MaxRepoSize > 4<<30: // a repacked repository must fit in one object
+		return errors.New("git.max-repo-size must be at most 4GiB")
+	case c.Timeout > time.Hour: // replaced packs are kept for this long
+		return errors.New("git.timeout must be at most 1h")
+	case c.CacheSize < minCache:
+		return fmt.Errorf("git.cache-size must exceed %s for this git.max-repo-size and git.max-pack-size",
+			humanize.IBytes(uint64(minCache)))
+	}
+	return nil
+}
+
+// Deps holds the server's dependencies. All are required.
+type Deps struct {
+	Catalog *catalog.Catalog
+	Cache   *gitdir.Cache
+	Members *members.Checker
+	Relay   ingestv1.RelayServiceClient
+	Log     *slog.Logger
+	Meter   metric.Meter
+}
+
+// Server handles the requests under /git/ that the gateway forwards.
+type Server struct {
+	http.Handler
+	Deps
+
+	cfg       Config
+	installed bool
+	slots     *slots
+	durations metric.Float64Histogram
+}
+
+// New returns a server. If git is not installed, the server responds with 501.
+func New(cfg Config, deps Deps) (*Server, error) {
+	_, err := exec.LookPath("git")
+	if err != nil {
+		deps.Log.Warn("git hosting is disabled; install git and restart to enable it", slog.Any(telemetry.KeyError, err))
+	}
+	s := &Server{Deps: deps, cfg: cfg, installed: err == nil, slots: newSlots(cfg.MaxOperations)}
+	mux := http.NewServeMux()
+	mux.Handle("GET /git/{owner}/{repo}/info/refs", s.serve("advertise", s.advertise))
+	mux.Handle("POST /git/{owner}/{repo}/git-upload-pack", s.serve("fetch", s.fetch))
+	mux.Handle("POST /git/{owner}/{repo}/git-receive-pack", s.serve("push", s.push))
+	s.Handler = httpproxy.Receive(mux)
+
+	var errs [2]error
+	s.durations, errs[0] = s.Meter.Float64Histogram("apiary_media_git_duration", metric.WithUnit("s"),
+		metric.WithDescription("Duration of Git requests and repacks, by operation and result."),
+		metric.WithExplicitBucketBoundaries(0.005, 0.025, 0.1, 0.5, 2.5, 10, 60, 300))
+	_, errs[1] = s.Meter.Int64ObservableGauge("apiary_media_git_cache", metric.WithUnit("By"),
+		metric.WithDescription("Disk space that is used or reserved in the Git cache."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(s.Cache.Used())
+			return nil
+		}))
+	return s, errors.Join(errs[:]...)
+}
+
+// handler serves an authorized request. Its error is sent only if the response has not started.
+type handler func(*response, *http.Request, *catalog.Repository) error
+
+func (s *Server) serve(operation string, h handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(r.Context(), s.cfg.Timeout)
+		defer cancel()
+		// A context does not interrupt I/O. The later write deadline leaves time to report a timeout.
+		rc := http.NewResponseController(w)
+		_ = rc.SetReadDeadline(start.Add(s.cfg.Timeout))
+		_ = rc.SetWriteDeadline(start.Add(s.cfg.Timeout + 5*time.Second))
+		w.Header().Set("Cache-Control", "no-store")
+
+		resp := &response{ResponseWriter: w}
+		err := classify(ctx, s.handle(resp, r.WithContext(ctx), h))
+		s.observe(ctx, operation, start, err)
+		if err == nil || resp.started {
+			return
+		}
+		status := httpjson.PrepareError(w.Header(), err)
+		if status == http.StatusUnauthorized {
+			challenge(w.Header(), r.Method)
+		}
+		http.Error(w, fault.Message(err), status) // git displays only plain text
+	}
+}
+
+func (s *Server) handle(w *response, r *http.Request, h handler) error {
+	if !s.installed {
+		return fault.New(fault.Unsupported, "git is not installed on this relay")
+	}
+	repo, err := s.authorize(r)
+	if err != nil {
+		return err
+	}
+	release, err := s.slots.acquire(r.Context(), repo.User)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return h(w, r, repo)
+}
+
+// classify converts a non-nil error to a *fault.Error.
+func classify(ctx context.Context, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fault.From(ctx.Err())
+	case !errors.As(err, new(*fault.Error)) && (postgres.IsUnavailable(err) || postgres.IsTimeout(err)):
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	return fault.From(err)
+}
+
+// observe records an operation's result, which must come from classify.
+func (s *Server) observe(ctx context.Context, operation string, start time.Time, err error) {
+	result := "ok"
+	if err != nil {
+		result = "rejected"
+		if f := fault.From(err); fault.HTTPStatus(f.Reason) >= http.StatusInternalServerError && f.Cause != nil {
+			result = "failed"
+			s.Log.LogAttrs(ctx, slog.LevelError, "git operation failed",
+				slog.String("operation", operation), slog.Any(telemetry.KeyError, f))
+		}
+	}
+	s.durations.Record(ctx, time.Since(start).Seconds(),
+		metric.WithAttributes(attribute.String("operation", operation), attribute.String("result", result)))
+}
+
+// response flushes every write, so that progress messages and keepalives reach the client.
+type response struct {
+	http.ResponseWriter
+	started bool
+}
+
+func (w *response) Write(p []byte) (int, error) {
+	w.started = true
+	n, err := w.ResponseWriter.Write(p)
+	if err != nil {
+		return n, err
+	}
+	return n, http.NewResponseController(w.ResponseWriter).Flush()
+}

@@ -1,0 +1,207 @@
+// Package gitdir runs git in temporary bare repositories. Each is assembled from a snapshot's refs
+// and from hard links to a local cache of immutable packs, so operations share no mutable state.
+package gitdir
+
+import (
+	"container/list"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+)
+
+const (
+	downloadTimeout = 10 * time.Minute
+	// entryOverhead covers partly used disk blocks, and bounds the number of entries.
+	entryOverhead = 32 << 10
+)
+
+// extensions are those of the two files that make up a pack.
+var extensions = []string{".pack", ".idx"}
+
+// Cache is an LRU cache of packs on disk. Its size limit also covers the temporary files of open
+// Dirs. It is safe for concurrent use.
+type Cache struct {
+	catalog *catalog.Catalog
+	lock    *datadir.Dir
+	path    string
+	size    int64
+	loading sync.WaitGroup
+	ctx     context.Context //nolint:containedctx // downloads outlive the requests that start them
+	cancel  context.CancelFunc
+
+	mu      sync.Mutex
+	used    int64
+	entries map[string]*entry // by object key
+	idle    list.List         // unpinned entries, least recently used first
+}
+
+type entry struct {
+	pack   catalog.Pack
+	path   string        // without an extension
+	loaded chan struct{} // closed when the files or err are ready
+	err    error
+
+	pins      int
+	element   *list.Element // in Cache.idle, if pins is zero
+	idleSince time.Time
+}
+
+// NewCache returns an empty cache of up to size bytes. Processes may share root: each locks the
+// first free subdirectory and removes what a previous process left there.
+func NewCache(root string, size int64, source *catalog.Catalog) (*Cache, error) {
+	for i := 0; ; i++ {
+		lock, err := datadir.Open(filepath.Join(root, strconv.Itoa(i)))
+		if errors.As(err, new(*datadir.LockedError)) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		c := &Cache{catalog: source, lock: lock, path: lock.Path("files"), size: size, entries: map[string]*entry{}}
+		_ = os.RemoveAll(c.path) // the git processes of a killed replica may still be writing
+		if err := os.MkdirAll(c.path, 0o700); err != nil {
+			return nil, errors.Join(err, lock.Close())
+		}
+		c.ctx, c.cancel = context.WithCancel(context.Background())
+		return c, nil
+	}
+}
+
+// Close stops downloads and deletes the cache's files.
+func (c *Cache) Close() error {
+	c.mu.Lock()
+	c.cancel()
+	c.mu.Unlock()
+	c.loading.Wait()
+	return errors.Join(os.RemoveAll(c.path), c.lock.Close())
+}
+
+// Used returns the number of bytes that are cached or reserved.
+func (c *Cache) Used() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.used
+}
+
+// Expire evicts the packs that have not been used since the given time.
+func (c *Cache) Expire(since time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.oldestLocked(); e != nil && e.idleSince.Before(since); e = c.oldestLocked() {
+		c.evictLocked(e)
+	}
+}
+
+// pin returns p's entry, which stays cached until unpin is called. On a miss, it calls load in the
+// background to create the files.
+func (c *Cache) pin(p catalog.Pack, load func(*entry) error) (*entry, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[p.Key]; e != nil {
+		if e.pins++; e.pins == 1 {
+			c.idle.Remove(e.element)
+		}
+		return e, nil
+	}
+	if err := c.reserveLocked(p.Size + entryOverhead); err != nil {
+		return nil, err
+	}
+	e := &entry{pack: p, path: filepath.Join(c.path, "pack-"+rand.Text()), loaded: make(chan struct{}), pins: 2}
+	c.entries[p.Key] = e
+	c.loading.Go(func() {
+		if err := load(e); err != nil {
+			e.err = fault.Wrap(fault.Overloaded, "", fmt.Errorf("load pack %s: %w", p.Key, err))
+		}
+		c.unpin(e)
+		close(e.loaded)
+	})
+	return e, nil
+}
+
+func (c *Cache) unpin(e *entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.pins--; e.pins > 0 {
+		return
+	}
+	e.element, e.idleSince = c.idle.PushBack(e), time.Now()
+	if e.err != nil {
+		c.evictLocked(e)
+	}
+}
+
+func (c *Cache) download(e *entry) error {
+	ctx, cancel := context.WithTimeout(c.ctx, downloadTimeout)
+	defer cancel()
+	pack, err := os.Create(e.path + ".pack")
+	if err != nil {
+		return err
+	}
+	index, err := os.Create(e.path + ".idx")
+	if err != nil {
+		return errors.Join(err, pack.Close())
+	}
+	return errors.Join(c.catalog.ReadPack(ctx, e.pack, pack, index), pack.Close(), index.Close())
+}
+
+func (c *Cache) reserve(n int64) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.reserveLocked(n)
+}
+
+func (c *Cache) release(n int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.used -= n
+}
+
+func (c *Cache) reserveLocked(n int64) error {
+	if c.ctx.Err() != nil {
+		return fault.New(fault.Overloaded, "")
+	}
+	for c.used+n > c.size {
+		e := c.oldestLocked()
+		if e == nil {
+			return fault.Wrap(fault.Overloaded, "", errors.New("git cache is full; consider raising --media.git.cache-size"))
+		}
+		c.evictLocked(e)
+	}
+	c.used += n
+	return nil
+}
+
+func (c *Cache) oldestLocked() *entry {
+	if c.idle.Len() == 0 {
+		return nil
+	}
+	return c.idle.Front().Value.(*entry)
+}
+
+func (c *Cache) evictLocked(e *entry) {
+	c.idle.Remove(e.element)
+	delete(c.entries, e.pack.Key)
+	c.used -= e.pack.Size + entryOverhead
+	for _, ext := range extensions {
+		_ = os.Remove(e.path + ext) // absent after a failed download
+	}
+}
+
+// link creates hard links to a pack's files. The paths have no extension.
+func link(from, to string) error {
+	for _, ext := range extensions {
+		if err := os.Link(from+ext, to+ext); err != nil {
+			return err
+		}
+	}
+	return nil
+}
