@@ -128,6 +128,10 @@ bench-compare: postgres build peers ## Compare write and query costs with anothe
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
+.PHONY: bench-search
+bench-search: postgres build ## Measure full-text and graph queries on one million messages (ARGS)
+	@bin/bench search $(ARGS)
+
 bench-memory: postgres build nats-server ## Measure the memory used by 10,000 idle connections (ARGS)
 	@bin/bench memory $(ARGS)
 

@@ -2,6 +2,7 @@ package nostr
 
 import (
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strconv"
 )
@@ -24,6 +25,8 @@ type Filter struct {
 	Limit *int
 	// Search is the optional NIP-50 query. Match ignores it.
 	Search string
+	// Graph requests a traversal instead of events. It can be combined only with Limit.
+	Graph *Graph
 	// MatchesNothing is set if any list was present but empty.
 	MatchesNothing bool
 }
@@ -128,6 +131,10 @@ func (f *Filter) AppendJSON(dst []byte) []byte {
 	if f.Search != "" {
 		key("search")
 		dst = AppendString(dst, f.Search)
+	}
+	if g := f.Graph; g != nil {
+		key("_graph")
+		dst = fmt.Appendf(dst, `["%s",%d,%s,%s]`, g.Seed, g.Depth, AppendString(nil, g.Edge), AppendString(nil, g.Direction))
 	}
 	return append(dst, '}')
 }

@@ -23,6 +23,7 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 
 	r.Handle("POST /events", api.AllowToken(api.Submit, apitoken.MessagesWrite))
 	r.Handle("POST /query", api.AllowToken(api.Query, apitoken.MessagesRead))
+	r.Handle("POST /search", api.AllowToken(api.SearchText, apitoken.MessagesRead))
 	r.Handle("POST /count", api.AllowToken(api.Count, apitoken.MessagesRead))
 
 	r.Handle("POST /api/tokens", api.CreateToken)

@@ -25,8 +25,10 @@ func Describe(cfg *Config) boot.Descriptor {
 			"fanout": {
 				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.JournalService_ReadJournal_FullMethodName,
 			},
-			"audit":              {searchv1.SearchService_CheckAccess_FullMethodName},
-			serviceauth.Operator: {searchv1.DirectoryService_ServiceDesc.ServiceName},
+			"audit": {searchv1.SearchService_CheckAccess_FullMethodName},
+			serviceauth.Operator: {
+				searchv1.DirectoryService_ServiceDesc.ServiceName, searchv1.IndexService_ServiceDesc.ServiceName,
+			},
 		},
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {

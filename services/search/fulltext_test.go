@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
-	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 var vocabulary = []string{"bees", "wax", "hive", "queen", "honey", "dance"}
@@ -29,7 +29,7 @@ func (m *model) drawContent(t *rapid.T) {
 	seen := map[nostr.ID]bool{}
 	for _, e := range m.events {
 		if fulltext.IsIndexed(e.Kind) {
-			e.Content = strings.Join(text.Draw(t, "said"), "content")
+			e.Content = strings.Join(text.Draw(t, "content"), " ")
 			e.ID = e.ComputeID()
 		}
 		if !seen[e.ID] {
@@ -43,16 +43,14 @@ func (m *model) drawContent(t *rapid.T) {
 // index adds the model's events to the full-text index.
 func (m *model) index(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
-	var docs []store.Document
+	var docs []*nostr.Event
 	for _, e := range m.events {
 		if fulltext.IsIndexed(e.Kind) {
-			docs = append(docs, store.Document{
-				Community: r.Community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
-			})
+			docs = append(docs, e)
 		}
 	}
-	require.NoError(t, s.store.Index(ctx, docs))
-	require.NoError(t, s.store.Index(ctx, docs), "indexing must be idempotent")
+	require.NoError(t, s.store.Index(ctx, r.Community, docs...))
+	require.NoError(t, s.store.Index(ctx, r.Community, docs...), "indexing must be idempotent")
 }
 
 // drawQuery generates a query and its parsed form: an OR of groups, each an AND of terms.
@@ -64,7 +62,9 @@ func drawQuery(t *rapid.T) (query string, groups [][]string) {
 			term := rapid.SampledFrom(vocabulary).Draw(t, "word")
 			switch rapid.IntRange(0, 4).Draw(t, "term") {
 			case 0:
-				term = "-" + term
+				if len(group) > 0 {
+					term = "-" + term
+				}
 			case 1:
 				term = `"` + term + " " + rapid.SampledFrom(vocabulary).Draw(t, "next") + `"`
 			case 2:
@@ -84,7 +84,7 @@ func drawQuery(t *rapid.T) (query string, groups [][]string) {
 
 // matchesQuery is the reference implementation of full-text matching.
 func matchesQuery(e *nostr.Event, groups [][]string) bool {
-	text := " " + strings.Join(strings.Fields(fulltext.Extract(e)), " ") + " "
+	text := " " + strings.Join(strings.Fields(fulltext.Text(e)), " ") + " "
 	return slices.ContainsFunc(groups, func(group []string) bool {
 		return !slices.ContainsFunc(group, func(term string) bool {
 			word, negated := strings.CutPrefix(strings.ToLower(term), "-")
@@ -119,7 +119,7 @@ func TestFullText_AgreesWithModel(t *testing.T) {
 					want = append(want, e)
 				}
 			}
-			ranks := rank(t.Context(), rt, s, want, query)
+			ranks := rank(want, query)
 			slices.SortFunc(want, func(a, b *nostr.Event) int {
 				return cmp.Or(cmp.Compare(ranks[b.ID], ranks[a.ID]), newestFirst(a, b))
 			})
@@ -143,16 +143,16 @@ func TestFullText_AgreesWithModel(t *testing.T) {
 	})
 }
 
-// rank computes each event's relevance in Postgres without using the index.
-func rank(ctx context.Context, t *rapid.T, s *Service, events []*nostr.Event, query string) map[nostr.ID]float32 {
-	query, _ = fulltext.CleanQuery(query)
-	ranks := map[nostr.ID]float32{}
+// rank is the reference implementation of scoring.
+func rank(events []*nostr.Event, query string) map[nostr.ID]float64 {
+	ranks := map[nostr.ID]float64{}
 	for _, e := range events {
-		var r float32
-		require.NoError(t, s.db.QueryRow(ctx,
-			`SELECT ts_rank_cd(to_tsvector('simple', $1), websearch_to_tsquery('simple', $2))`,
-			fulltext.Extract(e), query).Scan(&r))
-		ranks[e.ID] = r
+		doc := fulltext.Document(e)
+		for _, phrase := range fulltext.Parse(query, false).Scored() {
+			n := float64(strings.Count(doc, phrase))
+			ranks[e.ID] += n / (n + 0.6 + 0.004*float64(len(doc)))
+		}
+		ranks[e.ID] *= 1 + 0.5/(1+math.Max(float64(testNow-e.CreatedAt), 0)/(30*86400))
 	}
 	return ranks
 }
@@ -171,12 +171,8 @@ func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 		message(4, "bees"), message(5, "bees")
 	db.Insert(t, community, best, good, plain, deleted)
 	db.Insert(t, other, foreign)
-	for _, e := range []*nostr.Event{best, good, plain, deleted} {
-		require.NoError(t, s.store.Index(t.Context(),
-			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: e.Content}}))
-	}
-	require.NoError(t, s.store.Index(t.Context(),
-		[]store.Document{{Community: other, ID: foreign.ID, CreatedAt: foreign.CreatedAt, Kind: 9, Text: "bees"}}))
+	require.NoError(t, s.store.Index(t.Context(), community, best, good, plain, deleted))
+	require.NoError(t, s.store.Index(t.Context(), other, foreign))
 	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
 
 	require.Equal(t, rawJSON(best, good, plain),
@@ -185,7 +181,7 @@ func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 		queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limit(1)})))
 	require.Equal(t, rawJSON(plain, good),
 		queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
-	for _, query := range []string{" ", "language:en", "--", `""`, "!", "'community 2'", "honey"} {
+	for _, query := range []string{" ", "language:en", "--", `""`, "!", "'!t2'", "honey"} {
 		require.Empty(t, queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Search: query})), query)
 	}
 	rows, err := s.db.Query(t.Context(), `SHOW enable_bitmapscan`)
@@ -212,16 +208,16 @@ func TestFullText_IndexesLargeTexts(t *testing.T) {
 		b.WriteByte(' ')
 	}
 	for i, text := range []string{
-		b.String(), strings.Repeat("x", fulltext.MaxBytes), strings.Repeat("é ", fulltext.MaxBytes/3),
+		b.String(), strings.Repeat("x", fulltext.MaxBytes), strings.Repeat("é ", fulltext.MaxBytes/3-1) + "end",
+		strings.Repeat("ﷺ ", fulltext.MaxBytes/4),
 	} {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
 			nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(),
-			[]store.Document{{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e)}}))
+		require.NoError(t, s.store.Index(t.Context(), community, e))
 	}
 	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
-		[]*nostr.Filter{{Search: "é"}}, nil)
+		[]*nostr.Filter{{Search: `"é é end"`}}, nil)
 	require.NoError(t, err)
 	require.Len(t, found[0], 1)
 }
@@ -234,9 +230,7 @@ func TestFullText_Prefix(t *testing.T) {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(30023), nostrtest.CreatedAt(int64(100-i)), nostrtest.Tag("d", text),
 			nostrtest.Content(text))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
-		}}))
+		require.NoError(t, s.store.Index(t.Context(), community, e))
 	}
 	for search, want := range map[string][]string{
 		"bee":             {texts[0], texts[1], texts[3]},

@@ -22,7 +22,7 @@ func (s *Service) ListIDs(
 	}
 	defer func() { end(err) }()
 
-	reader, filters, err := s.parseRequest(req)
+	reader, filters, err := s.parseRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -118,7 +118,8 @@ func TestRegister(t *testing.T) {
 	var r registrar
 	s.Register(&r)
 	require.Equal(t, registrar{
-		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.JournalService",
+		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.IndexService",
+		"apiary.search.v1.JournalService",
 		"apiary.search.v1.ModerationService",
 	}, r)
 }

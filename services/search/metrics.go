@@ -17,6 +17,8 @@ import (
 // Values of the call label.
 const (
 	callQuery      = "query"
+	callText       = "text"
+	callGraph      = "graph"
 	callCount      = "count"
 	callIDs        = "ids"
 	callResolve    = "resolve"
@@ -70,7 +72,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		x.drivers[d] = metric.WithAttributeSet(attribute.NewSet(attribute.String("driver", d.String())))
 	}
 	for _, call := range []string{
-		callQuery, callCount, callIDs, callResolve, callName, callAccess, callModeration, callJournal, callList,
+		callQuery, callText, callGraph, callCount, callIDs,
+		callResolve, callName, callAccess, callModeration, callJournal, callList,
 	} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)

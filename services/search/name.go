@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -33,9 +34,8 @@ func (s *Service) ResolveName(
 	if req.GetCommunity() <= 0 || !isName(req.GetName()) {
 		return nil, fault.New(fault.Invalid, "a community and a lowercase NIP-05 name are required")
 	}
-	domain := withoutPort(req.GetHost())
-	profiles, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), req.GetName()+"@"+domain,
-		req.GetName()+"@"+req.GetHost(), s.now().Unix())
+	profiles, err := s.store.Profiles(ctx, tenant.ID(req.GetCommunity()), s.now().Unix(),
+		fulltext.IdentifierTerm(req.GetName()+"@"+req.GetHost()))
 	if err != nil {
 		return nil, err
 	}
@@ -57,12 +57,6 @@ func (s *Service) ResolveName(
 		return nil, fault.New(fault.NotFound, "")
 	}
 	return &searchv1.ResolveNameResponse{Pubkey: nonMembers[0]}, nil
-}
-
-// withoutPort removes the port from a normalized host.
-func withoutPort(host string) string {
-	names := tenant.Candidates(host)
-	return names[len(names)-1]
 }
 
 // isName reports whether text is a valid lowercase NIP-05 local part.

@@ -15,8 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
-	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
-	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 func TestResolveName(t *testing.T) {
@@ -40,9 +38,7 @@ func TestResolveName(t *testing.T) {
 		t.Helper()
 		e := nostrtest.Event(t, name, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), []store.Document{{
-			Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
-		}}))
+		require.NoError(t, s.store.Index(t.Context(), community, e))
 	}
 	profile(community, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
 	profile(community, "bob", `{"name":"Bob","nip05":"bob@acme.example"}`)
@@ -112,7 +108,6 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 		int64(community), bob[:])
 	const nonMembers = 600
 	var events []*nostr.Event
-	var documents []store.Document
 	for i := range nonMembers + 1 {
 		author := "bob"
 		if i < nonMembers {
@@ -120,11 +115,9 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 		}
 		e := nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"nip05":"bob@acme.example"}`))
 		events = append(events, e)
-		documents = append(documents,
-			store.Document{Community: community, ID: e.ID, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e)})
 	}
 	db.Insert(t, community, events...)
-	require.NoError(t, s.store.Index(t.Context(), documents))
+	require.NoError(t, s.store.Index(t.Context(), community, events...))
 	resp, err := c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "bob", Host: "acme.example"})
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ func (s *Service) Query(
 		return err
 	}
 	defer func() { end(err) }()
-	reader, filters, err := s.parseRequest(req)
+	reader, filters, err := s.parseRequest(ctx, req)
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (s *Service) Count(ctx context.Context, req *searchv1.CountRequest) (resp *
 		return nil, err
 	}
 	defer func() { end(err) }()
-	reader, filters, err := s.parseRequest(req)
+	reader, filters, err := s.parseRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -32,8 +33,8 @@ type filtersRequest interface {
 	GetFilters() []*commonv1.Filter
 }
 
-// parseRequest validates and converts req. Errors have reason Invalid.
-func (s *Service) parseRequest(req filtersRequest) (access.Reader, []*nostr.Filter, error) {
+// parseRequest validates and converts req, and resolves the names in search queries.
+func (s *Service) parseRequest(ctx context.Context, req filtersRequest) (access.Reader, []*nostr.Filter, error) {
 	bad := func(err error) (access.Reader, []*nostr.Filter, error) {
 		return access.Reader{}, nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
@@ -58,9 +59,13 @@ func (s *Service) parseRequest(req filtersRequest) (access.Reader, []*nostr.Filt
 	if values > maxValues {
 		return bad(fmt.Errorf("filters have %d values, maximum is %d", values, maxValues))
 	}
-	return access.Reader{
-		Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix(),
-	}, filters, nil
+	r := access.Reader{Community: tenant.ID(req.GetCommunity()), Keys: keys, Now: s.now().Unix()}
+	for _, f := range filters {
+		if err := s.resolveOperators(ctx, r, f); err != nil {
+			return access.Reader{}, nil, err
+		}
+	}
+	return r, filters, nil
 }
 
 func countValues(f *nostr.Filter) int {

@@ -46,6 +46,7 @@ type Service struct {
 	searchv1.UnimplementedSearchServiceServer
 	searchv1.UnimplementedDirectoryServiceServer
 	searchv1.UnimplementedJournalServiceServer
+	searchv1.UnimplementedIndexServiceServer
 	searchv1.UnimplementedModerationServiceServer
 
 	cfg       Config
@@ -103,6 +104,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
 	searchv1.RegisterDirectoryServiceServer(r, s)
+	searchv1.RegisterIndexServiceServer(r, s)
 	searchv1.RegisterJournalServiceServer(r, s)
 	searchv1.RegisterModerationServiceServer(r, s)
 }

@@ -6,6 +6,7 @@
 //	bench memory   memory per idle connection
 //	bench media    media throughput compared with nginx, and memory use for a large file
 //	bench audit    appending to and verifying the audit log
+//	bench search   full-text and graph queries on a large community
 //	bench hostile  the effect of attacks on well-behaved clients
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -28,6 +29,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
+	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
@@ -94,6 +96,8 @@ func command(ctx context.Context, args []string) error {
 		return m.run(ctx, os.Stdout)
 	case len(args) > 0 && args[0] == "compare":
 		return compare.Run(ctx, args[1:], os.Stdout)
+	case len(args) > 0 && args[0] == "search":
+		return search.Run(ctx, args[1:], os.Stdout)
 	case len(args) > 0 && args[0] == "audit":
 		return runAudit(ctx, args[1:], os.Stdout)
 	case len(args) == 2 && args[0] == "attack": // internal: subprocess of bench hostile

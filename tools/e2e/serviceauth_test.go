@@ -34,6 +34,7 @@ func wantCallers(method string) []string {
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},
 		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
 		{"search.v1.DirectoryService/", "operator"},
+		{"search.v1.IndexService/", "operator"},
 		{"search.v1.JournalService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},
 	} {

@@ -258,6 +258,7 @@ const (
 	seenLimit
 	seenSearch
 	seenBeforeID
+	seenGraph
 	seenCursor
 )
 
@@ -270,6 +271,8 @@ func (d *filterDecoder) decode() bool {
 		return false
 	case d.f.BeforeID != nil && (d.f.Until == nil || d.f.Search != ""):
 		return d.fail("before_id requires until and cannot be combined with search")
+	case d.f.Graph != nil && d.seen&^seenLimit != seenGraph:
+		return d.fail("_graph can be combined only with limit")
 	}
 	return true
 }
@@ -291,6 +294,8 @@ func (d *filterDecoder) member(key text) bool {
 		return d.markSeen(key, seenBeforeID) && d.hex(d.f.BeforeID[:], "before_id")
 	case "limit":
 		return d.markSeen(key, seenLimit) && d.limit()
+	case "_graph":
+		return d.markSeen(key, seenGraph) && d.graph()
 	case "search":
 		return d.markSeen(key, seenSearch) && d.search()
 	default:

@@ -150,3 +150,21 @@ func TestDecodeFilter_UnknownKeys(t *testing.T) {
 		require.False(t, requireRejected(t, frame, wire.DefaultLimits()).Unsupported, frame)
 	}
 }
+
+func TestDecodeFilter_Graph(t *testing.T) {
+	t.Parallel()
+	valid := `{"limit":5,"_graph":["` + hexID + `",2,"pp","both"]}`
+	f, err := decodeFilter(valid)
+	require.NoError(t, err)
+	require.Equal(t, valid, string(f.AppendJSON(nil)))
+	for rest, want := range map[string]string{
+		`17,"pp","in"]`:            "depth must be between 1 and 16",
+		`1,"px","in"]`:             "edge must be",
+		`1,"pp"]`:                  "direction must be",
+		`1,"pp","in","x"]`:         "must be [pubkey,",
+		`1,"pp","in"],"kinds":[1]`: "only with limit",
+	} {
+		_, err := decodeFilter(`{"_graph":["` + hexID + `",` + rest + `}`)
+		require.ErrorContains(t, err, want)
+	}
+}

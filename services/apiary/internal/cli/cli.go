@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
@@ -48,6 +49,7 @@ type Commands struct {
 	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`
 
+	Reindex operator.ReindexCmd `cmd:"" help:"Rebuild a community's search index while it stays online."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`

@@ -21,6 +21,7 @@ type Commands struct {
 	Thread    threadCmd        `cmd:"" help:"Print the thread that contains a message."`
 	Search    searchCmd        `cmd:"" help:"Search messages, best match first."`
 	Feed      feedCmd          `cmd:"" help:"Print your mentions and the items that need your action."`
+	Graph     graphCmd         `cmd:"" help:"Traverse follows, mentions or event references."`
 	Profile   profileCommands  `cmd:"" help:"Read, search and edit user profiles."`
 	Presence  presenceCommands `cmd:"" help:"Read and set online status."`
 	Canvas    canvasCommands   `cmd:"" help:"Read and write a channel's shared document."`

@@ -131,6 +131,8 @@ func (a *API) split(req request, filters []nostr.Filter, exts []*extension) ([]s
 func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquery, error) {
 	c := req.queryCaller()
 	switch {
+	case f.Graph != nil:
+		return nil, fault.New(fault.Invalid, "invalid filters: _graph can be combined only with limit")
 	case e.ThreadWindow:
 		w, err := e.threadWindow(f)
 		return func(ctx context.Context, each func([]byte) error) error {

@@ -102,6 +102,9 @@ func (e *Executor) Stored(ctx context.Context, c Caller, filters []nostr.Filter,
 func (e *Executor) Run(
 	ctx context.Context, c Caller, plan *Plan, onSnapshot func(*commonv1.Snapshot), emit EmitFunc,
 ) error {
+	if plan.graph != nil {
+		return e.emitGraph(ctx, c, plan.graph, emit)
+	}
 	if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored {
 		return err
 	}
@@ -178,6 +181,9 @@ func (e *Executor) Count(ctx context.Context, c Caller, filters []nostr.Filter) 
 
 // RunCount is like Count for an existing plan.
 func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64, hll []byte, err error) {
+	if plan.graph != nil {
+		return 0, nil, fault.New(fault.Unsupported, "_graph cannot be used in a count")
+	}
 	if plan.paging != nil {
 		return 0, nil, fault.New(fault.Unsupported, "before_id cannot be used in a count")
 	}

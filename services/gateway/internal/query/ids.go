@@ -14,7 +14,7 @@ import (
 // IDs returns the stored events that match f and that the caller can read, for NIP-77. The default
 // and maximum limits of a REQ do not apply.
 func (e *Executor) IDs(ctx context.Context, c Caller, f nostr.Filter) (negentropy.Set, error) {
-	if f.Search != "" || f.BeforeID != nil {
+	if f.Search != "" || f.BeforeID != nil || f.Graph != nil {
 		return nil, fault.New(fault.Unsupported, "a sync accepts only NIP-01 filter fields")
 	}
 	plan, err := e.Plan(c.Principal, []nostr.Filter{f})

@@ -31,6 +31,7 @@ type Plan struct {
 	stored          bool               // at least one of filters has a positive limit
 	presenceFilters []presenceFilter   // served by ingest
 	presenceKeys    [][]byte           // distinct authors of presenceFilters
+	graph           *nostr.Filter      // a graph query, which excludes all other fields
 	dropped         bool               // a filter was omitted because it cannot match
 }
 
@@ -38,10 +39,10 @@ type Plan struct {
 const topicCost = 16
 
 // Empty reports whether no stored or future event can match.
-func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 }
+func (p *Plan) Empty() bool { return len(p.filters) == 0 && len(p.Topics) == 0 && p.graph == nil }
 
 // HasHistory reports whether Executor.Run may emit anything for this plan.
-func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0 }
+func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0 || p.graph != nil }
 
 // Cost estimates the memory of a live subscription, in filter values. A filter counts once for each
 // of its topics.
@@ -80,6 +81,12 @@ func (e *Executor) PlanSubscription(principal *commonv1.Principal, filters []nos
 }
 
 func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, maxChannels int) (*Plan, error) {
+	if slices.ContainsFunc(filters, isGraph) {
+		if len(filters) > 1 {
+			return nil, fault.New(fault.Invalid, "_graph must be the only filter")
+		}
+		return &Plan{graph: &filters[0]}, nil
+	}
 	p := &Plan{topicIndex: make(map[string]int)}
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return isSearch(f) != isSearch(filters[0]) }) {
 		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")

@@ -1,5 +1,6 @@
 // Package overlay signs the events that a gateway synthesizes for a single query response: thread
-// summaries and page bounds. It signs no other kinds, and never stores or publishes an event.
+// summaries, page bounds and graph results. It signs no other kinds, and never stores or publishes
+// an event.
 package overlay
 
 import (
@@ -17,9 +18,10 @@ import (
 
 // Request limits.
 const (
-	maxOverlays = 256
-	maxTags     = 8
-	maxContent  = 16 << 10
+	maxOverlays     = 256
+	maxTags         = 8
+	maxContent      = 16 << 10
+	maxGraphContent = 128 << 10
 )
 
 var allowedKinds = []uint32{
@@ -86,16 +88,28 @@ func (s *Service) SignOverlays(
 // parseOverlay validates an overlay and converts it to an unsigned event.
 func parseOverlay(o *ingestv1.Overlay) (*nostr.Event, error) {
 	ev := &nostr.Event{Kind: nostr.Kind(o.GetKind()), Content: o.GetContent()}
+	limit := maxContent
+	if isGraphResult(o) {
+		limit = maxGraphContent
+	}
 	switch {
-	case !slices.Contains(allowedKinds, o.GetKind()):
+	case !slices.Contains(allowedKinds, o.GetKind()) && !isGraphResult(o):
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("kind %d is not an overlay kind", o.GetKind()))
 	case len(o.GetTags()) > maxTags:
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many tags: %d (maximum %d)", len(o.GetTags()), maxTags))
-	case len(o.GetContent()) > maxContent:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(o.GetContent()), maxContent))
+	case len(o.GetContent()) > limit:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("content is %d bytes (maximum %d)", len(o.GetContent()), limit))
 	}
 	for _, t := range o.GetTags() {
 		ev.Tags = append(ev.Tags, t.GetValues())
 	}
 	return ev, nil
+}
+
+// isGraphResult reports whether o has the kind and exactly the tags of a graph result. With other
+// tags, it could pass for channel metadata.
+func isGraphResult(o *ingestv1.Overlay) bool {
+	hasName := func(t *ingestv1.OverlayTag, name string) bool { return nostr.Tag(t.GetValues()).Key() == name }
+	return o.GetKind() == uint32(nostr.KindGraphResult) &&
+		slices.EqualFunc(o.GetTags(), []string{"edge", "direction", "seed", "depth"}, hasName)
 }

@@ -50,6 +50,7 @@ func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
 		"a note":        {{Kind: 1}},
 		"members":       {{Kind: 13534}},
 		"state":         {{Kind: 39000}},
+		"metadata":      {{Kind: 39000, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby"}}}}},
 		"kind overflow": {{Kind: 1<<16 + 39005}},
 		"too long":      {{Kind: 39005, Content: strings.Repeat("x", 16<<10+1)}},
 		"too many tags": {{Kind: 39005, Tags: make([]*ingestv1.OverlayTag, 9)}},

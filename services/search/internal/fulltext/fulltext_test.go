@@ -1,6 +1,7 @@
 package fulltext
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -19,31 +20,95 @@ func TestKinds(t *testing.T) {
 	require.True(t, IsIndexed(9))
 }
 
-func TestExtract(t *testing.T) {
+func TestText(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "a b", Extract(&nostr.Event{Kind: 9, Content: "a\x00b", Tags: nostr.Tags{{"title", "no"}}}))
-	require.Equal(t, "Bees\nTheir dance\nhive", Extract(&nostr.Event{
+	require.Equal(t, "Zoë\nfirst\nsecond", Text(&nostr.Event{
+		Content: `{"name":"Zo\u00eb","about":"first\nsecond","picture":"https://x.example","website":7}`,
+	}))
+	require.Equal(t, "look\nQ3 plan.pdf", Text(&nostr.Event{
+		Kind: 9, Content: "look", Tags: nostr.Tags{{"imeta", "m application/pdf", "filename Q3 plan.pdf"}},
+	}))
+	require.Equal(t, "Bees\nTheir dance\nhive", Text(&nostr.Event{
 		Kind: 30023, Content: "hive", Tags: nostr.Tags{{"summary", "Their dance"}, {"title", "Bees"}, {"title", "not this"}},
 	}))
-	long := Extract(&nostr.Event{Kind: 9, Content: "x" + strings.Repeat("é", MaxBytes)})
+	long := Text(&nostr.Event{Kind: 9, Content: "x" + strings.Repeat("é", MaxBytes)})
 	require.Len(t, long, MaxBytes-1)
 	require.True(t, utf8.ValidString(long))
 }
 
-func TestCleanQuery(t *testing.T) {
+// matches evaluates q as the SQL in package plan does.
+func matches(q *Query, text string) bool {
+	doc := Document(&nostr.Event{Kind: nostr.KindChat, Content: text})
+	has := func(p Phrase) bool { return strings.Contains(doc, p.String()) }
+	return slices.ContainsFunc(q.Alternatives, func(a Alternative) bool {
+		return !slices.ContainsFunc(a.Excluded, has) && !slices.ContainsFunc(a.Required, func(p Phrase) bool {
+			return !has(p)
+		})
+	})
+}
+
+func TestParse_Matching(t *testing.T) {
 	t.Parallel()
-	for query, want := range map[string]string{
-		"best nostr apps":                  "best nostr apps",
-		" orange   language:en  -apple\n":  "orange -apple",
-		`"not a:pair" b:pair or c`:         `"not a:pair" or c`,
-		"https://hive.example 10:30 bees:": `"https://hive.example" bees:`,
-		":x x: a/b:c":                      ":x x: a/b:c",
-		"nsfw:false include:spam":          "",
-		"":                                 "",
-		" \x00\t":                          "",
+	for _, tt := range []struct{ text, hits, misses string }{
+		{"le Café re\u0301sume\u0301", "cafe|CAFÉ|résumé|caf*", "caf|cafes"},
+		{"Straße Łódź İstanbul ΟΔΌΣ ｆｕｌｌ ﬁle co\u00adop", "strasse|lodz|istanbul|οδος|full|file|coop", "co"},
+		{"明天下午开会，请重启nginx服务", "开会|会|天下午|nginx|启nginx服", "会开|明下|会请"},
+		{"ｻｰﾊﾞｰを再起動 학교에서 ประชุมพรุ่งนี้", "サーバー|再起動|학교|พรุ่งนี้", "サーハー|하"},
+		{"مُحَمَّد שָׁלוֹם किताब", "محمد|שלום|किताब", "कताब"},
+		{"see https://example.com/a?x=1 at 10:30", "https://example.com/a|example.com|10:30|has:link", "com.example|30:10"},
+		{"`std::vector` in src/app/main.go", "std::vector|vector|main.go|has:code main", "std::map|has:link main|has"},
+		{"parseHTTPRequest max_retry", "parsehttprequest|http|parse request|retry|max_retry", `quest|"retry parse"`},
+		{"C++ 🎉👍🏽", "c++|c|🎉|👍", "c#|👎"},
+		{"rm -rf build --force", "rm -rf|-rf|--force|rf", "build -rf"},
+		{"bees make wax", `wax bees|"make wax"|“bees make”|ants OR bees|bees -"bees wax"`, `"bees wax"|bees -wax|-ants|or`},
+		{"note:this has:wings a\x00b", "note:this|has:wings|wings language:en|b", "note:that|before:lunch|nsfw:true"},
 	} {
-		got, ok := CleanQuery(query)
-		require.Equal(t, want, got, query)
-		require.Equal(t, want != "", ok, query)
+		for query := range strings.SplitSeq(tt.hits, "|") {
+			require.True(t, matches(Parse(query, false), tt.text), "%q must find %q", query, tt.text)
+		}
+		for query := range strings.SplitSeq(tt.misses, "|") {
+			require.False(t, matches(Parse(query, false), tt.text), "%q must not find %q", query, tt.text)
+		}
 	}
+}
+
+func TestSnippet(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ query, text, want string }{
+		{"cafe -tea", "Le Café, <b>CAFE\u0301</b> tea", "Le [Café], <b>[CAFE\u0301]</b> tea"},
+		{"下午", "明天下午开会", "明天[下午]开会"},
+		{"main.go user dep*", "deploy main.go: getUserName in main", "[deploy] [main.go]: get[User]Name in main"},
+		{"from:me", "no words", "no words"},
+		{
+			"x", strings.Repeat("abcd ", 50) + "x  " + strings.Repeat("é", 200),
+			"…" + strings.Repeat("abcd ", 12) + "[x]  " + strings.Repeat("é", 88) + "…",
+		},
+	} {
+		var got strings.Builder
+		for _, f := range Parse(tt.query, false).Snippet(tt.text) {
+			if f.Match {
+				f.Text = "[" + f.Text + "]"
+			}
+			got.WriteString(f.Text)
+		}
+		require.Equal(t, tt.want, got.String())
+	}
+}
+
+// Any text that has tokens and no operators must find and highlight itself.
+func FuzzParse(f *testing.F) {
+	for _, seed := range []string{`-"a" or`, "a\u0301B 开会*", `"-x"-y`, "getURL‼ ㍿"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		q := Parse(text, false)
+		if !utf8.ValidString(text) || strings.Contains(text, ":") || len(tokenize(text)) == 0 || len(text) > 256 {
+			return
+		}
+		require.True(t, matches(q, "before "+text+" after"))
+		require.False(t, strings.ContainsAny(q.literal.String(), "'\\%_|!\x00"))
+		snippet := q.Snippet(text)
+		require.True(t, slices.ContainsFunc(snippet, func(f Fragment) bool { return f.Match }))
+		require.False(t, slices.ContainsFunc(snippet, func(f Fragment) bool { return !utf8.ValidString(f.Text) }))
+	})
 }

@@ -1,9 +1,8 @@
 // Package index maintains the full-text index (NIP-50).
 //
-// A commit log consumer, shared by all replicas, indexes new events and applies purges. A periodic
-// reconciler, on one replica at a time, adds missing documents and removes those of deleted events.
-// Both are idempotent. A stale document never exposes a deleted event, because queries read their
-// results from the events table.
+// A commit log consumer indexes new events and edits. A background loop removes the text of deleted
+// events and runs requested rebuilds. All replicas share both kinds of work. A stale document never
+// exposes a deleted event, because queries read their results from the events table.
 package index
 
 import (
@@ -31,21 +30,22 @@ const (
 	// linger lets a trickle of events share one indexing transaction.
 	linger = 100 * time.Millisecond
 
-	pageEvents    = 100
-	pageDocuments = 1000
+	// pollInterval is how often an idle replica checks for deletions and rebuilds.
+	pollInterval = time.Second
+	// retryInterval is the delay after a failure.
+	retryInterval = 5 * time.Second
 
-	reconcileInterval = 6 * time.Hour
-	// reconcileRetry applies after a failure, or if another replica was already reconciling.
-	reconcileRetry = 10 * time.Minute
+	pageEvents    = 250
+	pageDocuments = 1000
 )
 
-// Index runs the consumer and the reconciler.
+// Index runs the consumer and the background loop.
 type Index struct {
 	consumer *commitlog.Consumer
 	store    *store.Store
 	log      *slog.Logger
 	added    metric.Int64Counter
-	gap      chan struct{} // requests an early reconciliation
+	removed  metric.Int64Counter
 }
 
 // New returns an Index. db must be the pool that s uses. b may be nil; see commitlog.Consumer.
@@ -55,7 +55,12 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{store: s, log: log, added: added, gap: make(chan struct{}, 1)}
+	removed, err := meter.Int64Counter("apiary_search_removed_documents",
+		metric.WithDescription("Deleted events and edits whose text was removed from the full-text index."))
+	if err != nil {
+		return nil, err
+	}
+	x := &Index{store: s, log: log, added: added, removed: removed}
 	x.consumer = &commitlog.Consumer{
 		Name: "search", DB: db, Bus: b, Log: log, Linger: linger,
 		Handle: x.handle, Purge: x.purge, OnGap: x.onGap,
@@ -65,112 +70,70 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 
 // Run maintains the index until ctx is done. It implements lifecycle.Service.
 func (x *Index) Run(ctx context.Context, ready func()) error {
-	var reconciler sync.WaitGroup
-	defer reconciler.Wait()
-	reconciler.Go(func() { x.reconcileLoop(ctx) })
+	var loop sync.WaitGroup
+	defer loop.Wait()
+	loop.Go(func() { x.maintain(ctx) })
 	return x.consumer.Run(ctx, ready)
 }
 
 func (x *Index) handle(ctx context.Context, messages []*commitlog.Message) error {
-	var docs []store.Document
+	events := map[tenant.ID][]*nostr.Event{}
 	for _, m := range messages {
 		header := m.Envelope.GetHeader()
-		if !fulltext.IsIndexed(nostr.Kind(header.GetKind())) {
+		if k := nostr.Kind(header.GetKind()); !fulltext.IsIndexed(k) && k != nostr.KindMessageEdit {
 			continue
 		}
-		doc, err := document(tenant.ID(header.GetCommunity()), m.Envelope.GetRaw())
+		e, err := wire.DecodeEvent(m.Envelope.GetRaw(), wire.Limits{})
 		if err != nil {
-			m.DeadLetter(err)
+			m.DeadLetter(fmt.Errorf("decode event: %w", err))
 			continue
 		}
-		docs = append(docs, doc)
+		community := tenant.ID(header.GetCommunity())
+		events[community] = append(events[community], e)
 	}
-	if err := x.store.Index(ctx, docs); err != nil {
-		return err
+	for community, list := range events {
+		if err := x.store.Index(ctx, community, list...); err != nil {
+			return err
+		}
+		x.added.Add(ctx, int64(len(list)))
 	}
-	x.added.Add(ctx, int64(len(docs)))
 	return nil
 }
 
 func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
-	deleted, err := x.store.PurgeDocuments(ctx, p, pageDocuments)
+	if p.PubKey != nil {
+		return true, nil // ingest deletes a vanished user's events, which removes their documents
+	}
+	deleted, err := x.store.PurgeDocuments(ctx, p.Community, pageDocuments)
 	return deleted == 0, err
 }
 
-func (x *Index) onGap(context.Context, int64) error {
-	select {
-	case x.gap <- struct{}{}:
-	default:
-	}
-	return nil
-}
+func (x *Index) onGap(ctx context.Context, _ int64) error { return x.store.RequestRebuild(ctx, 0) }
 
-func document(community tenant.ID, raw []byte) (store.Document, error) {
-	e, err := wire.DecodeEvent(raw, wire.Limits{})
-	if err != nil {
-		return store.Document{}, fmt.Errorf("decode event: %w", err)
-	}
-	return store.Document{
-		Community: community, ID: e.ID, PubKey: e.PubKey, CreatedAt: e.CreatedAt, Kind: e.Kind, Text: fulltext.Extract(e),
-	}, nil
-}
-
-func (x *Index) reconcileLoop(ctx context.Context) {
-	for ctx.Err() == nil {
-		ran, err := x.store.TryReconcile(ctx, x.reconcile)
-		if err != nil && ctx.Err() == nil {
-			x.log.LogAttrs(ctx, slog.LevelWarn, "index reconciliation failed", slog.Any(telemetry.KeyError, err))
-		}
-		delay := reconcileInterval
-		if !ran || err != nil {
-			delay = reconcileRetry
-		}
-		select {
-		case <-time.After(delay):
-		case <-x.gap:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// reconcile scans all events and documents once. It keeps no state between runs.
-func (x *Index) reconcile(ctx context.Context, r *store.Reconciler) error {
-	for community := tenant.ID(0); ; {
-		var err error
-		if community, err = r.NextCommunity(ctx, community); err != nil || community == 0 {
-			return err
-		}
-		for _, kind := range fulltext.Kinds() {
-			err := scan(ctx, pageEvents, func(after store.ScanCursor) (store.ScanCursor, int, error) {
-				last, scanned, added, err := r.Backfill(ctx, community, kind, after, pageEvents, document)
-				x.added.Add(ctx, int64(added))
-				return last, scanned, err
-			})
-			if err != nil {
-				return err
-			}
-		}
-		err = scan(ctx, pageDocuments, func(after store.ScanCursor) (store.ScanCursor, int, error) {
-			return r.Sweep(ctx, community, after, pageDocuments)
-		})
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// scan calls page until it returns fewer than pageSize rows. To limit database load, it sleeps
-// after each page for as long as the page took.
-func scan(ctx context.Context, pageSize int, page func(store.ScanCursor) (store.ScanCursor, int, error)) error {
-	for after := store.ScanStart(); ; {
+// maintain applies deletions and runs rebuilds until ctx is done.
+func (x *Index) maintain(ctx context.Context) {
+	for delay := time.Duration(0); lifecycle.Sleep(ctx, delay); {
 		start := time.Now()
-		last, scanned, err := page(after)
-		if err != nil || scanned < pageSize {
-			return err
-		}
-		after = last
-		if !lifecycle.Sleep(ctx, time.Since(start)) {
-			return context.Cause(ctx)
+		switch worked, err := x.step(ctx); {
+		case err != nil && ctx.Err() == nil:
+			x.log.LogAttrs(ctx, slog.LevelWarn, "index maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
+			delay = retryInterval
+		case worked:
+			delay = time.Since(start) // use at most half of one database connection's time
+		default:
+			delay = pollInterval
 		}
 	}
+}
+
+func (x *Index) step(ctx context.Context) (worked bool, err error) {
+	removed, err := x.store.ApplyDeletions(ctx, pageEvents)
+	if err != nil {
+		return false, fmt.Errorf("apply deletions: %w", err)
+	}
+	x.removed.Add(ctx, int64(removed))
+	if worked, err = x.store.RebuildStep(ctx, pageEvents); err != nil {
+		return false, fmt.Errorf("rebuild: %w", err)
+	}
+	return worked || removed > 0, nil
 }

@@ -22,6 +22,7 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -131,60 +132,106 @@ func TestIndex_IndexesSearchableStoredEvents(t *testing.T) {
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
 }
 
-func TestIndex_PurgesVanishedUserAndDeletedCommunity(t *testing.T) {
+func TestIndex_PurgesDeletedCommunity(t *testing.T) {
 	t.Parallel()
 	x, db := newIndex(t)
 	pool := pgtest.New(t)
-	community := db.Community(t, "open")
-	before, after := chat(t, 1, "bees"), chat(t, 2, "wax")
-	other := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindChat), nostrtest.CreatedAt(nostrtest.Epoch))
-	db.Insert(t, community, before, after, other)
-	commit(t, db, community, before, after, other)
+	community, kept := db.Community(t, "open"), chat(t, 2, "wax")
+	db.Insert(t, community, kept)
+	commit(t, db, community, kept)
 	db.Exec(t, insertOrphans, []int64{77})
 	b := &pgx.Batch{}
-	commitlog.Purge{Community: community, PubKey: &before.PubKey, Until: before.CreatedAt}.Queue(b)
+	commitlog.Purge{Community: community, PubKey: &kept.PubKey, Until: kept.CreatedAt - 1}.Queue(b)
 	commitlog.Purge{Community: 77}.Queue(b)
 	require.NoError(t, pool.SendBatch(t.Context(), b).Close())
 
 	run(t, x.consumer)
 	awaitRows(t, pool, "commitlog.purges WHERE consumer = 'search'", 0)
-	require.Equal(t, []nostr.ID{after.ID, other.ID}, documents(t, pool))
-
-	// Ingest has not deleted the vanished event yet, but it must not be indexed again.
-	db.Exec(t, `INSERT INTO ingest.vanished VALUES ($1, $2, $3, '')`, int64(community), before.PubKey[:], before.CreatedAt)
-	_, err := x.store.TryReconcile(t.Context(), x.reconcile)
-	require.NoError(t, err)
-	require.Equal(t, []nostr.ID{after.ID, other.ID}, documents(t, pool))
+	require.Equal(t, []nostr.ID{kept.ID}, documents(t, pool))
 }
 
-func TestIndex_ReconcilesAtStartupAndAfterGap(t *testing.T) {
+func TestIndex_RebuildsAfterGap(t *testing.T) {
+	t.Parallel()
+	x, db := newIndex(t)
+	db.Insert(t, db.Community(t, "open"), chat(t, 1, "bees"))
+	db.Exec(t, `UPDATE commitlog.consumers SET dropped_batches = 1`)
+	run(t, x)
+	awaitRows(t, pgtest.New(t), "search.documents", 1)
+}
+
+// drain runs the background work until none is left.
+func drain(t *testing.T, x *Index) {
+	t.Helper()
+	for worked := true; worked; {
+		var err error
+		worked, err = x.step(t.Context())
+		require.NoError(t, err)
+	}
+}
+
+func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 	t.Parallel()
 	x, db := newIndex(t)
 	pool := pgtest.New(t)
 	community := db.Community(t, "open")
-	first, second := chat(t, 1, "bees"), chat(t, 2, "wax")
-	db.Insert(t, community, first)
-	run(t, x)
-	awaitRows(t, pool, "search.documents", 1)
-	db.Insert(t, community, second)
-	db.Exec(t, `UPDATE commitlog.consumers SET dropped_batches = 1`)
-	awaitRows(t, pool, "search.documents", 2)
-	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
+	db.Channel(t, community, "lobby", "open")
+	requireWords := func(want string) {
+		t.Helper()
+		drain(t, x)
+		var got string
+		const sql = `SELECT coalesce(string_agg(trim(words), ','), '') FROM search.documents`
+		require.NoError(t, pool.QueryRow(t.Context(), sql).Scan(&got))
+		require.Equal(t, want, got)
+	}
+	remove := func(e *nostr.Event) { db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, e.ID[:]) }
+	message := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("lobby"),
+		nostrtest.Content("monday"))
+	edit := func(author string, delay int64, text string) *nostr.Event {
+		return nostrtest.Event(t, author, nostrtest.Kind(nostr.KindMessageEdit), nostrtest.Channel("lobby"),
+			nostrtest.Tag("e", message.ID.String()), nostrtest.Content(text), nostrtest.CreatedAt(message.CreatedAt+delay))
+	}
+	first, second, forged := edit("alice", 1, "tuesday"), edit("alice", 2, "friday"), edit("mallory", 3, "never")
+	db.Insert(t, community, message, first, second, forged)
+	for _, e := range []*nostr.Event{second, message, forged, first} { // deliveries can be reordered
+		require.NoError(t, x.store.Index(t.Context(), community, e))
+		requireWords("friday")
+	}
+	db.Exec(t, `UPDATE search.documents SET words = 'outdated'`)
+	require.NoError(t, x.store.RequestRebuild(t.Context(), community))
+	requireWords("friday")
+	remove(second)
+	requireWords("tuesday")
+	remove(first)
+	requireWords("monday")
+	remove(message)
+	requireWords("")
+	require.NoError(t, x.store.Index(t.Context(), community, message, first))
+	requireWords("")
+
+	// The trigger's list of kinds must cover the registry's.
+	for _, k := range fulltext.Kinds() {
+		e := nostrtest.Event(t, "bob", nostrtest.Kind(k), nostrtest.Content("secret"))
+		db.Insert(t, community, e)
+		require.NoError(t, x.store.Index(t.Context(), community, e))
+		require.Len(t, documents(t, pool), 1)
+		remove(e)
+		requireWords("")
+	}
 }
 
 // insertOrphans gives each community more than a page of documents that have no events.
 const insertOrphans = `
-INSERT INTO search.documents (community_id, id, pubkey, created_at, kind, words)
-SELECT c, sha256(n::text::bytea), '', n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`
+INSERT INTO search.documents (community_id, id, author, created_at, kind, words)
+SELECT c, sha256(n::text::bytea), 0, n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`
 
-func TestReconcile_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
+func TestRebuild_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 	t.Parallel()
 	x, db := newIndex(t)
 	pool := pgtest.New(t)
 	communities := []tenant.ID{db.Community(t, "open"), db.Community(t, "closed")}
 	var want []nostr.ID
 	for _, c := range communities {
-		events := nostrtest.Filler(t, "alice", 2*pageEvents+3, nostrtest.Kind(nostr.KindChat),
+		events := nostrtest.Filler(t, "alice", pageEvents+3, nostrtest.Kind(nostr.KindChat),
 			nostrtest.CreatedAt(nostrtest.Epoch))
 		events = append(events, nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindArticle), nostrtest.Tag("d", "x")))
 		db.Insert(t, c, events...)
@@ -193,17 +240,17 @@ func TestReconcile_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 			want = append(want, e.ID)
 		}
 	}
-	db.Exec(t, insertOrphans, []int64{int64(communities[1]), int64(communities[1]) + 77})
+	db.Exec(t, insertOrphans, []int64{int64(communities[1])})
 
 	for range 2 {
-		ran, err := x.store.TryReconcile(t.Context(), func(ctx context.Context, c *store.Reconciler) error {
-			again, err := x.store.TryReconcile(ctx, x.reconcile)
-			require.NoError(t, err)
-			require.False(t, again, "only one reconciler may run at a time")
-			return x.reconcile(ctx, c)
-		})
+		require.NoError(t, x.store.RequestRebuild(t.Context(), 0))
+		_, err := x.step(t.Context())
 		require.NoError(t, err)
-		require.True(t, ran)
+		scanned, done, err := x.store.RebuildProgress(t.Context(), communities[0])
+		require.NoError(t, err)
+		require.False(t, done)
+		require.EqualValues(t, pageEvents, scanned)
+		drain(t, x)
 		require.ElementsMatch(t, want, documents(t, pool))
 	}
 }

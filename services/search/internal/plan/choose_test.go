@@ -72,7 +72,7 @@ func TestPlan_SkipsUnsatisfiableFilters(t *testing.T) {
 	for name, f := range map[string]nostr.Filter{
 		"empty list":        {MatchesNothing: true},
 		"since after until": {Since: &two, Until: &one},
-		"no search terms":   {Search: "lang:en"},
+		"no search terms":   {Search: "language:en"},
 		"invalid channel IDs": {
 			Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"a b", "", "\x00", strings.Repeat("a", 65)}}},
 		},
@@ -94,7 +94,7 @@ func TestPlan_UsesKnownStatements(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		f := nostrtest.Filter().Draw(t, "filter")
-		f.Search = rapid.SampledFrom([]string{"", "", "bees", "lang:en"}).Draw(t, "search")
+		f.Search = rapid.SampledFrom([]string{"", "", "bees", "language:en"}).Draw(t, "search")
 		for _, build := range []func(*nostr.Filter, access.Reader) (Plan, bool){
 			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return Rows(f, r, 10, math.MaxInt64) },
 			func(f *nostr.Filter, r access.Reader) (Plan, bool) { return Count(f, r, 10) },

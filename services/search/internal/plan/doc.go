@@ -14,7 +14,7 @@
 // table selects the driver:
 //
 //	driver   filter has                            indexes
-//	text     a NIP-50 query                        documents_words (GIN), events_time
+//	text     a NIP-50 query                        documents_time, documents_words (GIN)
 //	ids      IDs                                   event_ids_pkey, events_time
 //	address  authors, and only replaceable or      addresses_pkey, events_time
 //	         addressable kinds
@@ -40,8 +40,9 @@
 //
 // # Full-text search
 //
-// A search ranks the newest 10,000 readable matches by relevance, then recency. Indexing is
-// asynchronous, but results are read from the events table, so deleted events never appear.
+// A search ranks readable matches in groups of RankWindow. The caller must first resolve the from:
+// and in: operators into the filter's authors and channels. Indexing is asynchronous, but results
+// are read from the events table, so deleted events never appear.
 //
 // # Semantics
 //

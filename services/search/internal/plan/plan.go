@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/search/internal/access"
-	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
 // Plan is a SQL statement with its arguments.
@@ -27,9 +26,6 @@ type Plan struct {
 // ordered index scan is cheaper.
 const maxAddresses = 4096
 
-// maxRanked is the number of most recent full-text matches that are ranked.
-const maxRanked = 10_000
-
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
 // JSON size to maxBytes or more. It returns false if nothing can match.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
@@ -39,7 +35,7 @@ func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bo
 // Page holds pagination and matching options.
 type Page struct {
 	// After is an optional event ID. Events created exactly at the filter's Until match only if their
-	// ID is greater. It is ignored for full-text search.
+	// ID is greater. For full-text search, only Hits supports it.
 	After []byte
 	// Offset is the number of events to skip. It must not be negative.
 	Offset int
@@ -48,6 +44,8 @@ type Page struct {
 	TopLevel bool
 	// Prefix matches the last word of the search query as a prefix.
 	Prefix bool
+	// RankedAt is the time from which recency is scored, in Unix seconds. It defaults to the reader's.
+	RankedAt int64
 }
 
 // PagedRows is like Rows but applies page.
@@ -96,12 +94,6 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	if !ok {
 		return Plan{}, false
 	}
-	var query string
-	if f.Search != "" {
-		if query, ok = fulltext.CleanQuery(f.Search); !ok {
-			return Plan{}, false
-		}
-	}
 	tags := tagsOf(f)
 	driver := chooseDriver(f, channels, tags)
 	s := Shape{
@@ -120,13 +112,14 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		"channels":  channels,
 		"limit":     int64(limit),
 		"bytes":     maxBytes,
-		"words":     query,
-		"ranked":    int64(max(maxRanked, limit)),
 	}
 	if page != nil {
-		s.TopLevel, s.Prefix = page.TopLevel, page.Prefix && driver == DriverText
+		s.TopLevel = page.TopLevel
 		a["rows"], a["offset"] = int64(rows), int64(page.Offset)
 		a["cursor"], a["after"] = a["until"], append([]byte{}, page.After...)
+	}
+	if driver == DriverText && !a.addText(f, r, page, out) {
+		return Plan{}, false
 	}
 	if driver == DriverTag || driver == DriverAction {
 		t := tags[0]

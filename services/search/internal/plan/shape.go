@@ -78,6 +78,7 @@ const (
 	outIDs
 	outAuthors
 	outKeys
+	outHits
 )
 
 // Shape holds the properties of a query that determine its SQL text.
@@ -98,8 +99,6 @@ type Shape struct {
 	Paged bool
 	// TopLevel is true if replies are excluded.
 	TopLevel bool
-	// Prefix is true if the last search word is a prefix.
-	Prefix bool
 
 	out output
 }
@@ -126,10 +125,7 @@ func (s Shape) String() string {
 	if s.TopLevel {
 		name += ".top"
 	}
-	if s.Prefix {
-		name += ".prefix"
-	}
-	return name + [...]string{"/rows", "/count", "/ids", "/authors", "/keys"}[s.out]
+	return name + [...]string{"/rows", "/count", "/ids", "/authors", "/keys", "/hits"}[s.out]
 }
 
 // statement is SQL with $n placeholders and the parameter name for each.
@@ -150,11 +146,10 @@ var statements = sync.OnceValue(func() map[Shape]statement {
 // shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 2 * 3 * 2 * 2 * 2 * 5 * 2 * 2 * 2 {
+		for i := range 2 * 3 * 2 * 2 * 2 * 2 * 2 * 6 {
 			s := Shape{
 				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: i/6%2 == 1,
-				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, out: output(i / 48 % 5), Paged: i/240%2 == 1, TopLevel: i/480%2 == 1,
-				Prefix: i/960 == 1,
+				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, Paged: i/48%2 == 1, TopLevel: i/96%2 == 1, out: output(i / 192),
 			}
 			if !possible(s) {
 				continue
@@ -171,13 +166,13 @@ func possible(s Shape) bool {
 	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {
 		return false
 	}
-	if s.Prefix && (!s.Paged || s.Driver != DriverText) {
+	if s.out == outHits && (!s.Paged || s.Driver != DriverText) {
 		return false
 	}
 	if s.TopLevel && (!s.Paged || s.Stepped || !s.Channel || s.Driver == DriverText) {
 		return false
 	}
-	if s.Paged && s.out != outRows || s.Driver == DriverText && s.out == outKeys {
+	if s.Paged && s.out != outRows && s.out != outHits || s.Driver == DriverText && s.out == outKeys {
 		return false
 	}
 	if s.MultiValue && s.out == outAuthors {

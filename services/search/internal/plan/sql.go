@@ -69,29 +69,10 @@ const (
             SELECT FROM ingest.replies r
             WHERE r.community_id = @community AND r.id = e.id AND NOT (r.broadcast AND r.depth = 1) OFFSET 0)`
 
-	// tsQuery parses the search query.
-	tsQuery = `websearch_to_tsquery('simple', @words::text)`
-	// prefixQuery is tsQuery with :* appended to each lexeme of the final phrase. Postgres parses a
-	// hyphenated word or a URL as a phrase. A query that ends in a negated phrase ends with a
-	// parenthesis and is left unchanged.
-	prefixQuery = `regexp_replace(nullif(websearch_to_tsquery('simple', @words::text)::text, ''),
-    '''(?=( <-> ''[^'']+'')*$)', ''':*', 'g')::tsquery`
-
-	// documentMatches is true if document d matches the search. Every document contains a lexeme for
-	// its community that user text cannot produce, so the GIN index skips other communities. The + 0
-	// stops the planner from using a B-tree index for those conditions.
-	//
-	// Index: documents_words.
-	documentMatches = `numnode(` + tsQuery + `) > 0
-                    AND d.words @@ (` + tsQuery + ` && quote_literal('community ' || @community::bigint)::tsquery)
-                    AND d.community_id + 0 = @community AND d.created_at + 0 BETWEEN @since AND @until
-                    AND (@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))`
-
 	// Clauses that limit a driver's scan.
-	newestKey    = "\n        ORDER BY k.created_at DESC, k.id LIMIT @limit"
-	newestEvent  = "\n        ORDER BY e.created_at DESC, e.id LIMIT @limit"
-	newestRanked = "\n        ORDER BY k.created_at DESC, k.id LIMIT @ranked"
-	limitOnly    = "\n        LIMIT @limit"
+	newestKey   = "\n        ORDER BY k.created_at DESC, k.id LIMIT @limit"
+	newestEvent = "\n        ORDER BY e.created_at DESC, e.id LIMIT @limit"
+	limitOnly   = "\n        LIMIT @limit"
 
 	// afterCursor is the middle of the keyset condition built by cursorCondition. Earlier events in
 	// the cursor's second are scanned again and filtered out.
@@ -172,18 +153,6 @@ var sources = [numDrivers]source{
 		scan:       `ingest.events e`,
 		conditions: ` AND e.community_id = @community AND e.kind = d.kind AND ` + eventInRange + ` AND ` + unexpired,
 	},
-	DriverText: {
-		// Index: documents_words. Keys are sorted first, as for DriverIDs.
-		scan: `(
-            SELECT d.created_at, d.id FROM (
-                SELECT d.created_at, d.id FROM search.documents d
-                WHERE ` + documentMatches + ` OFFSET 0
-            ) AS d
-            WHERE @ids::bytea[] IS NULL OR d.id = ANY (@ids::bytea[])
-            ORDER BY d.created_at DESC, d.id OFFSET 0
-        ) AS k` + lookupByKindAndAuthor,
-		byKey: true,
-	},
 	DriverAction: {
 		// Index: event_tags_action. The kinds must be literals for the planner to use this partial index.
 		scan: `ingest.event_tags k` + lookupByAuthor,
@@ -220,6 +189,9 @@ var multiValueSource = source{
 
 // render returns the SQL for s, with @name parameters.
 func render(s Shape) string {
+	if s.Driver == DriverText {
+		return renderText(s)
+	}
 	src := sources[s.Driver]
 	if s.MultiValue {
 		src = multiValueSource
@@ -234,14 +206,7 @@ func render(s Shape) string {
 	case outAuthors:
 		return access.ReaderCTE + "\nSELECT x.pubkey FROM (" + candidates(s, src, "e.pubkey", limitOnly) +
 			"\n) AS x LIMIT @limit"
-	case outRows, outKeys:
-	}
-	if s.Prefix {
-		return strings.ReplaceAll(access.ReaderCTE+
-			ranked(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked)), tsQuery, prefixQuery)
-	}
-	if s.Driver == DriverText {
-		return access.ReaderCTE + ranked(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newestRanked))
+	case outRows, outKeys, outHits:
 	}
 	newest := newestEvent
 	if src.byKey {
@@ -319,7 +284,7 @@ func topLevelCondition(s Shape) string {
 // cursorCondition returns the keyset condition that skips earlier pages.
 func cursorCondition(s Shape, src source) string {
 	switch {
-	case !s.Paged || s.Driver == DriverText: // ranked results have no keyset cursor
+	case !s.Paged:
 		return ""
 	case src.byKey:
 		return " AND (k" + afterCursor + "k.id > @after)"
@@ -332,7 +297,7 @@ func cursorCondition(s Shape, src source) string {
 func checks(s Shape) string {
 	var c []string
 	switch {
-	case s.Driver == DriverChannel: // the driver checks the channel
+	case s.Driver == DriverChannel, s.Driver == DriverText: // the driver checks the channel
 	case !s.Channel:
 		c = append(c, access.ReadableEvent)
 	default:
@@ -368,30 +333,6 @@ SELECT created_at, id, raw FROM (
 ) AS w
 WHERE before < @bytes
 ORDER BY created_at DESC, id`
-}
-
-// ranked orders full-text candidates by relevance, then recency, and applies the same size limit as
-// withinBytes.
-//
-// Index: documents_pkey.
-func ranked(rows, candidates string) string {
-	return `
-SELECT created_at, id, raw FROM (
-    SELECT created_at, id, raw, rank,
-        sum(octet_length(raw)) OVER (ORDER BY rank DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING)
-            - octet_length(raw) AS before
-    FROM (
-        SELECT x.created_at, x.id, x.raw, d.rank FROM (` + candidates + `
-        ) AS x
-        CROSS JOIN LATERAL (
-            SELECT ts_rank_cd(d.words, ` + tsQuery + `) AS rank FROM search.documents d
-            WHERE d.community_id = @community AND d.id = x.id OFFSET 0
-        ) AS d
-        ORDER BY d.rank DESC, x.created_at DESC, x.id ` + rows + `
-    ) AS r
-) AS w
-WHERE before < @bytes
-ORDER BY rank DESC, created_at DESC, id`
 }
 
 func distinctIf(many bool) string {

@@ -3,307 +3,248 @@ package store
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
-// Document is an event's entry in the full-text index.
-type Document struct {
-	Community tenant.ID
-	ID        nostr.ID
-	PubKey    nostr.PubKey
-	CreatedAt int64
-	Kind      nostr.Kind
-	// Text is the searchable text. It must not contain NUL.
-	Text string
-}
-
-// insertDocuments skips events that are already indexed, deleted or covered by a vanish request.
-// Each document gets the extra lexeme "community <id>", which no text can produce because it
-// contains a space. Queries include it so that the index scan is confined to one community.
-//
-// Index: event_ids_pkey, vanished_pkey, documents_pkey.
-const insertDocuments = `
-INSERT INTO search.documents (community_id, id, pubkey, created_at, kind, words)
-SELECT d.community_id, d.id, d.pubkey, d.created_at, d.kind,
-    quote_literal('community ' || d.community_id)::tsvector || to_tsvector('simple', d.content)
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bigint[], $5::int[], $6::text[])
-    AS d (community_id, id, pubkey, created_at, kind, content)
-WHERE EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = d.community_id AND i.id = d.id OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = d.community_id AND v.pubkey = d.pubkey AND v.until >= d.created_at OFFSET 0)
-ON CONFLICT DO NOTHING`
-
-// Limits of one insertDocuments statement.
 const (
-	batchDocuments = 256
-	batchBytes     = 1 << 20
+	// indexTimeout limits a transaction that writes to the full-text index. It allows for a batch of
+	// the largest events.
+	indexTimeout = 5 * time.Minute
+	// batchBytes is the amount of text after which documents go into another statement.
+	batchBytes = 512 << 10
 )
 
-// Index adds documents to the full-text index. It is idempotent but not atomic: some documents may
-// have been added when it fails.
-func (s *Store) Index(ctx context.Context, docs []Document) error {
-	for len(docs) > 0 {
-		n := fitDocuments(docs)
-		err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-			return writeDocuments(ctx, conn, docs[:n])
-		})
+const (
+	// lockIndex serializes the writers of a community's documents. Each reads the events after taking
+	// the lock, so a slow writer cannot bring back text that another has removed. The first key is
+	// "text" in ASCII.
+	lockIndex = `SELECT pg_advisory_xact_lock(x'74657874'::integer, hashint8($1))`
+
+	// upsertDocuments skips events that no longer exist. It replaces documents only if $6 is true.
+	//
+	// Index: communities_pkey, events_time, documents_time.
+	upsertDocuments = `
+INSERT INTO search.documents AS d (community_id, created_at, channel_id, kind, author, id, edit_id, words)
+SELECT $1, q.created_at, e.channel_id, e.kind, ('x' || encode(e.pubkey, 'hex'))::bit(32)::integer,
+    q.id, q.edit_id, q.words
+FROM unnest($2::bigint[], $3::bytea[], $4::bytea[], $5::text[]) AS q (created_at, id, edit_id, words)
+CROSS JOIN LATERAL (
+    SELECT e.channel_id, e.kind, e.pubkey FROM ingest.events e
+    WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id OFFSET 0
+) AS e
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.deleting_at IS NULL)
+ON CONFLICT (community_id, created_at, id) DO UPDATE SET edit_id = excluded.edit_id, words = excluded.words
+WHERE $6 AND (d.edit_id, d.words) IS DISTINCT FROM (excluded.edit_id, excluded.words)`
+
+	// currentVersions returns the newest edit, or else the original, of each event in $2 that has one
+	// of the kinds $3. An edit must be in the same channel and by the author or the author's owner. It
+	// may be dated up to a day before the original, to allow for clock skew.
+	//
+	// Index: event_ids_pkey, events_time, event_tags_value, agents_pkey.
+	currentVersions = `
+SELECT i.created_at, q.id, edit.id, coalesce(edit.raw, e.raw)
+FROM (SELECT DISTINCT unnest($2::bytea[])) AS q (id)
+CROSS JOIN LATERAL (
+    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0
+) AS i
+CROSS JOIN LATERAL (
+    SELECT e.pubkey, e.kind, e.channel_id, e.raw FROM ingest.events e
+    WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+) AS e
+LEFT JOIN LATERAL (
+    SELECT t.id, x.raw FROM ingest.event_tags t
+    CROSS JOIN LATERAL (
+        SELECT x.pubkey, x.channel_id, x.raw FROM ingest.events x
+        WHERE x.community_id = $1 AND x.created_at = t.created_at AND x.id = t.id OFFSET 0
+    ) AS x
+    WHERE t.community_id = $1 AND t.name = 'e' AND t.value = ingest.tag_key(q.id) AND t.kind = 40003
+        AND t.created_at >= greatest(i.created_at, 0) - 86400 AND x.channel_id = e.channel_id
+        AND (x.pubkey = e.pubkey OR x.pubkey = (
+            SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey))
+    ORDER BY t.created_at DESC, t.id LIMIT 1
+) AS edit ON true
+WHERE e.kind = ANY ($3::integer[])
+ORDER BY i.created_at`
+
+	// deleteOrphans deletes those of the given documents whose event no longer exists.
+	//
+	// Index: events_time, documents_time.
+	deleteOrphans = `
+DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
+    SELECT (SELECT d.ctid FROM search.documents d
+        WHERE d.community_id = $1 AND d.created_at = q.created_at AND d.id = q.id)
+    FROM unnest($2::bigint[], $3::bytea[]) AS q (created_at, id)
+    WHERE NOT EXISTS (SELECT FROM ingest.events e
+        WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id OFFSET 0)))`
+
+	// takeDeletions removes the deletions of one community from among the $1 oldest.
+	//
+	// Index: deletions_pkey.
+	takeDeletions = `
+WITH oldest AS MATERIALIZED (
+    SELECT position, community_id FROM search.deletions ORDER BY position LIMIT $1 FOR UPDATE SKIP LOCKED
+), taken AS (
+    DELETE FROM search.deletions WHERE position = ANY (ARRAY(
+        SELECT position FROM oldest WHERE community_id = (SELECT community_id FROM oldest LIMIT 1)))
+    RETURNING community_id, created_at, id
+)
+SELECT coalesce(min(community_id), 0), array_agg(created_at), array_agg(id) FROM taken`
+
+	// Index: documents_edit.
+	editedDocuments = `SELECT array_agg(id) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`
+
+	// Index: documents_time.
+	purgeCommunity = `
+DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
+    SELECT ctid FROM search.documents WHERE community_id = $1 LIMIT $2))`
+)
+
+// Index adds newly committed events, which must be searchable or edits, to the full-text index. It
+// is idempotent, and the order of calls does not matter.
+func (s *Store) Index(ctx context.Context, community tenant.ID, events ...*nostr.Event) error {
+	var docs []document
+	var edited [][]byte
+	seen := make(map[nostr.ID]bool, len(events))
+	for _, e := range events {
+		if e.Kind == nostr.KindMessageEdit {
+			value, _ := e.Tags.First("e")
+			if target, err := nostr.ParseID(value); err == nil {
+				edited = append(edited, target[:])
+			}
+		} else if !seen[e.ID] {
+			seen[e.ID] = true
+			docs = append(docs, document{createdAt: e.CreatedAt, id: e.ID[:], words: fulltext.Document(e)})
+		}
+	}
+	return s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
+		w, err := newIndexWriter(ctx, tx, community)
 		if err != nil {
 			return err
 		}
-		docs = docs[n:]
-	}
-	return nil
-}
-
-// fitDocuments returns how many of docs go into one statement.
-func fitDocuments(docs []Document) int {
-	size := 0
-	for i := range docs {
-		size += len(docs[i].Text)
-		if i > 0 && (i == batchDocuments || size > batchBytes) {
-			return i
+		if err := w.upsert(ctx, docs, false); err != nil {
+			return err
 		}
-	}
-	return len(docs)
-}
-
-// readWrite overrides the pool's read-only default.
-var readWrite = pgx.TxOptions{AccessMode: pgx.ReadWrite}
-
-func writeDocuments(ctx context.Context, conn *pgx.Conn, docs []Document) error {
-	if len(docs) == 0 {
-		return nil
-	}
-	communities, ids, pubkeys := make([]int64, len(docs)), make([][]byte, len(docs)), make([][]byte, len(docs))
-	times, kinds, texts := make([]int64, len(docs)), make([]int32, len(docs)), make([]string, len(docs))
-	for i := range docs {
-		d := &docs[i]
-		communities[i], ids[i], pubkeys[i] = int64(d.Community), d.ID[:], d.PubKey[:]
-		times[i], kinds[i], texts[i] = d.CreatedAt, int32(d.Kind), d.Text
-	}
-	return pgx.BeginTxFunc(ctx, conn, readWrite, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, insertDocuments, communities, ids, pubkeys, times, kinds, texts); err != nil {
-			return fmt.Errorf("add documents: %w", err)
-		}
-		return nil
+		return w.refresh(ctx, edited)
 	})
 }
 
-// Index: documents_pkey, and documents_author for purgeAuthor.
-const (
-	purgeCommunity = `
-DELETE FROM search.documents WHERE community_id = $1 AND id = ANY (ARRAY(
-    SELECT id FROM search.documents WHERE community_id = $1 LIMIT $2))`
-
-	purgeAuthor = `
-DELETE FROM search.documents WHERE community_id = $1 AND id = ANY (ARRAY(
-    SELECT id FROM search.documents WHERE community_id = $1 AND pubkey = $3 AND created_at <= $4 LIMIT $2))`
-)
-
-// PurgeDocuments deletes up to limit of the documents covered by p and returns how many it deleted.
-func (s *Store) PurgeDocuments(ctx context.Context, p commitlog.Purge, limit int) (deleted int64, err error) {
-	sql, args := purgeCommunity, []any{int64(p.Community), limit}
-	if p.PubKey != nil {
-		sql, args = purgeAuthor, append(args, p.PubKey[:], p.Until)
-	}
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		return pgx.BeginTxFunc(ctx, conn, readWrite, func(tx pgx.Tx) error {
-			tag, err := tx.Exec(ctx, sql, args...)
-			deleted = tag.RowsAffected()
+// ApplyDeletions removes the text of up to limit deleted events from the index and returns their
+// number. A message whose edit was deleted reverts to its previous text.
+func (s *Store) ApplyDeletions(ctx context.Context, limit int) (int, error) {
+	var ids [][]byte
+	err := s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
+		var community tenant.ID
+		var times []int64
+		if err := tx.QueryRow(ctx, takeDeletions, limit).Scan(&community, &times, &ids); err != nil || len(ids) == 0 {
 			return err
-		})
+		}
+		w, err := newIndexWriter(ctx, tx, community)
+		if err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, deleteOrphans, community, times, ids); err != nil {
+			return fmt.Errorf("delete documents: %w", err)
+		}
+		var edited [][]byte
+		if err := tx.QueryRow(ctx, editedDocuments, community, ids).Scan(&edited); err != nil {
+			return fmt.Errorf("find edited documents: %w", err)
+		}
+		return w.refresh(ctx, edited)
+	})
+	return len(ids), err
+}
+
+// PurgeDocuments deletes up to limit documents of a deleted community and returns their number.
+func (s *Store) PurgeDocuments(ctx context.Context, community tenant.ID, limit int) (deleted int64, err error) {
+	err = s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
+		if _, err := newIndexWriter(ctx, tx, community); err != nil {
+			return err
+		}
+		tag, err := tx.Exec(ctx, purgeCommunity, community, limit)
+		deleted = tag.RowsAffected()
+		return err
 	})
 	return deleted, err
 }
 
-// reconcileLock is the advisory lock held by the Reconciler ("index" in ASCII).
-const reconcileLock = 0x696e646578
-
-// Reconciler repairs differences between the index and the stored events. It owns one connection
-// and is not safe for concurrent use.
-type Reconciler struct {
-	conn    *pgx.Conn
-	timeout time.Duration
-}
-
-// TryReconcile calls fn unless another replica is reconciling, and reports whether it did.
-func (s *Store) TryReconcile(ctx context.Context, fn func(context.Context, *Reconciler) error) (bool, error) {
-	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
-	defer cancel()
-	if err := s.bulk.Acquire(acquireCtx, 1); err != nil {
-		return false, toFault(ctx, fmt.Errorf("wait for other queries: %w", context.Cause(acquireCtx)))
-	}
-	defer s.bulk.Release(1)
-	conn, err := s.pool.Acquire(acquireCtx)
-	if err != nil {
-		return false, fmt.Errorf("acquire connection: %w", err)
-	}
-	defer conn.Release()
-	r := &Reconciler{conn: conn.Conn(), timeout: s.queryTimeout}
-	if err := r.do(ctx, func(ctx context.Context) error { return prepare(ctx, r.conn) }); err != nil {
-		return false, err
-	}
-	// A session lock would leak through a transaction pooler. The lock is instead held by an idle
-	// transaction on a separate connection. It has no snapshot, so it does not block vacuum.
-	holder, err := pgx.ConnectConfig(ctx, r.conn.Config())
-	if err != nil {
-		return false, fmt.Errorf("connect for the reconciler lock: %w", err)
-	}
-	defer r.do(ctx, func(ctx context.Context) error { //nolint:errcheck // a disconnect also releases the lock
-		recoverConn(ctx, holder)
-		return holder.Close(ctx)
+// write runs fn in a read-write transaction, without using the reserved connections.
+func (s *Store) write(ctx context.Context, fn func(context.Context, pgx.Tx) error) error {
+	slow := *s
+	slow.queryTimeout = indexTimeout
+	return slow.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		opts := pgx.TxOptions{IsoLevel: pgx.ReadCommitted, AccessMode: pgx.ReadWrite}
+		return pgx.BeginTxFunc(ctx, conn, opts, func(tx pgx.Tx) error { return fn(ctx, tx) })
 	})
-	var locked bool
-	err = r.do(ctx, func(ctx context.Context) error {
-		_, err := holder.Exec(ctx, `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = 0`)
-		if err != nil {
-			return err
-		}
-		return holder.QueryRow(ctx, `SELECT pg_try_advisory_xact_lock($1)`, pgx.QueryExecModeSimpleProtocol,
-			int64(reconcileLock)).Scan(&locked)
-	})
-	if err != nil || !locked {
-		return false, err
+}
+
+// document holds the columns of search.documents that are not copied from the event's row.
+type document struct {
+	createdAt  int64
+	id, editID []byte
+	words      string
+}
+
+// indexWriter is a transaction that holds a community's lockIndex.
+type indexWriter struct {
+	tx        pgx.Tx
+	community tenant.ID
+}
+
+func newIndexWriter(ctx context.Context, tx pgx.Tx, community tenant.ID) (indexWriter, error) {
+	if _, err := tx.Exec(ctx, lockIndex, community); err != nil {
+		return indexWriter{}, fmt.Errorf("lock full-text index: %w", err)
 	}
-	return true, fn(ctx, r)
+	return indexWriter{tx, community}, nil
 }
 
-// do runs fn with the query timeout. It ignores cancellation, which would close the connection.
-func (r *Reconciler) do(ctx context.Context, fn func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.timeout)
-	defer cancel()
-	return fn(ctx)
-}
-
-// nextCommunity finds the next community after $1 that exists or still has documents.
-//
-// Index: communities_pkey, documents_time.
-const nextCommunity = `
-SELECT coalesce(least((SELECT min(id) FROM ingest.communities WHERE id > $1),
-    (SELECT min(community_id) FROM search.documents WHERE community_id > $1)), 0)`
-
-// NextCommunity returns the next community ID after the given one, or 0 if there is none.
-func (r *Reconciler) NextCommunity(ctx context.Context, after tenant.ID) (next tenant.ID, err error) {
-	err = r.do(ctx, func(ctx context.Context) error {
-		if err := r.conn.QueryRow(ctx, nextCommunity, int64(after)).Scan(&next); err != nil {
-			return fmt.Errorf("find next community: %w", err)
+// refresh indexes the current text of the given events.
+func (w indexWriter) refresh(ctx context.Context, ids [][]byte) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	rows, err := w.tx.Query(ctx, currentVersions, w.community, ids, fulltext.Kinds())
+	if err != nil {
+		return fmt.Errorf("read events to index: %w", err)
+	}
+	var docs []document
+	var d document
+	var raw []byte
+	_, err = pgx.ForEachRow(rows, []any{&d.createdAt, &d.id, &d.editID, &raw}, func() error {
+		d.words = "" // a corrupt event must not block the others
+		if e, err := wire.DecodeEvent(raw, wire.Limits{}); err == nil {
+			d.words = fulltext.Document(e)
 		}
+		docs = append(docs, d)
 		return nil
 	})
-	return next, err
+	if err != nil {
+		return fmt.Errorf("read events to index: %w", err)
+	}
+	return w.upsert(ctx, docs, true)
 }
 
-// ScanCursor is a keyset cursor in the order (created_at DESC, id).
-type ScanCursor struct {
-	CreatedAt int64
-	ID        nostr.ID
-}
-
-// ScanStart returns the cursor that precedes all events.
-func ScanStart() ScanCursor { return ScanCursor{CreatedAt: math.MaxInt64} }
-
-// missingDocuments reads a page of events of one kind. It returns the raw JSON only for events
-// without a document.
-//
-// Index: events_kind, documents_pkey.
-const missingDocuments = `
-SELECT e.created_at, e.id, CASE WHEN d.id IS NULL THEN e.raw END
-FROM (
-    SELECT e.created_at, e.id, e.raw FROM ingest.events e
-    WHERE e.community_id = $1 AND e.kind = $2 AND e.created_at <= $3 AND (e.created_at < $3 OR e.id > $4)
-    ORDER BY e.created_at DESC, e.id LIMIT $5
-) AS e
-LEFT JOIN LATERAL (
-    SELECT d.id FROM search.documents d WHERE d.community_id = $1 AND d.id = e.id OFFSET 0
-) AS d ON true
-ORDER BY e.created_at DESC, e.id`
-
-// Backfill scans up to limit events of one kind after the cursor and indexes those without a
-// document. It skips events for which document fails. It returns the new cursor and the numbers of
-// events scanned and documents added.
-func (r *Reconciler) Backfill(
-	ctx context.Context, community tenant.ID, kind nostr.Kind, after ScanCursor, limit int,
-	document func(community tenant.ID, raw []byte) (Document, error),
-) (last ScanCursor, scanned, added int, err error) {
-	last = after
-	err = r.do(ctx, func(ctx context.Context) error {
-		rows, err := r.conn.Query(ctx, missingDocuments, int64(community), int32(kind), after.CreatedAt, after.ID[:], limit)
-		if err != nil {
-			return fmt.Errorf("find missing documents: %w", err)
+// upsert inserts docs. If replace is false, it leaves existing documents unchanged.
+func (w indexWriter) upsert(ctx context.Context, docs []document, replace bool) error {
+	for len(docs) > 0 {
+		var times []int64
+		var ids, edits [][]byte
+		var words []string
+		for size := 0; size < batchBytes && len(docs) > 0; docs = docs[1:] {
+			d := &docs[0]
+			times, ids = append(times, d.createdAt), append(ids, d.id)
+			edits, words = append(edits, d.editID), append(words, d.words)
+			size += len(d.words) + len(d.id)
 		}
-		var docs []Document
-		var id, raw []byte
-		if _, err := pgx.ForEachRow(rows, []any{&last.CreatedAt, &id, &raw}, func() error {
-			scanned++
-			last.ID = nostr.ID(id)
-			if raw == nil {
-				return nil
-			}
-			if d, err := document(community, raw); err == nil {
-				docs = append(docs, d)
-			}
-			return nil
-		}); err != nil {
-			return fmt.Errorf("read missing documents: %w", err)
+		if _, err := w.tx.Exec(ctx, upsertDocuments, w.community, times, ids, edits, words, replace); err != nil {
+			return fmt.Errorf("write documents: %w", err)
 		}
-		added = len(docs)
-		for len(docs) > 0 {
-			n := fitDocuments(docs)
-			if err := writeDocuments(ctx, r.conn, docs[:n]); err != nil {
-				return err
-			}
-			docs = docs[n:]
-		}
-		return nil
-	})
-	return last, scanned, added, err
-}
-
-// sweepDocuments reads a page of documents and deletes those whose event no longer exists.
-//
-// Index: documents_time, documents_pkey, event_ids_pkey.
-const sweepDocuments = `
-WITH page AS MATERIALIZED (
-    SELECT d.created_at, d.id FROM search.documents d
-    WHERE d.community_id = $1 AND d.created_at <= $2 AND (d.created_at < $2 OR d.id > $3)
-    ORDER BY d.created_at DESC, d.id LIMIT $4
-), deleted AS (
-    DELETE FROM search.documents d
-    WHERE d.community_id = $1 AND d.id = ANY (ARRAY(
-        SELECT p.id FROM page p
-        WHERE NOT EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = p.id OFFSET 0)))
-)
-SELECT created_at, id FROM page ORDER BY created_at DESC, id`
-
-// Sweep scans up to limit documents after the cursor and deletes those whose event was deleted. It
-// returns the new cursor and the number of documents scanned.
-func (r *Reconciler) Sweep(
-	ctx context.Context, community tenant.ID, after ScanCursor, limit int,
-) (last ScanCursor, scanned int, err error) {
-	last = after
-	err = r.do(ctx, func(ctx context.Context) error {
-		return pgx.BeginTxFunc(ctx, r.conn, readWrite, func(tx pgx.Tx) error {
-			rows, err := tx.Query(ctx, sweepDocuments, int64(community), after.CreatedAt, after.ID[:], limit)
-			if err != nil {
-				return fmt.Errorf("sweep documents: %w", err)
-			}
-			var id []byte
-			if _, err := pgx.ForEachRow(rows, []any{&last.CreatedAt, &id}, func() error {
-				scanned++
-				last.ID = nostr.ID(id)
-				return nil
-			}); err != nil {
-				return fmt.Errorf("sweep documents: %w", err)
-			}
-			return nil
-		})
-	})
-	return last, scanned, err
+	}
+	return nil
 }

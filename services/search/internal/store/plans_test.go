@@ -85,7 +85,8 @@ func planCases() []planCase {
 		{"authors", 3, nostr.Filter{Authors: authors, Kinds: []nostr.Kind{1, 7, 9}}},
 		{"kinds", 2, nostr.Filter{Kinds: []nostr.Kind{7, 9}}},
 		{"time", 1, nostr.Filter{}},
-		{"text", 1, nostr.Filter{Search: "bees"}},
+		{"text", 15, nostr.Filter{Search: "bees"}},       // includes the sample of 1,000 documents
+		{"text_common", 17, nostr.Filter{Search: "wax"}}, // one ranking window out of 6,000 matches
 		{
 			"feed_mentions", 1, nostr.Filter{
 				Kinds: feedKinds(kind.Mentions), Tags: []nostr.TagCondition{tag('p', hexOf(fixture.Author(3)))},
@@ -293,7 +294,7 @@ func literal(t *testing.T, arg any) string {
 	case int64:
 		return fmt.Sprintf("'%d'::bigint", a)
 	case string:
-		return "'" + a + "'"
+		return "$$" + a + "$$"
 	case []byte:
 		return bytes(a)
 	case [][]byte:

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -20,7 +21,7 @@ const (
 WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 )
 
-// profilesByText uses the full-text index to find profiles that contain $2 or $6.
+// profilesByText uses the full-text index to find profiles that match the tsquery $2.
 //
 // Index: documents_words, events_time, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
@@ -35,10 +36,8 @@ SELECT e.raw, e.added_at IS NOT NULL FROM (
     LEFT JOIN LATERAL (
         SELECT m.added_at FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = e.pubkey OFFSET 0
     ) AS m ON true
-    WHERE numnode(phraseto_tsquery('simple', $2::text)) > 0
-        AND d.words @@ ((phraseto_tsquery('simple', $2::text) || phraseto_tsquery('simple', $6::text))
-            && quote_literal('community ' || $1::bigint)::tsquery)
-        AND d.community_id + 0 = $1 AND d.kind = 0
+    WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ $2::text::tsquery
+            AND d.community_id + 0 = $1 AND d.kind = 0
     OFFSET 0
 ) AS e
 WHERE octet_length(e.raw) <= $5
@@ -56,10 +55,11 @@ type Profile struct {
 	Member bool
 }
 
-// Profiles returns up to MaxProfiles profiles that contain text or alt: those of members in order
-// of joining and then, in an open community, those of other users. It skips profiles that are
-// larger than 64 KiB or expired by now (Unix seconds).
-func (s *Store) Profiles(ctx context.Context, community tenant.ID, text, alt string, now int64) ([]Profile, error) {
+// Profiles returns up to MaxProfiles profiles that have one of the terms from package fulltext:
+// those of members in order of joining and then, in an open community, those of other users. It
+// skips profiles that are larger than 64 KiB or expired by now (Unix seconds).
+func (s *Store) Profiles(ctx context.Context, community tenant.ID, now int64, terms ...string) ([]Profile, error) {
+	query := fmt.Sprintf("'!t%d' & ('%s')", community, strings.Join(terms, "' | '"))
 	var profiles []Profile
 	err := s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
@@ -68,8 +68,7 @@ func (s *Store) Profiles(ctx context.Context, community tenant.ID, text, alt str
 					return fmt.Errorf("configure profile lookup: %w", err)
 				}
 			}
-			rows, err := tx.Query(ctx, profilesByText, int64(community), text, now, MaxProfiles,
-				maxProfileBytes, alt)
+			rows, err := tx.Query(ctx, profilesByText, int64(community), query, now, MaxProfiles, maxProfileBytes)
 			if err == nil {
 				profiles, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Profile])
 			}

@@ -113,11 +113,11 @@ var nip50 = []suite.Case{
 		},
 	},
 	{
-		ID: "unknown-extension", Required: true,
-		Title: "an unknown key:value extension is ignored",
+		ID: "extension", Required: true,
+		Title: "an extension is not treated as a search term",
 		Run: func(t *suite.T) {
 			c := newSearchCorpus(t)
-			c.expectResults(t, model.Filter{Search: c.pear + " conformance:yes", Kinds: articleKinds}, c.both, c.pearOnly)
+			c.expectResults(t, model.Filter{Search: c.pear + " include:spam", Kinds: articleKinds}, c.both, c.pearOnly)
 		},
 	},
 	{

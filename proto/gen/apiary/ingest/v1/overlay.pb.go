@@ -153,11 +153,11 @@ func (x *SignOverlaysRequest) GetOverlays() []*Overlay {
 // Overlay is an unsigned event.
 type Overlay struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// kind is 39005, 39006 or 39007.
+	// kind is 39005, 39006 or 39007, or 39000 for a graph result.
 	Kind uint32 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// tags is limited to 8 entries.
 	Tags []*OverlayTag `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
-	// content is at most 16 KiB.
+	// content is at most 16 KiB, or 128 KiB for a graph result.
 	Content string `protobuf:"bytes,3,opt,name=content,proto3" json:"content,omitempty"`
 	// min_created_at is a lower bound for created_at in Unix seconds. It keeps the overlay from
 	// being older than its previous version.

@@ -1699,7 +1699,7 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\"\xcd\x01\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xcd\x01\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1825,9 +1825,13 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x1dMODERATION_LIST_BANNED_EVENTS\x10\x03\x12#\n" +
 	"\x1fMODERATION_LIST_REPORTED_EVENTS\x10\x04\x12!\n" +
 	"\x1dMODERATION_LIST_ALLOWED_KINDS\x10\x05\x12\x1f\n" +
-	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xc1\x06\n" +
+	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xf3\a\n" +
 	"\rSearchService\x12J\n" +
-	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12f\n" +
+	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12W\n" +
+	"\n" +
+	"SearchText\x12#.apiary.search.v1.SearchTextRequest\x1a$.apiary.search.v1.SearchTextResponse\x12W\n" +
+	"\n" +
+	"QueryGraph\x12#.apiary.search.v1.QueryGraphRequest\x1a$.apiary.search.v1.QueryGraphResponse\x12f\n" +
 	"\x0fDescribeThreads\x12(.apiary.search.v1.DescribeThreadsRequest\x1a).apiary.search.v1.DescribeThreadsResponse\x12Z\n" +
 	"\vQueryThread\x12$.apiary.search.v1.QueryThreadRequest\x1a%.apiary.search.v1.QueryThreadResponse\x12H\n" +
 	"\x05Count\x12\x1e.apiary.search.v1.CountRequest\x1a\x1f.apiary.search.v1.CountResponse\x12N\n" +
@@ -1879,6 +1883,10 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
 	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
 	(*v1.Snapshot)(nil),              // 26: apiary.common.v1.Snapshot
+	(*SearchTextRequest)(nil),        // 27: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 28: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 29: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 30: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	24, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
@@ -1897,25 +1905,29 @@ var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	0,  // 13: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
 	22, // 14: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
 	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	6,  // 16: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	9,  // 17: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	11, // 18: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 19: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	13, // 20: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	15, // 21: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	17, // 22: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	20, // 23: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 24: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	7,  // 25: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	10, // 26: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	12, // 27: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 28: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	14, // 29: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	16, // 30: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	18, // 31: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	21, // 32: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	24, // [24:33] is the sub-list for method output_type
-	15, // [15:24] is the sub-list for method input_type
+	27, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	28, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	6,  // 18: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	9,  // 19: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	11, // 20: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 21: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	13, // 22: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	15, // 23: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	17, // 24: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	20, // 25: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 26: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	29, // 27: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	30, // 28: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	7,  // 29: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	10, // 30: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	12, // 31: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 32: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	14, // 33: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	16, // 34: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	18, // 35: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	21, // 36: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	26, // [26:37] is the sub-list for method output_type
+	15, // [15:26] is the sub-list for method input_type
 	15, // [15:15] is the sub-list for extension type_name
 	15, // [15:15] is the sub-list for extension extendee
 	0,  // [0:15] is the sub-list for field type_name
@@ -1926,6 +1938,8 @@ func file_apiary_search_v1_search_proto_init() {
 	if File_apiary_search_v1_search_proto != nil {
 		return
 	}
+	file_apiary_search_v1_graph_proto_init()
+	file_apiary_search_v1_text_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -22,6 +22,8 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	SearchService_Query_FullMethodName            = "/apiary.search.v1.SearchService/Query"
+	SearchService_SearchText_FullMethodName       = "/apiary.search.v1.SearchService/SearchText"
+	SearchService_QueryGraph_FullMethodName       = "/apiary.search.v1.SearchService/QueryGraph"
 	SearchService_DescribeThreads_FullMethodName  = "/apiary.search.v1.SearchService/DescribeThreads"
 	SearchService_QueryThread_FullMethodName      = "/apiary.search.v1.SearchService/QueryThread"
 	SearchService_Count_FullMethodName            = "/apiary.search.v1.SearchService/Count"
@@ -42,6 +44,10 @@ type SearchServiceClient interface {
 	// ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that the
 	// principal cannot read are silently omitted.
 	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[QueryResponse], error)
+	// SearchText returns a page of full-text matches with snippets.
+	SearchText(ctx context.Context, in *SearchTextRequest, opts ...grpc.CallOption) (*SearchTextResponse, error)
+	// QueryGraph traverses the references in the events that the principal can read.
+	QueryGraph(ctx context.Context, in *QueryGraphRequest, opts ...grpc.CallOption) (*QueryGraphResponse, error)
 	// DescribeThreads returns reply statistics for threads that the principal can read.
 	DescribeThreads(ctx context.Context, in *DescribeThreadsRequest, opts ...grpc.CallOption) (*DescribeThreadsResponse, error)
 	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
@@ -89,6 +95,26 @@ func (c *searchServiceClient) Query(ctx context.Context, in *QueryRequest, opts 
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type SearchService_QueryClient = grpc.ServerStreamingClient[QueryResponse]
+
+func (c *searchServiceClient) SearchText(ctx context.Context, in *SearchTextRequest, opts ...grpc.CallOption) (*SearchTextResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SearchTextResponse)
+	err := c.cc.Invoke(ctx, SearchService_SearchText_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *searchServiceClient) QueryGraph(ctx context.Context, in *QueryGraphRequest, opts ...grpc.CallOption) (*QueryGraphResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(QueryGraphResponse)
+	err := c.cc.Invoke(ctx, SearchService_QueryGraph_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
 
 func (c *searchServiceClient) DescribeThreads(ctx context.Context, in *DescribeThreadsRequest, opts ...grpc.CallOption) (*DescribeThreadsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -180,6 +206,10 @@ type SearchServiceServer interface {
 	// ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that the
 	// principal cannot read are silently omitted.
 	Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error
+	// SearchText returns a page of full-text matches with snippets.
+	SearchText(context.Context, *SearchTextRequest) (*SearchTextResponse, error)
+	// QueryGraph traverses the references in the events that the principal can read.
+	QueryGraph(context.Context, *QueryGraphRequest) (*QueryGraphResponse, error)
 	// DescribeThreads returns reply statistics for threads that the principal can read.
 	DescribeThreads(context.Context, *DescribeThreadsRequest) (*DescribeThreadsResponse, error)
 	// QueryThread returns a page of the replies in a thread that the principal can read. Replies are
@@ -211,6 +241,12 @@ type UnimplementedSearchServiceServer struct{}
 
 func (UnimplementedSearchServiceServer) Query(*QueryRequest, grpc.ServerStreamingServer[QueryResponse]) error {
 	return status.Error(codes.Unimplemented, "method Query not implemented")
+}
+func (UnimplementedSearchServiceServer) SearchText(context.Context, *SearchTextRequest) (*SearchTextResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SearchText not implemented")
+}
+func (UnimplementedSearchServiceServer) QueryGraph(context.Context, *QueryGraphRequest) (*QueryGraphResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method QueryGraph not implemented")
 }
 func (UnimplementedSearchServiceServer) DescribeThreads(context.Context, *DescribeThreadsRequest) (*DescribeThreadsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeThreads not implemented")
@@ -267,6 +303,42 @@ func _SearchService_Query_Handler(srv interface{}, stream grpc.ServerStream) err
 
 // This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
 type SearchService_QueryServer = grpc.ServerStreamingServer[QueryResponse]
+
+func _SearchService_SearchText_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SearchTextRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SearchServiceServer).SearchText(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SearchService_SearchText_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SearchServiceServer).SearchText(ctx, req.(*SearchTextRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SearchService_QueryGraph_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(QueryGraphRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SearchServiceServer).QueryGraph(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SearchService_QueryGraph_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SearchServiceServer).QueryGraph(ctx, req.(*QueryGraphRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
 
 func _SearchService_DescribeThreads_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DescribeThreadsRequest)
@@ -419,6 +491,14 @@ var SearchService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "apiary.search.v1.SearchService",
 	HandlerType: (*SearchServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "SearchText",
+			Handler:    _SearchService_SearchText_Handler,
+		},
+		{
+			MethodName: "QueryGraph",
+			Handler:    _SearchService_QueryGraph_Handler,
+		},
 		{
 			MethodName: "DescribeThreads",
 			Handler:    _SearchService_DescribeThreads_Handler,

@@ -1,0 +1,20 @@
+package query
+
+import (
+	"context"
+
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+)
+
+// SearchText returns a page of full-text matches. It sets the community and principal of req from
+// c.
+func (e *Executor) SearchText(
+	ctx context.Context, c Caller, req *searchv1.SearchTextRequest,
+) (resp *searchv1.SearchTextResponse, err error) {
+	req.Community, req.Principal = c.Community, c.Principal
+	err = e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) error {
+		resp, err = e.Search.SearchText(ctx, req)
+		return err
+	})
+	return resp, err
+}

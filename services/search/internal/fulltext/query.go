@@ -1,0 +1,201 @@
+package fulltext
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Query is a parsed search query.
+type Query struct {
+	// Alternatives are combined with OR. A query without any matches nothing.
+	Alternatives []Alternative
+	// From and In are the values of the from: and in: operators. The caller must resolve them.
+	From, In []string
+	// Since and Until are the inclusive bounds set by after: and before:, in Unix seconds.
+	Since, Until int64
+
+	has     []Phrase
+	literal Phrase // the whole query except for key:value operators, read as plain text
+}
+
+// Alternative matches a document that has all required phrases and no excluded one.
+type Alternative struct{ Required, Excluded []Phrase }
+
+// Phrase is a sequence of adjacent tokens.
+type Phrase struct {
+	tokens []token
+	prefix bool // the last token matches any token that starts with it
+}
+
+func newPhrase(text string, prefix bool) Phrase {
+	tokens := tokenize(text)
+	// In a document, a final unspaced character may be the first half of a bigram.
+	return Phrase{tokens, prefix || len(tokens) > 0 && tokens[len(tokens)-1].class == unspaced}
+}
+
+// String returns the substring that a matching Document contains.
+func (p Phrase) String() string {
+	var b strings.Builder
+	for _, t := range p.tokens {
+		b.WriteString(" " + t.text)
+	}
+	if !p.prefix {
+		b.WriteByte(' ')
+	}
+	return b.String()
+}
+
+// clause matches a quoted string, which may be unterminated, or a run of characters other than
+// whitespace.
+var clause = regexp.MustCompile(`(?i)(?:-|from:|in:)?["“„][^"“”]*["“”]?\*?|[^\s\pZ]+`)
+
+const quotes = `"“”„`
+
+// isExclusion reports whether s has the syntax of an excluded word or phrase.
+func isExclusion(s string) bool { return len(s) > 1 && s[0] == '-' && s[1] != '-' }
+
+// Parse parses a query; see services/docs/reference/search.md. Any input is valid. If prefix is
+// true, the last word is matched as a prefix.
+func Parse(query string, prefix bool) *Query {
+	q := &Query{Since: math.MinInt64, Until: math.MaxInt64}
+	var clauses []string
+	text := clause.ReplaceAllStringFunc(query, func(c string) string {
+		if q.parseOperator(c) {
+			return ""
+		}
+		clauses = append(clauses, c)
+		return c
+	})
+	q.literal = newPhrase(text, false)
+	q.Alternatives = parseAlternatives(clauses, prefix)
+
+	filtered := len(q.From)+len(q.In)+len(q.has) > 0 || q.Since > math.MinInt64 || q.Until < math.MaxInt64
+	if !filtered { // an exclusion by itself would match nearly everything
+		q.Alternatives = slices.DeleteFunc(q.Alternatives, func(a Alternative) bool { return len(a.Required) == 0 })
+	} else if len(q.Alternatives) == 0 {
+		q.Alternatives = []Alternative{{}}
+	}
+	// Pasted text must find itself even if it looks like query syntax, as "rm -rf" does.
+	if strings.ContainsAny(text, "-"+quotes) && len(q.literal.tokens) > 0 {
+		q.Alternatives = append(q.Alternatives, Alternative{Required: []Phrase{q.literal}})
+	}
+	for i := range q.Alternatives {
+		q.Alternatives[i].Required = append(q.Alternatives[i].Required, q.has...)
+	}
+	return q
+}
+
+func parseAlternatives(clauses []string, prefix bool) []Alternative {
+	list := []Alternative{{}}
+	isEmpty := func(a Alternative) bool { return len(a.Required)+len(a.Excluded) == 0 }
+	for i, c := range clauses {
+		a, last := &list[len(list)-1], i == len(clauses)-1
+		if strings.EqualFold(c, "or") && !last && !isEmpty(*a) {
+			list = append(list, Alternative{})
+			continue
+		}
+		phrases := &a.Required
+		if isExclusion(c) {
+			phrases, c = &a.Excluded, c[1:]
+		}
+		open := strings.HasSuffix(c, "*") || prefix && last && strings.TrimRight(c, quotes) == c
+		if p := newPhrase(strings.TrimLeft(c, quotes), open); len(p.tokens) > 0 {
+			*phrases = append(*phrases, p)
+		}
+	}
+	return slices.DeleteFunc(list, isEmpty)
+}
+
+// parseOperator applies c to q and returns true if c is an operator with a valid value.
+func (q *Query) parseOperator(c string) bool {
+	key, value, _ := strings.Cut(c, ":")
+	if value = strings.Trim(value, quotes+"@#"); value == "" || value[0] == ':' {
+		return false
+	}
+	switch strings.ToLower(key) {
+	case "from":
+		q.From = append(q.From, value)
+	case "in":
+		q.In = append(q.In, value)
+	case "has":
+		if value = strings.ToLower(value); !slices.Contains(hasValues, value) {
+			return false
+		}
+		q.has = append(q.has, Phrase{tokens: []token{{text: hasPrefix + value}}})
+	case "before":
+		first, _, ok := parsePeriod(value)
+		if !ok {
+			return false
+		}
+		q.Until = min(q.Until, first-1)
+	case "after":
+		_, last, ok := parsePeriod(value)
+		if !ok {
+			return false
+		}
+		q.Since = max(q.Since, last+1)
+	case "include", "domain", "language", "sentiment", "nsfw": // NIP-50 says to ignore unsupported extensions
+	default:
+		return false
+	}
+	return true
+}
+
+// parsePeriod returns the first and last second of a UTC date or an RFC 3339 timestamp.
+func parsePeriod(s string) (first, last int64, ok bool) {
+	if day, err := time.Parse(time.DateOnly, s); err == nil {
+		return day.Unix(), day.AddDate(0, 0, 1).Unix() - 1, true
+	}
+	t, err := time.Parse(time.RFC3339, s)
+	return t.Unix(), t.Unix(), err == nil
+}
+
+// TSQuery returns a Postgres tsquery that matches a superset of the query's documents: it ignores
+// word order and exclusions. It returns "" if the query does not require any term.
+func (q *Query) TSQuery() string {
+	var alternatives []string
+	for _, a := range q.Alternatives {
+		var terms []string
+		for _, p := range a.Required {
+			for i, t := range p.tokens {
+				switch {
+				case !p.prefix || i < len(p.tokens)-1:
+					terms = append(terms, "'"+t.text+"'")
+				case t.class != unspaced || i == 0: // otherwise the preceding tokens are selective enough
+					terms = append(terms, "'"+t.text+"':*")
+				}
+			}
+		}
+		if len(terms) == 0 {
+			return ""
+		}
+		alternatives = append(alternatives, strings.Join(terms, " & "))
+	}
+	return "(" + strings.Join(alternatives, " | ") + ")"
+}
+
+// Scored returns the substrings of a Document that add to its relevance. They include the query as
+// one phrase, which favors adjacent words and exact matches of a prefix.
+func (q *Query) Scored() []string {
+	list := []string{}
+	for _, p := range q.wanted() {
+		list = append(list, p.String())
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// wanted returns the phrases to score and highlight.
+func (q *Query) wanted() []Phrase {
+	if len(q.literal.tokens) == 0 {
+		return nil
+	}
+	list := []Phrase{q.literal}
+	for _, a := range q.Alternatives {
+		list = append(list, a.Required...)
+	}
+	return list
+}

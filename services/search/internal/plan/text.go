@@ -1,0 +1,187 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/search/internal/access"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
+)
+
+// RankWindow is the number of matches that are ranked together. The newest RankWindow matches come
+// first, in order of score, followed by the next RankWindow, and so on.
+const RankWindow = 500
+
+// maxScopeTerms is the maximum number of authors or channels that are passed to the GIN index.
+// Longer lists cost more there than as a filter.
+const maxScopeTerms = 16
+
+// Hits plans a full-text query for the (created_at, id, edit_id, score) of up to limit matches,
+// newest first. page.Offset must be 0. It returns false if nothing can match.
+func Hits(f *nostr.Filter, r access.Reader, page Page, limit int) (Plan, bool) {
+	return buildPage(f, r, outHits, &page, limit, 0)
+}
+
+// addText binds the arguments of DriverText. It returns false if nothing can match. page may be
+// nil.
+func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page, out output) bool {
+	page = cmp.Or(page, &Page{})
+	q := fulltext.Parse(f.Search, page.Prefix)
+	if len(q.Alternatives) == 0 {
+		return false
+	}
+	var required, excluded []string
+	for _, alt := range q.Alternatives {
+		required, excluded = append(required, patterns(alt.Required)), append(excluded, patterns(alt.Excluded))
+	}
+	a["required"], a["excluded"], a["scored"] = required, excluded, q.Scored()
+	a["since"], a["until"] = max(a["since"].(int64), q.Since), min(a["until"].(int64), q.Until)
+	a["rankedat"] = cmp.Or(page.RankedAt, r.Now)
+	if out == outRows {
+		limit := a["limit"].(int64)
+		a["rows"], a["offset"] = limit-int64(page.Offset), int64(page.Offset)
+		a["limit"] = (limit + RankWindow - 1) / RankWindow * RankWindow
+	}
+
+	terms := []string{fmt.Sprintf("'!t%d'", r.Community)}
+	if words := q.TSQuery(); words != "" {
+		terms = append(terms, words)
+	}
+	if slices.Equal(f.Kinds, []nostr.Kind{nostr.KindMetadata}) {
+		terms = append(terms, "'"+fulltext.ProfileTerm+"'")
+	}
+	var prefixes []int32
+	var authors []string
+	for _, key := range f.Authors {
+		prefix := int32(binary.BigEndian.Uint32(key[:]))
+		prefixes, authors = append(prefixes, prefix), append(authors, fmt.Sprintf("'!a%d'", prefix))
+	}
+	if len(authors) > 0 && len(authors) <= maxScopeTerms {
+		terms = append(terms, "("+strings.Join(authors, " | ")+")")
+	}
+	a["prefixes"], a["terms"] = prefixes, strings.Join(terms, " & ")
+	return true
+}
+
+// patterns returns a LIKE pattern for each phrase, separated by "|".
+func patterns(phrases []fulltext.Phrase) string {
+	list := make([]string, len(phrases))
+	for i, p := range phrases {
+		list[i] = "%" + p.String() + "%"
+	}
+	return strings.Join(list, "|")
+}
+
+// textMatches defines the relation matches: up to @limit readable matches, newest first.
+//
+// A GIN index returns rows in no particular order, so it must visit every match to find the newest.
+// For a common word, it is much cheaper to read documents newest first and stop at the limit. The
+// statement does that if at least 1% of a sample matches, for as many rows as should then fill a
+// RankWindow. The GIN scan continues from there, and does not run if the limit was reached.
+//
+// The + 0 stops the planner from using the B-tree index instead of the GIN index.
+//
+// Index: documents_time, documents_words, events_time.
+const textMatches = `,
+alternatives AS MATERIALIZED (
+    SELECT string_to_array(required, '|') AS required, string_to_array(excluded, '|') AS excluded
+    FROM unnest(@required::text[], @excluded::text[]) AS a (required, excluded)
+), newest AS NOT MATERIALIZED (
+    SELECT * FROM search.documents d
+    WHERE d.community_id = @community AND d.created_at BETWEEN @since AND @until
+    ORDER BY d.created_at DESC, d.id
+), scanned AS MATERIALIZED (
+    SELECT * FROM (SELECT * FROM newest LIMIT 50000) AS d
+    WHERE {match} AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {match} OFFSET 9)
+), last_scanned AS MATERIALIZED (
+    SELECT created_at, id FROM scanned ORDER BY created_at, id DESC LIMIT 1
+), matches AS (
+    SELECT e.created_at, e.id, e.pubkey, e.raw, k.edit_id, k.words FROM (
+        SELECT * FROM (
+            SELECT * FROM scanned
+            UNION ALL
+            (SELECT * FROM (
+                SELECT * FROM search.documents d
+                WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ (SELECT ({terms})::tsquery)
+                    AND d.community_id + 0 = @community AND d.created_at + 0 BETWEEN @since AND @until OFFSET 0
+            ) AS d
+            WHERE {match} AND NOT EXISTS (SELECT FROM last_scanned l
+                WHERE d.created_at > l.created_at OR (d.created_at = l.created_at AND d.id <= l.id) OFFSET 0)
+            ORDER BY d.created_at DESC, d.id)
+            OFFSET 0
+        ) AS e
+        WHERE ` + access.ReadableEvent + ` OFFSET 0
+    ) AS k` + lookupByAuthor + `{checks}
+    WHERE ` + access.Admitted + ` LIMIT @limit
+)`
+
+// documentMatches is true if document d matches the filter. Authors are compared only by prefix.
+const documentMatches = `(@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))
+        AND (@prefixes::int[] IS NULL OR d.author = ANY (@prefixes::int[]))
+        AND (@ids::bytea[] IS NULL OR d.id = ANY (@ids::bytea[]))
+        AND EXISTS (SELECT FROM alternatives a
+            WHERE d.words LIKE ALL (a.required) AND d.words NOT LIKE ALL (a.excluded) OFFSET 0)`
+
+// channelScope defines the relation scope: the readable channels in @channels, and their GIN terms.
+//
+// Index: channels_h_key.
+var channelScope = `,
+scope AS MATERIALIZED (
+    SELECT array_agg(ch.id) AS ids, CASE WHEN count(*) > ` + strconv.Itoa(maxScopeTerms) + ` THEN ''
+        ELSE ' & (' || string_agg(quote_literal('!c' || ch.id), ' | ') || ')' END AS terms
+    FROM unnest(@channels::text[]) AS d (h)
+    CROSS JOIN LATERAL (
+        SELECT ch.id, ch.visibility FROM ingest.channels ch WHERE ch.community_id = @community AND ch.h = d.h OFFSET 0
+    ) AS ch
+    WHERE ` + access.ReadableChannel + `
+)`
+
+// score rates match m. Relevance is the term frequency part of BM25, with k1 = 1.2, b = 0.5 and an
+// average length of 150 bytes. It uses no corpus statistics, which would depend on hidden messages.
+// Recency adds up to 50%, and half of that at an age of 30 days.
+const score = `coalesce((
+        SELECT sum(n / (n + 0.6 + 0.004::float8 * octet_length(m.words))) FROM (
+            SELECT (octet_length(m.words) - octet_length(replace(m.words, phrase, '')))::float8 / octet_length(phrase)
+            FROM unnest(@scored::text[]) AS phrase OFFSET 0
+        ) AS f (n)), 1) * (1 + 0.5 / (1 + greatest(@rankedat::bigint - m.created_at::float8, 0) / 2592000))`
+
+// rankedRows orders the matches by window and score, and applies the same size limit as
+// withinBytes.
+var rankedRows = `
+SELECT created_at, id, raw FROM (
+    SELECT *, sum(octet_length(raw)) OVER (ORDER BY tier, score DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING)
+        - octet_length(raw) AS before
+    FROM (
+        SELECT created_at, id, raw, (row_number() OVER () - 1) / ` + strconv.Itoa(RankWindow) + ` AS tier,
+            ` + score + ` AS score
+        FROM matches m ORDER BY tier, score DESC, created_at DESC, id ` + pageRows + `
+    ) AS r
+) AS w
+WHERE before < @bytes
+ORDER BY tier, score DESC, created_at DESC, id`
+
+// renderText returns the SQL for a shape with DriverText.
+func renderText(s Shape) string {
+	sql, match, terms := access.ReaderCTE, documentMatches, "@terms::text"
+	if s.Channel {
+		sql += channelScope
+		match += " AND d.channel_id = ANY ((SELECT ids FROM scope)::bigint[])"
+		terms += " || (SELECT terms FROM scope)"
+	}
+	if s.out == outHits {
+		match += " AND (d" + afterCursor + "d.id > @after)"
+	}
+	sql += strings.NewReplacer("{match}", match, "{terms}", terms, "{checks}", checks(s)).Replace(textMatches)
+	return sql + map[output]string{
+		outRows:    rankedRows,
+		outCount:   "\nSELECT count(*) FROM matches",
+		outIDs:     "\nSELECT id FROM matches",
+		outAuthors: "\nSELECT pubkey FROM matches",
+		outHits:    "\nSELECT created_at, id, edit_id, " + score + " FROM matches m",
+	}[s.out]
+}

@@ -1,0 +1,150 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/search/internal/access"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
+)
+
+// Limits of a page of hits.
+const (
+	maxHits     = 100
+	maxHitBytes = 3 << 20
+)
+
+// SearchText implements searchv1.SearchServiceServer.
+func (s *Service) SearchText(
+	ctx context.Context, req *searchv1.SearchTextRequest,
+) (resp *searchv1.SearchTextResponse, err error) {
+	end, err := s.beginRequest(ctx, callText)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { end(err) }()
+	r, filters, err := s.parseRequest(ctx, &searchv1.QueryRequest{
+		Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: []*commonv1.Filter{req.GetFilter()},
+	})
+	if err != nil {
+		return nil, err
+	}
+	f, limit := filters[0], pageSize(req.GetFilter().GetLimit(), maxHits)
+	if f.Search == "" {
+		return nil, fault.New(fault.Invalid, "query is required")
+	}
+	c, err := parseTextCursor(req.GetCursor(), r.Now)
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.readWindow(ctx, r, f, req, c, limit)
+	if err != nil || len(w.hits) == 0 && !w.more {
+		return &searchv1.SearchTextResponse{}, err
+	}
+	page, events, err := s.loadHits(ctx, r, w.hits[:min(limit, len(w.hits))])
+	if err != nil {
+		return nil, err
+	}
+	resp = &searchv1.SearchTextResponse{NextCursor: w.cursorAfter(len(page))}
+	resp.Hits, err = highlight(fulltext.Parse(f.Search, req.GetPrefix()), page, events)
+	return resp, err
+}
+
+// readWindow returns the hits that remain in the cursor's window.
+func (s *Service) readWindow(
+	ctx context.Context, r access.Reader, f *nostr.Filter, req *searchv1.SearchTextRequest, c textCursor, limit int,
+) (window, error) {
+	page := plan.Page{Prefix: req.GetPrefix(), RankedAt: c.RankedAt}
+	if !c.After.ID.IsZero() && (f.Until == nil || *f.Until >= c.After.CreatedAt) {
+		f.Until, page.After = &c.After.CreatedAt, c.After.ID[:]
+	}
+	size := plan.RankWindow
+	if req.GetRecent() {
+		size = limit
+	}
+	if !c.Oldest.ID.IsZero() {
+		size += windowSlack
+	}
+	p, ok := plan.Hits(f, r, page, size+1) // the extra hit detects another window
+	if !ok {
+		return window{}, nil
+	}
+	hits, err := s.store.Hits(ctx, p, s.metrics.queryObserver(ctx))
+	if req.GetRecent() {
+		for i := range hits {
+			hits[i].Score = 0
+		}
+	}
+	return newWindow(c, hits, size), err
+}
+
+// loadHits returns the JSON of the events and edits in page. It shortens page to fit maxHitBytes.
+func (s *Service) loadHits(
+	ctx context.Context, r access.Reader, page []store.Hit,
+) ([]store.Hit, map[nostr.ID][]byte, error) {
+	for ; ; page = page[:len(page)/2] {
+		var f nostr.Filter
+		for _, h := range page {
+			f.IDs = append(f.IDs, h.ID, h.Edit)
+		}
+		events, size, err := s.fetch(ctx, r, &f, len(f.IDs), maxHitBytes)
+		if err != nil {
+			return nil, nil, err
+		}
+		if size < maxHitBytes || len(page) == 1 {
+			raw := make(map[nostr.ID][]byte, len(events))
+			for _, e := range events {
+				raw[e.ID] = e.Raw
+			}
+			return page, raw, nil
+		}
+	}
+}
+
+// fetch runs plan.Rows for one filter, and returns the events and their total size.
+func (s *Service) fetch(
+	ctx context.Context, r access.Reader, f *nostr.Filter, limit int, maxBytes int64,
+) (events []store.Event, size int64, err error) {
+	p, ok := plan.Rows(f, r, limit, maxBytes)
+	if !ok {
+		return nil, 0, nil
+	}
+	_, results, err := s.store.Query(ctx, []plan.Plan{p}, s.metrics.queryObserver(ctx))
+	events = slices.Concat(results...)
+	for i := range events {
+		size += int64(len(events[i].Raw))
+	}
+	return events, size, err
+}
+
+// highlight builds the response for each hit. It omits hits whose text was deleted in the meantime.
+func highlight(q *fulltext.Query, page []store.Hit, events map[nostr.ID][]byte) ([]*searchv1.TextHit, error) {
+	var hits []*searchv1.TextHit
+	for _, h := range page {
+		hit := &searchv1.TextHit{Event: events[h.ID], Edit: events[h.Edit]}
+		current := hit.GetEvent()
+		if current != nil && !h.Edit.IsZero() {
+			current = hit.GetEdit()
+		}
+		if current == nil {
+			continue
+		}
+		e, err := wire.DecodeEvent(current, wire.Limits{})
+		if err != nil {
+			return nil, fmt.Errorf("decode stored event: %w", err)
+		}
+		for _, f := range q.Snippet(fulltext.Text(e)) {
+			hit.Snippet = append(hit.Snippet, &searchv1.Fragment{Text: f.Text, Match: f.Match})
+		}
+		hits = append(hits, hit)
+	}
+	return hits, nil
+}

@@ -1,0 +1,100 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
+)
+
+// windowSlack is the number of matches that a window can gain between pages, from backdated events
+// or edits. Beyond that the window is split, and later pages may repeat hits.
+const windowSlack = 100
+
+// textCursor is a position in search results. Matches are ranked within windows of consecutive
+// matches. The cursor fixes the current window's bounds and the time used for scoring, so that new
+// and deleted messages do not move other hits between pages. It grants no access.
+type textCursor struct {
+	RankedAt int64
+	// After is the position that precedes the window, or zero on the first page.
+	After hitKey
+	// Oldest is the end of the window, and Last is the last hit returned from it. Both are zero at the
+	// start of a window.
+	Oldest, Last hitKey
+}
+
+// hitKey is the sort key of a hit.
+type hitKey struct {
+	Score     float64
+	CreatedAt int64
+	ID        nostr.ID
+}
+
+func keyOf(h store.Hit) hitKey { return hitKey{h.Score, h.CreatedAt, h.ID} }
+
+func byTime(a, b hitKey) int {
+	return cmp.Or(cmp.Compare(b.CreatedAt, a.CreatedAt), bytes.Compare(a.ID[:], b.ID[:]))
+}
+
+func byScore(a, b hitKey) int { return cmp.Or(cmp.Compare(b.Score, a.Score), byTime(a, b)) }
+
+// parseTextCursor decodes a cursor. An empty string is the first page, ranked at now.
+func parseTextCursor(text string, now int64) (textCursor, error) {
+	c := textCursor{RankedAt: now}
+	if text == "" {
+		return c, nil
+	}
+	data, err := base64.RawURLEncoding.DecodeString(text)
+	if err == nil {
+		_, err = binary.Decode(data, binary.BigEndian, &c)
+	}
+	if err != nil {
+		return c, fault.Wrap(fault.Invalid, "cursor must be the next_cursor of a previous response", err)
+	}
+	return c, nil
+}
+
+// window holds the hits that a client has yet to receive from one ranking window.
+type window struct {
+	cursor textCursor
+	hits   []store.Hit // in order of score
+	more   bool        // older matches follow the window
+}
+
+// newWindow builds a window of up to size hits from the matches after c.After, newest first.
+func newWindow(c textCursor, hits []store.Hit, size int) window {
+	n, resumed := min(size, len(hits)), !c.Oldest.ID.IsZero()
+	for resumed && n > 0 && byTime(keyOf(hits[n-1]), c.Oldest) > 0 {
+		n--
+	}
+	if n > 0 {
+		c.Oldest = keyOf(hits[n-1])
+		if c.After.ID.IsZero() { // leave out messages that arrive after the first page
+			c.After = hitKey{CreatedAt: hits[0].CreatedAt + 1, ID: nostr.ID(bytes.Repeat([]byte{0xff}, len(nostr.ID{})))}
+		}
+	}
+	w := window{cursor: c, more: n < len(hits)}
+	w.hits = slices.DeleteFunc(hits[:n], func(h store.Hit) bool { return resumed && byScore(keyOf(h), c.Last) <= 0 })
+	slices.SortFunc(w.hits, func(a, b store.Hit) int { return byScore(keyOf(a), keyOf(b)) })
+	return w
+}
+
+// cursorAfter returns the cursor that follows the first n hits, or "" if no matches remain.
+func (w *window) cursorAfter(n int) string {
+	c := w.cursor
+	switch {
+	case n < len(w.hits):
+		c.Last = keyOf(w.hits[n-1])
+	case w.more:
+		c = textCursor{RankedAt: c.RankedAt, After: c.Oldest}
+	default:
+		return ""
+	}
+	data, _ := binary.Append(nil, binary.BigEndian, c) // cannot fail for a fixed-size value
+	return base64.RawURLEncoding.EncodeToString(data)
+}
