@@ -19,15 +19,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/netip"
-	"sync"
+	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
@@ -36,10 +35,10 @@ import (
 )
 
 const (
-	// maxReaders and maxReadersPerIP limit the bodies being read concurrently. Keys are free, so a
-	// valid signature alone does not stop one client from stalling every reader.
-	maxReaders      = 256
-	maxReadersPerIP = 64
+	// maxReaders limits the bodies being read concurrently.
+	maxReaders = 256
+	// preemptGrace is how long a preempted request may take to write its response.
+	preemptGrace = time.Second
 	// readTimeout is how long a client may take to send a body.
 	readTimeout = 10 * time.Second
 	// clockMargin extends a used token's retention to allow for clock skew with the database.
@@ -88,11 +87,8 @@ type Authenticator struct {
 
 	tokens  TokenStore
 	timeout time.Duration
-	slots   *semaphore.Weighted
-
-	mu           sync.Mutex
-	readers      int
-	readersPerIP map[netip.Prefix]int
+	// Keys are free, so the pools are shared by community and IP address.
+	readers, slots *limit.Pool
 }
 
 // New returns an Authenticator that processes up to maxRequests requests concurrently, each for up
@@ -101,8 +97,7 @@ type Authenticator struct {
 func New(tokens TokenStore, maxRequests int, timeout time.Duration) *Authenticator {
 	return &Authenticator{
 		tokens: tokens, timeout: timeout,
-		slots:        semaphore.NewWeighted(int64(maxRequests)),
-		readersPerIP: make(map[netip.Prefix]int),
+		readers: limit.NewPool(maxReaders), slots: limit.NewPool(maxRequests),
 	}
 }
 
@@ -150,7 +145,7 @@ func (a *Authenticator) Do(
 			return err
 		}
 	}
-	if req.Body, err = a.readBody(w, r, req.Network(), p.MaxBody); err != nil {
+	if req.Body, err = a.readBody(w, r, req.Caller, p.MaxBody); err != nil {
 		return err
 	}
 	if signed {
@@ -159,23 +154,44 @@ func (a *Authenticator) Do(
 			return unauthorized(err)
 		}
 	}
-	if !a.slots.TryAcquire(1) {
-		return fault.New(fault.Overloaded, "")
-	}
-	defer a.slots.Release(1)
 	ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
 	defer cancel()
-	if p.Authorize != nil {
-		if err := p.Authorize(ctx, req); err != nil {
-			return err
-		}
+	abort := func() {
+		cancel()
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(preemptGrace)) // fn may be writing
 	}
-	if signed {
-		if err := a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet); err != nil {
-			return err
+	return withSlot(a.slots, req.Caller, abort, func() error {
+		if p.Authorize != nil {
+			if err := p.Authorize(ctx, req); err != nil {
+				return err
+			}
 		}
+		if signed {
+			if err := a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet); err != nil {
+				return err
+			}
+		}
+		return fn(ctx, req)
+	})
+}
+
+// withSlot runs fn while holding a slot of pool. If a lighter user preempts it, abort is called and
+// an error from fn becomes fault.Overloaded.
+func withSlot(pool *limit.Pool, c Caller, abort func(), fn func() error) error {
+	var preempted atomic.Bool
+	release, ok := pool.Acquire(func() {
+		preempted.Store(true)
+		abort()
+	}, c.Community, c.Network())
+	if !ok {
+		return fault.New(fault.Overloaded, "")
 	}
-	return fn(ctx, req)
+	defer release()
+	err := fn()
+	if err != nil && preempted.Load() {
+		return fault.New(fault.Overloaded, "")
+	}
+	return err
 }
 
 // verifyToken runs the checks that need only r's headers and records the results in req.
@@ -229,44 +245,30 @@ func unauthorized(err error) error {
 	return fault.Wrap(fault.AuthRequired, err.Error(), err)
 }
 
-func (a *Authenticator) readBody(
-	w http.ResponseWriter, r *http.Request, network netip.Prefix, limit int,
-) ([]byte, error) {
+func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Caller, maxBytes int) ([]byte, error) {
 	if r.ContentLength == 0 {
 		return nil, nil
 	}
-	if !a.addReaders(network, 1) {
-		return nil, fault.New(fault.Overloaded, "")
-	}
-	defer a.addReaders(network, -1)
-
 	// Setting a deadline fails only if the connection is closed, which the read reports.
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Now().Add(readTimeout))
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, int64(limit)))
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return nil, fault.Wrap(fault.Invalid, fmt.Sprintf("the body is too large (maximum %d bytes)", limit), err)
-	}
+	var body []byte
+	err := withSlot(a.readers, c, func() { _ = rc.SetReadDeadline(time.Now()) }, func() (err error) {
+		body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, int64(maxBytes)))
+		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+			return fault.Wrap(fault.Invalid, fmt.Sprintf("the body is too large (maximum %d bytes)", maxBytes), err)
+		}
+		if err != nil {
+			return fault.Wrap(fault.Invalid, "the body could not be read", err)
+		}
+		return nil
+	})
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, "the body could not be read", err)
+		return nil, err
 	}
 	_ = rc.SetReadDeadline(time.Time{}) // an expired deadline would cancel the request's context
 	w.Header().Del("Connection")        // the gateway sets "close" until the body has been read
 	return body, nil
-}
-
-// addReaders adjusts the reader counts by n. It reports false if that would exceed a limit.
-func (a *Authenticator) addReaders(network netip.Prefix, n int) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.readers+n > maxReaders || a.readersPerIP[network]+n > maxReadersPerIP {
-		return false
-	}
-	a.readers += n
-	if a.readersPerIP[network] += n; a.readersPerIP[network] == 0 {
-		delete(a.readersPerIP, network)
-	}
-	return true
 }
 
 // consume marks the token as used and fails if it already was.

@@ -95,7 +95,6 @@ func TestDo_LimitsStalledBodiesPerNetwork(t *testing.T) {
 		w.Close()
 		synctest.Wait()
 		require.Equal(t, fault.Accepted, postFrom("2001:db8::ffff"))
-		require.Empty(t, a.readersPerIP)
 	})
 }
 
@@ -112,4 +111,22 @@ func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
 	a.Require(Policy{MaxBody: 100}, next, reject).ServeHTTP(w, signedPost(t, "::1", strings.NewReader(payload)))
 	require.Equal(t, nostrtest.PubKey("alice").String()+payload, w.Body.String())
 	require.Equal(t, fault.Accepted, concurrent)
+}
+
+func TestDo_PreemptsRequestOfBusiestNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, results := New(new(tokenCounter), 2, time.Minute), make(chan fault.Reason)
+		stall := Policy{Authorize: func(ctx context.Context, _ *Request) error {
+			<-ctx.Done()
+			return ctx.Err()
+		}}
+		for range 2 {
+			r := signedPost(t, "192.0.2.1", strings.NewReader(payload))
+			go func() { results <- authenticate(a, r, stall) }()
+		}
+		synctest.Wait()
+		require.Equal(t, fault.Accepted, authenticate(a, signedPost(t, "192.0.2.2", strings.NewReader(payload)), Policy{}))
+		require.Equal(t, fault.Overloaded, <-results)
+		require.Equal(t, fault.Timeout, <-results)
+	})
 }

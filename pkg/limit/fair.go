@@ -34,7 +34,7 @@ type waitNode struct {
 }
 
 // NewFairSemaphore returns a semaphore with the given number of slots, which must be positive.
-// Every Acquire, successful or not, reports its wait time to observeWait.
+// Every Acquire, successful or not, reports its wait time to observeWait, which may be nil.
 func NewFairSemaphore(slots int, observeWait func(context.Context, time.Duration)) *FairSemaphore {
 	return &FairSemaphore{free: slots, observeWait: observeWait}
 }
@@ -45,8 +45,9 @@ func NewFairSemaphore(slots int, observeWait func(context.Context, time.Duration
 // A waiter proceeds as soon as one slot is free and overdraws the rest. Heavy waiters therefore
 // cannot starve, and n may exceed the size of the semaphore.
 func (s *FairSemaphore) Acquire(ctx context.Context, n int, path ...any) error {
-	start := time.Now()
-	defer func() { s.observeWait(ctx, time.Since(start)) }()
+	if s.observeWait != nil {
+		defer func(start time.Time) { s.observeWait(ctx, time.Since(start)) }(time.Now())
+	}
 	waiter := s.takeOrEnqueue(n, path)
 	if waiter == nil {
 		return nil

@@ -2,7 +2,9 @@ package rpc
 
 import (
 	"io"
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,4 +95,13 @@ func TestServer_TLS(t *testing.T) {
 
 	certtest.Write(t, dir, name)
 	require.Equal(t, "served", getAs(t, cfg, addr), "the server must reload its certificate and CA")
+}
+
+func TestAuthorize_LogsOperatorCalls(t *testing.T) {
+	var out strings.Builder
+	deps := authDeps(t, serviceauth.NewKeyring(serviceauth.Operator).Config(serviceauth.Operator), "ingest")
+	s := &Server{opts: ServerOptions{Deps: deps, Callers: Callers{serviceauth.Operator: {"pkg.Service"}}}}
+	s.opts.Log = slog.New(slog.NewTextHandler(&out, nil))
+	require.NoError(t, s.authorize(t.Context(), deps.Credentials.Token("ingest"), "/pkg.Service/Method", ""))
+	require.Contains(t, out.String(), `msg="operator call" method=/pkg.Service/Method`)
 }

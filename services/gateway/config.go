@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -22,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
 )
 
 // Config holds the gateway.* settings. See package config for the struct tags.
@@ -39,13 +41,14 @@ type Config struct {
 	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
 	OperatorKeys        []string      `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
 	MaxQueries          int64         `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16"`
-	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Additional requests are rejected." default:"32"`
+	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Beyond that, those of the busiest community and IP address are rejected." default:"32"`
 	HostCacheTTL        time.Duration `help:"Time to cache the community of a hostname, at most 5s." default:"5s" max:"5s" advanced:""`
 	RevalidateInterval  time.Duration `help:"Interval between access checks of open connections, which catch missed revocations. 0 disables them." default:"30s" min:"0" advanced:""`
 	SpreadSubscriptions int           `help:"Number of subscriptions to one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
 	SpreadDeliveries    int           `help:"Deliveries per second on one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
 
 	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
+	MaxConnectionsPerIP     int `help:"Maximum number of WebSocket connections per client IP address, and of its concurrent HTTP requests. 0 disables the limit." default:"2000" min:"0" group:"Client limits"`
 	MaxUnauthenticatedPerIP int `help:"Maximum number of WebSocket connections per client IP address that have not authenticated. 0 disables the limit." default:"256" min:"0" group:"Client limits"`
 	// The upper bound keeps an event well within rpc.MaxMessageBytes.
 	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message. An event must also fit in --ingest.batch-size." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
@@ -64,11 +67,18 @@ type Config struct {
 	ReqBurst               int `help:"Burst size for --gateway.req-rate, in messages." default:"1200" group:"Rate limits"`
 	ReadRate               int `help:"Maximum bytes read per second per connection. Each message or ping counts an extra 1 KiB. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
 	IPReadRate             int `help:"Maximum bytes read per second per client IP address, in addition to 32 KiB per connection. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
+	IPRequestRate          int `help:"Maximum HTTP requests and WebSocket upgrades per second per client IP address. 0 disables the limit." default:"250" min:"0" group:"Rate limits"`
+	IPRequestBurst         int `help:"Burst size for --gateway.ip-request-rate, in requests." default:"10000" advanced:"" group:"Rate limits"`
 	ViolationRate          int `help:"Malformed messages, invalid events and failed logins per second above which a client IP address is throttled. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
 	ViolationBurst         int `help:"Burst size for --gateway.violation-rate, in violations." default:"1000" advanced:"" group:"Rate limits"`
 	AgentEventsPerMinute   int `help:"Maximum non-ephemeral events per minute per agent (NIP-OA), on each gateway. 0 disables the limit." default:"120" min:"0" group:"Rate limits"`
 	OwnerEventsPerMinute   int `help:"Maximum non-ephemeral events per minute from all agents of one owner, on each gateway. 0 disables the limit." default:"1200" min:"0" group:"Rate limits"`
 	AgentRequestsPerMinute int `help:"Maximum signed HTTP requests per minute per agent, excluding events, on each gateway. 0 disables the limit." default:"600" min:"0" group:"Rate limits"`
+
+	CommunityConnections int64 `help:"Default quota of WebSocket connections per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
+	CommunityEventRate   int64 `help:"Default quota of events per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
+	CommunityReqRate     int64 `help:"Default quota of queries per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
+	CommunityHTTPRate    int64 `help:"Default quota of HTTP requests per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
 
 	AuthTimeout   time.Duration `help:"Time a client has to respond to the NIP-42 challenge, except in public communities. 0 disables the timeout." default:"2m" min:"0" group:"Timeouts"`
 	AuthWindow    time.Duration `help:"Maximum difference between an AUTH event's created_at and the current time." default:"10m" advanced:"" group:"Timeouts"`
@@ -234,16 +244,24 @@ func (c *Config) submit(id string) submit.Config {
 	}
 }
 
-func (c *Config) rateLimits() ratelimit.Config {
+func (c *Config) quotas() map[string]int64 {
+	return map[string]int64{
+		quota.Connections: c.CommunityConnections, quota.EventRate: c.CommunityEventRate,
+		quota.ReqRate: c.CommunityReqRate, quota.HTTPRate: c.CommunityHTTPRate,
+	}
+}
+
+func (c *Config) rateLimits(u *usage.Tracker) ratelimit.Config {
 	return ratelimit.Config{
 		Events:      ratelimit.Rate{PerSecond: c.EventRate, Burst: c.EventBurst},
 		Requests:    ratelimit.Rate{PerSecond: c.ReqRate, Burst: c.ReqBurst},
 		Bytes:       ratelimit.Rate{PerSecond: c.ReadRate, Burst: c.ReadBurst},
 		Violations:  ratelimit.Rate{PerSecond: c.ViolationRate, Burst: c.ViolationBurst},
 		ExcessBytes: ratelimit.Rate{PerSecond: c.IPReadRate, Burst: c.IPReadBurst},
+		IPRequests:  ratelimit.Rate{PerSecond: c.IPRequestRate, Burst: c.IPRequestBurst},
 
 		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentRequests: c.AgentRequestsPerMinute,
-		Unauthenticated: c.MaxUnauthenticatedPerIP,
+		Unauthenticated: c.MaxUnauthenticatedPerIP, Connections: c.MaxConnectionsPerIP, Usage: u,
 	}
 }
 
@@ -270,6 +288,8 @@ func (c *Config) operators() (keys map[nostr.PubKey]bool, hosts []string) {
 	return keys, hosts
 }
 
-func (c *Config) directory() edge.DirectoryConfig {
-	return edge.DirectoryConfig{TTL: c.HostCacheTTL, Hosts: hostCacheSize, CallTimeout: c.RPCTimeout}
+func (c *Config) directory(u *usage.Tracker) edge.DirectoryConfig {
+	return edge.DirectoryConfig{
+		TTL: c.HostCacheTTL, Hosts: hostCacheSize, CallTimeout: c.RPCTimeout, OnQuotas: u.Configure,
+	}
 }

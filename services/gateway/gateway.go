@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"sync"
@@ -41,6 +42,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
 	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 
@@ -60,6 +62,8 @@ type Deps struct {
 	Pairing pairing.Bus
 	// Status collects the state of the cluster. If it is nil, /operator/status returns 404.
 	Status *clusterstatus.Reporter
+	// Usage carries quota usage between gateways. If it is nil, this gateway allows the full quotas.
+	Usage usage.Bus
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -98,7 +102,10 @@ type Service struct {
 	sessions *session.Server
 	relay    *edge.Relay
 	pairing  *pairing.Server
+	router   *edge.Router
 	server   *http.Server
+	usage    *usage.Tracker
+	usageBus usage.Bus
 
 	directory   *edge.Directory
 	revocations *authz.RevocationLog
@@ -137,7 +144,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Audit != nil {
 		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)
 	}
-	s.directory = edge.NewDirectory(cfg.directory(), s.search, s.revocations)
+	s.usage, s.usageBus = usage.New(id, cfg.quotas()), deps.Usage
+	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
+		return nil, fmt.Errorf("create gateway metrics: %w", err)
+	}
+	s.directory = edge.NewDirectory(cfg.directory(s.usage), s.search, s.revocations)
 	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
 	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
 		Log: deps.Log, Bus: deps.Control, Search: s.search, Directory: s.directory, Conns: s.conns,
@@ -161,7 +172,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
-	limiter := ratelimit.New(cfg.rateLimits())
+	limiter := ratelimit.New(cfg.rateLimits(s.usage))
 	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
 	api := httpapi.New(httpapi.Config{
 		Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
@@ -191,7 +202,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
-		PathPrefix: cfg.PathPrefix,
+		PathPrefix: cfg.PathPrefix, Limiter: limiter,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
@@ -203,6 +214,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
 	addRoutes(router, s.relay, api, s.pairing, deps, log)
+	s.router = router
 	s.server = &http.Server{
 		Handler:        fault.Handler(log, router),
 		ReadTimeout:    readTimeout,
@@ -250,16 +262,19 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	s.mu.Lock()
 	s.addr = tcp.Addr()
 	s.mu.Unlock()
-	listener := tcp
+	maxTCP := math.MaxInt32
 	if s.cfg.MaxConnections > 0 {
-		listener = conn.LimitListener(tcp.(*net.TCPListener), s.cfg.MaxConnections+spareConnections)
+		maxTCP = s.cfg.MaxConnections + spareConnections
 	}
+	// An IP address has separate allowances for WebSocket and HTTP connections.
+	listener := conn.LimitListener(tcp.(*net.TCPListener), maxTCP, s.router.LimitPeers(ctx, 2*s.cfg.MaxConnectionsPerIP))
 
 	// Background components must keep running until the last connection has closed.
 	backgroundCtx, stopBackground := context.WithCancel(context.WithoutCancel(ctx))
 	var background sync.WaitGroup
 	background.Go(func() { s.submit.Run(backgroundCtx) })
 	background.Go(func() { s.live.Run(backgroundCtx) })
+	background.Go(func() { s.usage.Run(backgroundCtx, s.usageBus, s.log) })
 	background.Go(func() { s.roster.Run(backgroundCtx) })
 	background.Go(func() { s.revalidator.Run(backgroundCtx) })
 	background.Go(func() { s.accessLog.Run(backgroundCtx, s.cfg.AccessLogInterval) })

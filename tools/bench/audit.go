@@ -44,7 +44,7 @@ func runAudit(ctx context.Context, args []string, out io.Writer) (err error) {
 	opts := options{publishers: 16, window: 64}
 	cfg := local.Config{Environment: []string{
 		"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_READ_RATE=0",
-		"APIARY_GATEWAY_IP_READ_RATE=0",
+		"APIARY_GATEWAY_IP_READ_RATE=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
 	}}
 	flags := flag.NewFlagSet("bench audit", flag.ContinueOnError)
 	flags.StringVar(&cfg.Bin, "bin", "bin", "directory of the service binaries")

@@ -115,7 +115,10 @@ func (m *memory) measureSplit(ctx context.Context) (all []footprint, err error) 
 	fmt.Fprintf(os.Stderr, "bench: opening %d connections to a split cluster\n", m.conns)
 	cluster, err := target.StartCluster(ctx, local.Config{
 		Bin: m.bin, NATSServer: m.natsServer,
-		Environment: []string{"APIARY_GATEWAY_MAX_CONNECTIONS=0", "APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0"},
+		Environment: []string{
+			"APIARY_GATEWAY_MAX_CONNECTIONS=0", "APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0",
+			"APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
+		},
 	})
 	if err != nil {
 		return nil, err

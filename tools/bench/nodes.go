@@ -87,6 +87,7 @@ func (f *fanout) measureCluster(ctx context.Context, n int) (got scalingResult, 
 			Bin: f.scaling.bin, NATSServer: f.scaling.natsServer, Replicas: map[string]int{"fanout": n},
 			Environment: []string{
 				"APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0",
+				"APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
 				"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_READ_RATE=0",
 				"APIARY_GATEWAY_IP_READ_RATE=0",
 				"APIARY_GATEWAY_SPREAD_DELIVERIES=0", "APIARY_GATEWAY_SPREAD_SUBSCRIPTIONS=0",

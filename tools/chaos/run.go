@@ -54,7 +54,10 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	opts.logger.InfoContext(ctx, "starting the cluster")
 	cfg := local.Config{
 		Bin: opts.bin, NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
-		Environment: []string{"APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0"},
+		Environment: []string{
+			"APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0",
+			"APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
+		},
 		Replicas: map[string]int{
 			"gateway": opts.gateways, "ingest": opts.ingests, "fanout": opts.fanouts, "search": opts.searches,
 			"audit": opts.audits,

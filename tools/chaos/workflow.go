@@ -16,8 +16,10 @@ import (
 // workflowCommand parses the arguments of "chaos workflow" and returns a function that runs it.
 func workflowCommand(ctx context.Context, args []string, stdout, stderr io.Writer) (func(*slog.Logger) error, error) {
 	cfg := local.Config{
-		Replicas:    map[string]int{"ingest": 2, "workflow": 3},
-		Environment: []string{"APIARY_WORKFLOW_WEBHOOK_ALLOW=127.0.0.1", "APIARY_GATEWAY_EVENT_RATE=0"},
+		Replicas: map[string]int{"ingest": 2, "workflow": 3},
+		Environment: []string{
+			"APIARY_WORKFLOW_WEBHOOK_ALLOW=127.0.0.1", "APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
+		},
 		Restart:     true,
 		PostgresLog: slog.New(slog.DiscardHandler),
 	}

@@ -31,6 +31,8 @@ var subjectNames = map[string]string{
 	"AllPairing":      subject.AllPairing,
 	"Inbox":           subject.Inbox("<service>"),
 	"Committed":       subject.Committed,
+	"RolledBack":      subject.RolledBack,
+	"Usage":           subject.Usage,
 	"Pairing":         "apiary.v1.pair.<community>.<pubkey>",
 	"BucketPresence":  subject.BucketPresence,
 	"PresenceKey":     "<community>.<pubkey>.<gateway>",

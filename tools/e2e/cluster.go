@@ -235,6 +235,15 @@ func (c *Cluster) PutHost(tb testing.TB, host, alias string) {
 	})
 }
 
+// SetQuotas changes quotas of the community at host.
+func (c *Cluster) SetQuotas(tb testing.TB, host string, quotas map[string]int64) {
+	tb.Helper()
+	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
+		_, err := directory.UpdateCommunity(ctx, &ingestv1.UpdateCommunityRequest{Host: host, Quotas: quotas})
+		return err
+	})
+}
+
 // RemoveHost removes an alias from the community at host.
 func (c *Cluster) RemoveHost(tb testing.TB, host, alias string) {
 	tb.Helper()

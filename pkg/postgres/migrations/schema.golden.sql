@@ -313,6 +313,7 @@ CREATE TABLE ingest.communities (
     deleting_at timestamp with time zone,
     agents text DEFAULT 'admit'::text NOT NULL,
     members_due_at timestamp with time zone,
+    quotas jsonb DEFAULT '{}'::jsonb NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),

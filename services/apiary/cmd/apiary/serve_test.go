@@ -175,6 +175,7 @@ func TestServe_EndToEnd(t *testing.T) {
 		strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
 	require.Equal(t, 1, code, "a host without a community")
 	require.Contains(t, stderr, "no community at")
+	changeQuotas(t, dir)
 	closeCommunity(t, dir, first.url)
 	// A scrape fails if two services export the same series.
 	admin := regexp.MustCompile(`http://\S+`).FindString(first.banner)
@@ -321,6 +322,20 @@ func joinByPolicy(t *testing.T, dir, url string) {
 		require.Equal(t, 1, code)
 		require.Contains(t, stderr, "restricted: ", "the invite is single-use")
 	}
+}
+
+func changeQuotas(t *testing.T, dir string) {
+	t.Helper()
+	quotas := func(changes ...string) string {
+		stdout, stderr, code := apiary(t, dir,
+			append([]string{"community", "quota", "--data=data", "localhost"}, changes...)...)
+		require.Zero(t, code, stderr)
+		return stdout
+	}
+	require.Regexp(t, `(?s)connections +500.*event-rate +default.*req-rate +unlimited.*media-size +50 GiB`,
+		quotas("connections=500", "req-rate=unlimited", "media-size=50GiB"))
+	quotas("media-size=default")
+	require.JSONEq(t, `{"host":"localhost","quotas":{"connections":500,"req-rate":0}}`, quotas("--json"))
 }
 
 // closeCommunity adds the default client key as a member, closes localhost and checks the effect.

@@ -34,6 +34,7 @@ type Commands struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`
 		Set          communitySetCmd     `cmd:"" help:"Change a community's name, description or policies."`
+		Quota        communityQuotaCmd   `cmd:"" help:"Show or change a community's quotas."`
 		Alias        aliasCmd            `cmd:"" help:"Add or remove a hostname."`
 		Transfer     transferCmd         `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
 		Archive      archiveCmd          `cmd:"" help:"Take a community offline and keep its data."`

@@ -124,6 +124,16 @@ func (c *inviteOwnerCmd) Run(ctx context.Context, env command.Env) error {
 	return c.with(env, func(d *operator.Directory) error { return d.InviteOwner(ctx, c.Host) })
 }
 
+type communityQuotaCmd struct {
+	directoryFlags `embed:""`
+	Host           string   `arg:"" help:"Hostname of the community."`
+	Changes        []string `arg:"" optional:"" name:"name=value" help:"Quotas to set: connections, event-rate, req-rate, http-rate (all rates are per second) or media-size. A value is a limit, unlimited or default."`
+}
+
+func (c *communityQuotaCmd) Run(ctx context.Context, env command.Env) error {
+	return c.with(env, func(d *operator.Directory) error { return d.Quotas(ctx, c.Host, c.Changes) })
+}
+
 type memberAddCmd struct {
 	directoryFlags `embed:""`
 	Host           string `arg:"" help:"Hostname of the community."`

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -71,12 +71,12 @@ type Authorizer struct {
 	Deps
 
 	timeout time.Duration
-	checks  *semaphore.Weighted
+	checks  *limit.FairSemaphore
 }
 
 // New returns an Authorizer that limits each RPC to timeout.
 func New(timeout time.Duration, deps Deps) *Authorizer {
-	return &Authorizer{Deps: deps, timeout: timeout, checks: semaphore.NewWeighted(maxConcurrentChecks)}
+	return &Authorizer{Deps: deps, timeout: timeout, checks: limit.NewFairSemaphore(maxConcurrentChecks, nil)}
 }
 
 // Authorize checks that key is not banned and, in a closed community, that it is a member or a
@@ -143,7 +143,7 @@ func (a *Authorizer) checkAccess(
 ) (owner nostr.PubKey, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := a.checks.Acquire(ctx, 1); err != nil {
+	if err := a.checks.Acquire(ctx, 1, c.ID); err != nil {
 		return owner, context.Cause(ctx)
 	}
 	defer a.checks.Release(1)

@@ -2,18 +2,23 @@ package conn
 
 import (
 	"net"
+	"net/netip"
 	"sync"
 )
 
 // LimitListener returns a listener that keeps at most n connections open. Further clients wait in
 // the kernel's backlog. Unlike netutil.LimitListener, it preserves the methods of *net.TCPConn,
 // which vectored writes need.
-func LimitListener(l *net.TCPListener, n int) net.Listener {
-	return &limitListener{TCPListener: l, slots: make(chan struct{}, n), closed: make(chan struct{})}
+//
+// admit is called with the peer address of each new connection. It returns a function to call when
+// the connection closes, or nil to close it immediately.
+func LimitListener(l *net.TCPListener, n int, admit func(netip.Addr) (release func())) net.Listener {
+	return &limitListener{TCPListener: l, admit: admit, slots: make(chan struct{}, n), closed: make(chan struct{})}
 }
 
 type limitListener struct {
 	*net.TCPListener
+	admit     func(netip.Addr) func()
 	slots     chan struct{}
 	closeOnce sync.Once
 	closed    chan struct{}
@@ -25,12 +30,17 @@ func (l *limitListener) Accept() (net.Conn, error) {
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
-	c, err := l.AcceptTCP()
-	if err != nil {
-		<-l.slots
-		return nil, err // not wrapped: net/http inspects its type
+	for {
+		c, err := l.AcceptTCP()
+		if err != nil {
+			<-l.slots
+			return nil, err // not wrapped: net/http inspects its type
+		}
+		if release := l.admit(c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr()); release != nil {
+			return &limitConn{TCPConn: c, slots: l.slots, release: release}, nil
+		}
+		_ = c.Close()
 	}
-	return &limitConn{TCPConn: c, slots: l.slots}, nil
 }
 
 func (l *limitListener) Close() error {
@@ -41,10 +51,14 @@ func (l *limitListener) Close() error {
 type limitConn struct {
 	*net.TCPConn
 	slots   chan struct{}
-	release sync.Once
+	release func()
+	once    sync.Once
 }
 
 func (c *limitConn) Close() error {
-	c.release.Do(func() { <-c.slots })
+	c.once.Do(func() {
+		c.release()
+		<-c.slots
+	})
 	return c.TCPConn.Close()
 }

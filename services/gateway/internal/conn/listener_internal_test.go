@@ -2,6 +2,7 @@ package conn
 
 import (
 	"net"
+	"net/netip"
 	"syscall"
 	"testing"
 
@@ -17,7 +18,7 @@ func TestLimitListener_LimitsOpenConnections(t *testing.T) {
 		require.NoError(t, err)
 		defer c.Close()
 	}
-	l := LimitListener(tcp, 2)
+	l := LimitListener(tcp, 2, func(netip.Addr) func() { return func() {} })
 	accept := func() net.Conn {
 		c, err := l.Accept()
 		require.NoError(t, err)

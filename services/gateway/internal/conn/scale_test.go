@@ -102,6 +102,7 @@ func TestSlowClient_OnePercentStalledDoesNotAffectTheRest(t *testing.T) {
 		c.SendQueueFrames = 100
 		// Disable the timeouts that a busy machine could trigger.
 		c.AuthTimeout, c.RevalidateInterval, c.PingInterval, c.MaxUnauthenticatedPerIP = 0, 0, 0, 0
+		c.MaxConnectionsPerIP, c.IPRequestRate = 0, 0
 		c.SlowStrikes, c.WriteTimeout = 600, gatewaytest.Timeout
 	}))
 	members := make([]*member, clients)

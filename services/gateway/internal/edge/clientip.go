@@ -1,10 +1,14 @@
 package edge
 
 import (
+	"context"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/limit"
 )
 
 // clientAddr returns the client's IP address, or the zero value if it is unknown. If the TCP peer
@@ -63,4 +67,22 @@ func ParseNetworks(texts []string) ([]netip.Prefix, error) {
 		networks = append(networks, netip.PrefixFrom(a, a.BitLen()))
 	}
 	return networks, nil
+}
+
+// LimitPeers returns an admit function for conn.LimitListener that allows n TCP connections per IP
+// address, or any number if n is 0. It covers clients that never send a request. Trusted proxies
+// are exempt.
+func (rt *Router) LimitPeers(ctx context.Context, n int) func(netip.Addr) func() {
+	open := limit.NewKeyedSemaphore[netip.Prefix](int64(n))
+	return func(peer netip.Addr) func() {
+		if peer = canonicalAddr(peer); within(peer, rt.TrustedProxies) {
+			return func() {}
+		}
+		network := httpauth.Caller{IP: peer}.Network()
+		if !open.TryAcquire(network, 1) {
+			rt.Metrics.IPRejected(ctx)
+			return nil
+		}
+		return func() { open.Release(network, 1) }
+	}
 }

@@ -13,11 +13,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
-	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
@@ -55,6 +56,8 @@ type DirectoryConfig struct {
 	Hosts int
 	// CallTimeout limits one lookup.
 	CallTimeout time.Duration
+	// OnQuotas, if set, receives a community's primary host and quota overrides after each lookup.
+	OnQuotas func(community int64, host string, quotas map[string]int64)
 }
 
 // maxUnknownLookups limits concurrent lookups of hosts that are not known to have a community. Any
@@ -67,8 +70,8 @@ type Directory struct {
 	resolver     Resolver
 	revocations  *authz.RevocationLog
 	lookups      singleflight.Group
-	unknownSlots *semaphore.Weighted
-	nameSlots    *semaphore.Weighted
+	unknownSlots *limit.FairSemaphore
+	nameSlots    *limit.FairSemaphore
 
 	mu sync.Mutex
 	// The caches are separate so that invented hosts cannot evict real ones. Expired entries stay in
@@ -88,8 +91,8 @@ type entry struct {
 func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.RevocationLog) *Directory {
 	d := &Directory{
 		cfg: cfg, resolver: r, revocations: revocations,
-		unknownSlots: semaphore.NewWeighted(maxUnknownLookups),
-		nameSlots:    semaphore.NewWeighted(maxNameLookups),
+		unknownSlots: limit.NewFairSemaphore(maxUnknownLookups, nil),
+		nameSlots:    limit.NewFairSemaphore(maxNameLookups, nil),
 	}
 	// NewLRU fails only for a size below 1.
 	d.known, _ = simplelru.NewLRU[string, *entry](max(cfg.Hosts, 1), nil)
@@ -109,7 +112,7 @@ func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
 		if e.community == nil {
-			if err := d.unknownSlots.Acquire(ctx, 1); err != nil {
+			if err := d.unknownSlots.Acquire(ctx, 1, httpauth.CallerFrom(ctx).Network()); err != nil {
 				return nil, fault.Wrap(fault.Overloaded, "", err)
 			}
 			defer d.unknownSlots.Release(1)
@@ -154,6 +157,9 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 	if !slices.Contains(hosts, host) {
 		hosts = append(slices.Clip(hosts), host) // it matched without its port
 	}
+	if d.cfg.OnQuotas != nil {
+		d.cfg.OnQuotas(r.GetCommunity(), hosts[0], r.GetQuotas())
+	}
 	blocked, err := ParseNetworks(r.GetBlockedNetworks())
 	if err != nil {
 		return nil, fmt.Errorf("parse blocked networks: %w", err)
@@ -168,7 +174,7 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 }
 
 // queryCurrent queries search until the response reflects the community's latest revocation. It
-// accepts an older version once search has been calls for the newer one, because a database
+// accepts an older version once search has been asked for the newer one, because a database
 // failover can lose commits.
 func (d *Directory) queryCurrent(
 	ctx context.Context, host string, known *Community,

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -43,7 +44,7 @@ func (d *Directory) resolveName(ctx context.Context, c *Community, name string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, d.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := d.nameSlots.Acquire(ctx, 1); err != nil {
+	if err := d.nameSlots.Acquire(ctx, 1, c.ID, httpauth.CallerFrom(ctx).Network()); err != nil {
 		return "", context.Cause(ctx)
 	}
 	defer d.nameSlots.Release(1)

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"net/netip"
 	"sync/atomic"
@@ -59,18 +60,22 @@ type proxyRequest struct {
 	time time.Time
 }
 
-// inspectProxy records the mistakes that r shows. It ignores untrusted public addresses, so that an
-// attacker cannot have one recommended as a trusted proxy.
+// inspectProxy records the mistakes that r shows and logs the first occurrence of each. It ignores
+// untrusted public addresses, so that an attacker cannot have one recommended as a trusted proxy.
 func (rt *Router) inspectProxy(r *http.Request) {
 	peer := clientAddr(r, nil)
 	trusted := within(peer, rt.TrustedProxies)
 	if !trusted && !peer.IsPrivate() && !peer.IsLoopback() {
 		return
 	}
+	var problems []string
 	for i, mistake := range proxyMistakes {
-		if mistake.shownBy(r, trusted, rt.TrustForwardedHost) {
-			rt.proxyLog[i].Store(&proxyRequest{peer, time.Now()})
+		if mistake.shownBy(r, trusted, rt.TrustForwardedHost) && rt.proxyLog[i].Swap(&proxyRequest{peer, time.Now()}) == nil {
+			problems = append(problems, peer.String()+" "+mistake.problem+". "+mistake.remedy)
 		}
+	}
+	if len(problems) > 0 {
+		rt.Log.LogAttrs(r.Context(), slog.LevelWarn, "reverse proxy is misconfigured", slog.Any("problems", problems))
 	}
 }
 

@@ -72,14 +72,15 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 	caller, resolved := httpauth.CallerFrom(r.Context()), r.Context().Value(lookupKey{}).(lookup)
 	ctx := tenant.With(context.Background(), caller.Community)
 	client := rl.Limiter.Client(caller.IP, time.Now())
-	if err := client.AcquireUnauthenticated(); err != nil {
+	if err := client.Connect(); err != nil {
+		rl.Metrics.IPRejected(ctx)
 		rl.Conns.Release()
 		httpjson.Fail(w, err)
 		return metrics.OutcomeFull
 	}
 	socket, err := rl.Upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
 	if err != nil {
-		client.ReleaseUnauthenticated()
+		client.Disconnect()
 		rl.Conns.Release()
 		return metrics.OutcomeHandshake
 	}
@@ -93,7 +94,7 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 		return joined
 	}
 	rl.Sessions.Start(socket, client, &resolved.community.Community, join, func(s *session.Session) {
-		client.ReleaseUnauthenticated()
+		client.Disconnect()
 		rl.Conns.Leave(s)
 		rl.Metrics.Connected(ctx, -1)
 		rl.Metrics.Closed(ctx, socket.Cause())

@@ -18,10 +18,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
 // wildcards restricts the values of the path wildcards with these names. Other values get 404.
@@ -42,6 +44,7 @@ type Router struct {
 	Operator *operatorapi.API
 
 	Directory *Directory
+	Limiter   *ratelimit.Limiter
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 
@@ -51,8 +54,9 @@ type Router struct {
 }
 
 // Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path,
-// such as "GET /invite/{code}". GET also matches HEAD. The router adds CORS headers and answers
-// preflight requests. Handlers can call [CommunityFrom] and [httpauth.CallerFrom].
+// such as "GET /invite/{code}". GET also matches HEAD. The router applies the per-IP and
+// per-community limits, adds CORS headers and answers preflight requests. Handlers can call
+// [CommunityFrom] and [httpauth.CallerFrom].
 func (rt *Router) Handle(pattern string, h http.HandlerFunc) {
 	if rt.paths == nil {
 		rt.paths = make(map[string]methods)
@@ -116,13 +120,20 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		caller.Scheme = "https"
 	}
+	network := caller.Network()
+	if err := rt.Limiter.BeginRequest(network, time.Now()); err != nil {
+		rt.Metrics.IPRejected(ctx)
+		rateLimited(w, err)
+		return
+	}
+	defer rt.Limiter.EndRequest(network)
 	if rt.Operator.OwnsHost(host) {
 		rt.Operator.ServeHTTP(w, r.WithContext(httpauth.WithCaller(ctx, caller)))
 		return
 	}
 
 	mark := rt.Directory.revocations.Mark()
-	c, err := rt.Directory.Resolve(ctx, host)
+	c, err := rt.Directory.Resolve(httpauth.WithCaller(ctx, caller), host)
 	switch {
 	case errors.Is(err, ErrNoCommunity) && isInfoRequest(r):
 		c = &Community{}
@@ -139,6 +150,13 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
 		httpjson.Error(w, http.StatusForbidden, "forbidden")
 		return
+	}
+	// Anyone can exhaust this quota, so it must not keep members from connecting.
+	if r.Method != http.MethodGet || r.URL.Path != "/" || !isUpgrade(r) {
+		if err := rt.Limiter.CheckQuota(c.ID, quota.HTTPRate, time.Now()); err != nil {
+			rateLimited(w, err)
+			return
+		}
 	}
 	caller.Community, caller.Hosts, caller.Closed = tenant.ID(c.ID), c.Hosts, c.Closed
 	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
@@ -197,6 +215,13 @@ func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func notFound(w http.ResponseWriter, _ *http.Request) {
 	httpjson.Error(w, http.StatusNotFound, "not found")
+}
+
+// rateLimited responds with err and lets browsers read the Retry-After header.
+func rateLimited(w http.ResponseWriter, err error) {
+	w.Header().Set("Access-Control-Allow-Origin", "*")
+	w.Header().Set("Access-Control-Expose-Headers", "*")
+	httpjson.Fail(w, err)
 }
 
 func unavailable(w http.ResponseWriter) {

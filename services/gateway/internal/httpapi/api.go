@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -131,11 +132,14 @@ func (a *API) members(maxBody int) httpauth.Policy {
 			return err
 		}
 		req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, req.Attestation)
-		if err != nil || req.Owner.IsZero() {
+		if err == nil && !req.Owner.IsZero() {
+			agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
+			err = a.Limiter.CheckAgentRequest(agent, time.Now())
+		}
+		if err != nil {
 			return err
 		}
-		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
-		return a.Limiter.CheckAgentRequest(agent, time.Now())
+		return a.Limiter.CheckQuota(req.community.ID, quota.ReqRate, time.Now())
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -29,7 +30,10 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		if err := req.checkTokenWrite(ev); err != nil {
 			return withPrefix(err)
 		}
-		return withPrefix(a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev))
+		if err := a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev); err != nil {
+			return withPrefix(err)
+		}
+		return withPrefix(a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now()))
 	}
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
 		v := a.Publisher.Publish(ctx,

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 )
 
 const (
@@ -75,6 +76,10 @@ func (a *API) command(ctx context.Context, req request, method string, params []
 	}
 	if err := change(in, params[0]); err != nil {
 		return manageResponse{}, err
+	}
+	if blocked, err := edge.ParseNetworks([]string{in.GetBlockIp()}); err == nil && blocked[0].Contains(req.IP) {
+		return manageResponse{}, fault.New(fault.Invalid,
+			"the network contains your own address, "+req.IP.String()+", so you could not unblock it")
 	}
 	if len(params) > 1 && string(params[1]) != "null" {
 		reason, err := params[1].text()

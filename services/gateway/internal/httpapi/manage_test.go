@@ -175,6 +175,7 @@ func TestManage_RejectsBadRequests(t *testing.T) {
 		`{"method":"allowkind","params":[65536]}`:                         "from 0 to 65535",
 		`{"method":"allowkind","params":[-1]}`:                            "from 0 to 65535",
 		`{"method":"changerelayminpow","params":[65]}`:                    "from 0 to 64",
+		`{"method":"blockip","params":["127.0.0.0/8"]}`:                   "your own address",
 		`{"method":"blockip","params":["300.1.1.1"]}`:                     "an IP address or network",
 		`{"method":"blockip","params":["fe80::1%eth0"]}`:                  "an IP address or network",
 	} {

@@ -43,6 +43,7 @@ type Metrics struct {
 	resumes        metric.Int64Counter
 	retries        metric.Int64Counter
 	links          metric.Int64UpDownCounter
+	ipRejections   metric.Int64Counter
 	httpRequests   metric.Int64Counter
 
 	frameLabels map[wire.Label]metric.AddOption
@@ -118,6 +119,7 @@ func New(m metric.Meter) (*Metrics, error) {
 		tokens:         b.counter("apiary_gateway_api_token_checks_total", "API token checks, by reason."),
 		retries:        b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
 		links:          b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
+		ipRejections:   b.counter("apiary_gateway_ip_rejections_total", "Requests and connections over a per-IP limit."),
 		httpRequests:   b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
@@ -163,6 +165,9 @@ func (x *Metrics) Connected(ctx context.Context, n int64) { x.connections.Add(ct
 func (x *Metrics) Upgrade(ctx context.Context, outcome string) {
 	x.upgrades.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
+
+// IPRejected counts a request or connection that exceeded a per-IP limit.
+func (x *Metrics) IPRejected(ctx context.Context) { x.ipRejections.Add(ctx, 1) }
 
 // Closed counts a closed connection.
 func (x *Metrics) Closed(ctx context.Context, outcome string) {

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
@@ -45,20 +46,21 @@ type Server struct {
 	bus      Bus
 	upgrader conn.Upgrader
 	limiter  *ratelimit.Limiter
+	slots    *limit.Pool
+	perIP    *limit.KeyedSemaphore[netip.Prefix]
 	stop     chan struct{}
 	open     sync.WaitGroup
 
-	mu         sync.Mutex
-	closed     bool
-	conns      int
-	connsPerIP map[netip.Prefix]int
+	mu     sync.Mutex
+	closed bool
 }
 
 // New returns a Server to mount on an edge.Router.
 func New(b Bus, upgrader conn.Upgrader, limiter *ratelimit.Limiter) *Server {
 	upgrader.Config.FrameLimit = maxMessageBytes
 	return &Server{
-		bus: b, upgrader: upgrader, limiter: limiter, stop: make(chan struct{}), connsPerIP: map[netip.Prefix]int{},
+		bus: b, upgrader: upgrader, limiter: limiter, stop: make(chan struct{}),
+		slots: limit.NewPool(maxConns), perIP: limit.NewKeyedSemaphore[netip.Prefix](maxConnsPerIP),
 	}
 }
 
@@ -75,6 +77,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.release(client.Network())
+	preempted := make(chan struct{})
+	releaseSlot, ok := s.slots.Acquire(func() { close(preempted) }, caller.Community, client.Network())
+	if !ok {
+		httpjson.Fail(w, fault.New(fault.Overloaded, ""))
+		return
+	}
+	defer releaseSlot()
 	socket, err := s.upgrader.Upgrade(r.Context(), w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
 	if err != nil {
 		return // Upgrade has responded
@@ -89,8 +98,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case <-closed:
 	case <-s.stop:
 		socket.Kill()
-		<-closed
+	case <-preempted:
+		socket.Kill()
 	}
+	<-closed
 	d.unsubscribe()
 }
 
@@ -107,24 +118,17 @@ func (s *Server) acquire(network netip.Prefix) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.closed || s.conns >= maxConns:
+	case s.closed:
 		return fault.New(fault.Overloaded, "")
-	case s.connsPerIP[network] >= maxConnsPerIP:
+	case !s.perIP.TryAcquire(network, 1):
 		return fault.New(fault.RateLimited,
 			fmt.Sprintf("too many pairing connections from this IP address (maximum %d)", maxConnsPerIP))
 	}
-	s.conns++
-	s.connsPerIP[network]++
 	s.open.Add(1)
 	return nil
 }
 
 func (s *Server) release(network netip.Prefix) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.conns--
-	if s.connsPerIP[network]--; s.connsPerIP[network] == 0 {
-		delete(s.connsPerIP, network)
-	}
+	s.perIP.Release(network, 1)
 	s.open.Done()
 }

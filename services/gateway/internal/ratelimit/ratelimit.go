@@ -3,20 +3,20 @@
 //
 //   - Connection: events, requests (REQ and COUNT) and bytes read.
 //   - Public key: HTTP events and requests, invite attempts, and NIP-OA agent and owner quotas.
-//   - IP address (/64 for IPv6): protocol violations, excess bytes, invite claims and attestations.
-//     Reconnecting or generating new keys does not reset these.
+//   - IP address (/64 for IPv6): connections, HTTP requests, protocol violations, excess bytes,
+//     invite claims and attestations. Reconnecting or generating new keys does not reset these.
 //
 // The violation and byte limits of an IP address throttle only the connections that draw on them,
 // so well-behaved clients behind the same NAT are unaffected. For bytes, each connection has its
 // own committed rate and shares an excess rate, as in RFC 4115.
 //
-// All types are safe for concurrent use, and no method blocks.
+// Package usage holds the per-community limits. Types are safe for concurrent use unless noted, and
+// no method blocks.
 package ratelimit
 
 import (
 	"fmt"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
 )
 
 // Rate is a sustained rate and a burst size. A PerSecond of zero disables the limit.
@@ -42,6 +43,13 @@ type Config struct {
 	AgentEvents, AgentRequests, OwnerEvents int
 	// Unauthenticated limits the unauthenticated connections per IP address. Zero disables the limit.
 	Unauthenticated int
+	// Connections limits the WebSocket connections per IP address and, separately, its concurrent HTTP
+	// requests. Zero disables the limit.
+	Connections int
+	// IPRequests limits the HTTP requests per IP address, including WebSocket upgrades.
+	IPRequests Rate
+	// Usage enforces community quotas.
+	Usage *usage.Tracker
 }
 
 // committedRate is the byte rate that a connection may use without drawing on Config.ExcessBytes.
@@ -92,8 +100,8 @@ type Limiter struct {
 
 	agentEvents, agentRequests, ownerEvents *limit.Keyed[Caller]
 
-	mu              sync.Mutex
-	unauthenticated map[netip.Prefix]int // open connections; has no zero entries
+	ipRequests                             *limit.Keyed[netip.Prefix]
+	connections, unauthenticated, inFlight *limit.KeyedSemaphore[netip.Prefix]
 }
 
 // Agent identifies a NIP-OA agent and its owner within a community.
@@ -123,7 +131,10 @@ func New(cfg Config) *Limiter {
 		agentRequests:  perMinute[Caller](cfg.AgentRequests, maxTrackedKeys),
 		ownerEvents:    perMinute[Caller](cfg.OwnerEvents, maxTrackedKeys),
 
-		unauthenticated: make(map[netip.Prefix]int),
+		ipRequests:      perSecond[netip.Prefix](cfg.IPRequests, maxTrackedIPs),
+		connections:     limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Connections)),
+		unauthenticated: limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Unauthenticated)),
+		inFlight:        limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Connections)),
 	}
 }
 
@@ -133,6 +144,30 @@ func perSecond[K comparable](r Rate, maxKeys int) *limit.Keyed[K] {
 
 func perMinute[K comparable](n, maxKeys int) *limit.Keyed[K] {
 	return limit.NewKeyed[K](float64(n)/time.Minute.Seconds(), n, maxKeys)
+}
+
+// BeginRequest applies the per-IP limits to an HTTP request. If it succeeds, call EndRequest.
+func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) error {
+	if wait, ok := l.ipRequests.Allow(network, 1, now); !ok {
+		return quotaExceeded(wait, l.cfg.IPRequests.PerSecond, "HTTP requests per second per IP address")
+	}
+	if !l.inFlight.TryAcquire(network, 1) {
+		return tooMany("concurrent requests", l.cfg.Connections)
+	}
+	return nil
+}
+
+// EndRequest ends a request that BeginRequest admitted.
+func (l *Limiter) EndRequest(network netip.Prefix) { l.inFlight.Release(network, 1) }
+
+func tooMany(noun string, n int) error {
+	return fault.New(fault.RateLimited, fmt.Sprintf("too many %s from this IP address (max %d)", noun, n)).
+		After(time.Second)
+}
+
+// CheckQuota charges an HTTP request to the named rate quota of a community.
+func (l *Limiter) CheckQuota(community int64, name string, now time.Time) error {
+	return l.cfg.Usage.Charge(community, name, now)
 }
 
 // CheckHTTPEvent returns an error unless c may submit an event over HTTP.
@@ -167,7 +202,8 @@ type Client struct {
 	events, requests, bytes *limit.Bucket
 	committed               *limit.Bucket
 	penalty                 atomic.Int64 // time.Duration to add to the next read
-	unauthenticated         bool         // counted in limiter.unauthenticated; guarded by limiter.mu
+	unauthenticated         atomic.Bool  // counted in limiter.unauthenticated
+	community               int64        // set by Admit
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)
@@ -190,33 +226,56 @@ func (l *Limiter) Client(addr netip.Addr, now time.Time) *Client {
 	return c
 }
 
-// AcquireUnauthenticated counts a new connection against its IP address's limit on unauthenticated
-// connections. It returns a client-facing error if the limit is reached.
-func (c *Client) AcquireUnauthenticated() error {
+// Connect counts a new WebSocket connection against the limits of its IP address. If it succeeds,
+// call Disconnect.
+func (c *Client) Connect() error {
 	l := c.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if n := l.cfg.Unauthenticated; n > 0 && l.unauthenticated[c.network] >= n {
-		message := fmt.Sprintf("too many unauthenticated connections from this IP address (max %d)", n)
-		return fault.New(fault.RateLimited, message).After(time.Second)
+	if !l.connections.TryAcquire(c.network, 1) {
+		return tooMany("connections", l.cfg.Connections)
 	}
-	l.unauthenticated[c.network]++
-	c.unauthenticated = true
+	if !l.unauthenticated.TryAcquire(c.network, 1) {
+		l.connections.Release(c.network, 1)
+		return tooMany("unauthenticated connections", l.cfg.Unauthenticated)
+	}
+	c.unauthenticated.Store(true)
 	return nil
 }
 
-// ReleaseUnauthenticated undoes AcquireUnauthenticated when the connection authenticates or closes.
-// It is idempotent.
+// ReleaseUnauthenticated stops counting the connection as unauthenticated. It is idempotent.
 func (c *Client) ReleaseUnauthenticated() {
-	l := c.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !c.unauthenticated {
-		return
+	if c.unauthenticated.Swap(false) {
+		c.limiter.unauthenticated.Release(c.network, 1)
 	}
-	c.unauthenticated = false
-	if l.unauthenticated[c.network]--; l.unauthenticated[c.network] == 0 {
-		delete(l.unauthenticated, c.network)
+}
+
+// Admit counts the connection against its community's quota. It is idempotent. Only the
+// connection's read loop may call it.
+func (c *Client) Admit(community int64) error {
+	if c.community != 0 {
+		return nil
+	}
+	if err := c.limiter.cfg.Usage.Connect(community); err != nil {
+		c.penalize(maxReadDelay)
+		return err
+	}
+	c.community = community
+	return nil
+}
+
+// CheckQuota calls Admit and then charges a message to the named rate quota of the community.
+func (c *Client) CheckQuota(community int64, name string, now time.Time) error {
+	if err := c.Admit(community); err != nil {
+		return err
+	}
+	return c.limiter.CheckQuota(community, name, now)
+}
+
+// Disconnect undoes Connect and Admit. The read loop must have ended.
+func (c *Client) Disconnect() {
+	c.ReleaseUnauthenticated()
+	c.limiter.connections.Release(c.network, 1)
+	if c.community != 0 {
+		c.limiter.cfg.Usage.Disconnect(c.community)
 	}
 }
 

@@ -140,6 +140,9 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	s.auth.checking.Store(true)
 	defer s.auth.checking.Store(false)
 	owner, err := s.authorize(ev.PubKey, attestation)
+	if err == nil {
+		err = s.client.Admit(s.community.ID)
+	}
 	if reason := fault.ReasonOf(err); reason != fault.RateLimited { // sendOK records rate limiting
 		s.recordAccess(ev.PubKey, reason)
 	}

@@ -36,7 +36,7 @@ type reconciliation struct {
 
 // handleNegentropy serves NEG-OPEN and NEG-MSG.
 func (s *Session) handleNegentropy(f *wire.Frame, now time.Time) {
-	if err := s.client.CheckRequest(now); err != nil {
+	if err := s.checkRequestRate(now); err != nil {
 		s.recordRateLimit()
 		s.rejectNegentropy(f.SubID, fault.Frame(err))
 		return

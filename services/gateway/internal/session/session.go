@@ -206,20 +206,20 @@ func (s *Session) OnMessage(text bool, msg []byte) {
 func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	switch f.Label {
 	case wire.LabelEvent:
-		err := s.client.CheckEvent(len(f.RawEvent), now)
+		err := s.checkEventRate(len(f.RawEvent), now)
 		if err != nil {
 			s.respond(f.EventID, fault.RateLimited, fault.Message(err), now)
 		}
 		return err != nil
 	case wire.LabelReq:
-		err := s.client.CheckRequest(now)
+		err := s.checkRequestRate(now)
 		if err != nil {
 			s.recordRateLimit()
 			s.rejectReq(f.SubID, fault.Frame(err))
 		}
 		return err != nil
 	case wire.LabelCount:
-		err := s.client.CheckRequest(now)
+		err := s.checkRequestRate(now)
 		if err != nil {
 			s.recordRateLimit()
 			s.sendClosed(f.SubID, fault.Frame(err))

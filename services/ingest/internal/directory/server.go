@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -53,7 +54,12 @@ func (s *Server) UpdateCommunity(
 	if err := checkProfile(req.GetName(), req.GetDescription()); err != nil {
 		return nil, err
 	}
-	change := Update{Name: req.Name, Description: req.Description}
+	for name, value := range req.GetQuotas() {
+		if err := quota.Check(name, value); err != nil {
+			return nil, fault.New(fault.Invalid, err.Error())
+		}
+	}
+	change := Update{Name: req.Name, Description: req.Description, Quotas: req.GetQuotas()}
 	switch req.GetAccess() {
 	case ingestv1.Access_ACCESS_UNSPECIFIED:
 	case ingestv1.Access_ACCESS_OPEN:
@@ -154,7 +160,7 @@ func (s *Server) GetHost(ctx context.Context, req *ingestv1.GetHostRequest) (*in
 	_, parseErr := parseNewHost(host)
 	resp := &ingestv1.GetHostResponse{Host: host, Available: c == nil && !retired && parseErr == nil, Retired: retired}
 	if c != nil {
-		resp.Uuid = c.UUID
+		resp.Uuid, resp.Quotas = c.UUID, c.Quotas
 	}
 	return resp, nil
 }

@@ -22,7 +22,7 @@ const (
 SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
     (SELECT m.pubkey FROM ingest.community_members m
-        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1)
+        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1), c.quotas
 FROM ingest.communities c WHERE c.id = $1`
 
 	// Index: communities_uuid_key.
@@ -31,7 +31,7 @@ FROM ingest.communities c WHERE c.id = $1`
 	// Indexes: community_members_owner, communities_pkey.
 	sqlOwned = `
 SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, false,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey, c.quotas
 FROM ingest.community_members m
 JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner'
@@ -70,6 +70,8 @@ type Community struct {
 	Hosts []string
 	// Owner is the longest-serving owner, or nil if there is none.
 	Owner *nostr.PubKey
+	// Quotas holds the overrides of the default quotas.
+	Quotas map[string]int64
 }
 
 // Host returns the primary host.
@@ -111,7 +113,7 @@ func lookupError(err error, op string) error {
 func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
 	var owner []byte
 	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting,
-		&c.Hosts, &owner)
+		&c.Hosts, &owner, &c.Quotas)
 	if len(owner) == len(nostr.PubKey{}) {
 		c.Owner = new(nostr.PubKey(owner))
 	}

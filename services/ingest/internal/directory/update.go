@@ -4,26 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const (
-	// A NULL argument leaves its column unchanged. Returns whether the access or agents setting
-	// changed.
-	// Index: communities_pkey.
+	// A NULL argument leaves its column unchanged. Returns whether access, agents or quotas changed.
+	// Gateways must see those immediately. Index: communities_pkey.
 	sqlUpdateCommunity = `
-WITH old AS (SELECT access, agents FROM ingest.communities WHERE id = $1)
+WITH old AS (SELECT access, agents, quotas FROM ingest.communities WHERE id = $1)
 UPDATE ingest.communities c
 SET name = coalesce($2, c.name), description = coalesce($6, c.description), access = coalesce($3, c.access),
     unknown_kinds = coalesce($4, c.unknown_kinds),
-    agents = coalesce($5, c.agents)
+    agents = coalesce($5, c.agents), quotas = jsonb_strip_nulls(c.quotas || $7)
 FROM old WHERE c.id = $1
-RETURNING c.access <> old.access OR c.agents <> old.agents`
+RETURNING c.access <> old.access OR c.agents <> old.agents OR c.quotas <> old.quotas`
 
 	// Index: community_members_pkey.
 	sqlHasMembers = `SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`
@@ -62,6 +63,8 @@ type Update struct {
 	UnknownKinds *string
 	// Agents is AgentsAdmit or AgentsRefuse.
 	Agents *string
+	// Quotas holds the quotas to change. quota.Default removes an override.
+	Quotas map[string]int64
 }
 
 func (u Update) auditObject() audit.Object {
@@ -74,17 +77,33 @@ func (u Update) auditObject() audit.Object {
 	if u.Name != nil || u.Description != nil {
 		object = object.With("setting", "profile")
 	}
+	for name, value := range u.Quotas {
+		object = object.With("quota."+name, strconv.FormatInt(value, 10))
+	}
 	return object
 }
 
-// UpdateCommunity applies u and returns the resulting ACL version, which changes only if Access or
-// Agents does. It returns ErrNoMembers for an attempt to close a community without members.
+// quotaPatch returns u.Quotas with nil for the overrides to remove.
+func (u Update) quotaPatch() map[string]*int64 {
+	patch := make(map[string]*int64)
+	for name, value := range u.Quotas {
+		patch[name] = &value
+		if value == quota.Default {
+			patch[name] = nil
+		}
+	}
+	return patch
+}
+
+// UpdateCommunity applies u and returns the resulting ACL version, which changes only if Access,
+// Agents or Quotas does. It returns ErrNoMembers for an attempt to close a community without
+// members.
 func (s *Store) UpdateCommunity(ctx context.Context, community int64, u Update) (uint64, error) {
 	return s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
 		tx.Audit(audit.CommunityUpdated, u.auditObject())
 		var accessChanged bool
 		err := tx.Conn.QueryRow(ctx, sqlUpdateCommunity, community, u.Name, u.Access, u.UnknownKinds, u.Agents,
-			u.Description).
+			u.Description, u.quotaPatch()).
 			Scan(&accessChanged)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return txn.ErrNoCommunity

@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -28,10 +29,21 @@ SET downloads = coalesce(nullif($2, ''), downloads), attachments = coalesce(null
 WHERE id = $1`
 )
 
+// communityQuota returns the operator's override of CommunityQuota, or else that default.
+func (c *Catalog) communityQuota(ctx context.Context, db querier, community tenant.ID) (size int64, err error) {
+	const sql = `SELECT coalesce((SELECT (quotas ->> $2)::bigint FROM ingest.communities WHERE id = $1), $3)`
+	err = db.QueryRow(ctx, sql, community, quota.MediaSize, c.CommunityQuota).Scan(&size)
+	return size, err
+}
+
 // Usage returns the storage used by a community and by its 100 largest users.
 func (c *Catalog) Usage(ctx context.Context, community tenant.ID) (blossom.Usage, error) {
-	usage := blossom.Usage{Quota: c.CommunityQuota}
-	err := c.DB.QueryRow(ctx, sqlUsage, community).Scan(&usage.Blobs, &usage.Bytes)
+	communityQuota, err := c.communityQuota(ctx, c.DB, community)
+	if err != nil {
+		return blossom.Usage{}, err
+	}
+	usage := blossom.Usage{Quota: communityQuota}
+	err = c.DB.QueryRow(ctx, sqlUsage, community).Scan(&usage.Blobs, &usage.Bytes)
 	if err != nil {
 		return usage, err
 	}

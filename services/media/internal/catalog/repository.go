@@ -175,6 +175,10 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, updates []gi
 
 // checkRepositorySize runs after the packs of s have been added in tx.
 func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community tenant.ID, s Snapshot) error {
+	communityQuota, err := c.communityQuota(ctx, tx, community)
+	if err != nil {
+		return err
+	}
 	var used int64
 	switch err := tx.QueryRow(ctx, sqlUsage, community).Scan(nil, &used); {
 	case err != nil:
@@ -184,9 +188,9 @@ func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community 
 	case s.Size() > c.MaxRepositorySize:
 		return fault.New(fault.Restricted,
 			"the push exceeds the repository size limit of "+humanize.IBytes(uint64(c.MaxRepositorySize)))
-	case c.CommunityQuota > 0 && used > c.CommunityQuota:
+	case communityQuota > 0 && used > communityQuota:
 		return fault.New(fault.Restricted,
-			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(c.CommunityQuota)))
+			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
 	}
 	return nil
 }

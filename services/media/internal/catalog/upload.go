@@ -71,7 +71,11 @@ func (c *Catalog) CheckBlob(ctx context.Context, u User, hash blossom.Hash, size
 func (c *Catalog) checkBlob(ctx context.Context, db querier, u User, hash blossom.Hash, size int64) error {
 	var blocked bool
 	var keyBytes, communityBytes *int64
-	err := db.QueryRow(ctx, sqlCheckBlob, u.Community, u.PubKey[:], hash[:]).Scan(&blocked, &keyBytes, &communityBytes)
+	communityQuota, err := c.communityQuota(ctx, db, u.Community)
+	if err != nil {
+		return err
+	}
+	err = db.QueryRow(ctx, sqlCheckBlob, u.Community, u.PubKey[:], hash[:]).Scan(&blocked, &keyBytes, &communityBytes)
 	exceeds := func(used *int64, quota int64) bool {
 		return used != nil && quota > 0 && *used+max(size, minQuotaBytes) > quota
 	}
@@ -83,9 +87,9 @@ func (c *Catalog) checkBlob(ctx context.Context, db querier, u User, hash blosso
 	case exceeds(keyBytes, c.KeyQuota):
 		return fault.New(fault.RateLimited, fmt.Sprintf("the file exceeds your storage quota: %s of %s is in use",
 			humanize.IBytes(uint64(*keyBytes)), humanize.IBytes(uint64(c.KeyQuota))))
-	case exceeds(communityBytes, c.CommunityQuota):
+	case exceeds(communityBytes, communityQuota):
 		return fault.New(fault.RateLimited,
-			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(c.CommunityQuota)))
+			"the file exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
 func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
@@ -207,4 +208,14 @@ func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
 	mirror(origin.URL+"/large").fails(413, "limit")
 	mirror(origin.URL + "/moved").is(200)
 	require.Equal(t, "data", alice.get("data").body)
+}
+
+func TestUpload_UsesQuotaOverride(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.catalog.CommunityQuota = 1 })
+	_, err := pgtest.New(t).Exec(t.Context(),
+		`UPDATE ingest.communities SET quotas = '{"media-size": 4096}' WHERE id = $1`, communities[openHost])
+	require.NoError(t, err)
+	f.user(openHost, "alice").put("first").is(200)
+	f.user(openHost, "alice").put("second").fails(429, "quota of 4.0 KiB")
+	f.user(closedHost, "alice").put("first").fails(429, "quota of 1 B")
 }

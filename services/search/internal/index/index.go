@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
@@ -114,7 +115,12 @@ func (x *Index) onGap(ctx context.Context, _ int64) error { return x.store.Reque
 func (x *Index) maintain(ctx context.Context) {
 	for delay := time.Duration(0); lifecycle.Sleep(ctx, delay); {
 		start := time.Now()
-		switch worked, err := x.step(ctx); {
+		var worked bool
+		err := panics.Catch(ctx, x.log, func() (err error) {
+			worked, err = x.step(ctx)
+			return err
+		})
+		switch {
 		case err != nil && ctx.Err() == nil:
 			x.log.LogAttrs(ctx, slog.LevelWarn, "index maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
 			delay = retryInterval

@@ -30,6 +30,8 @@ type Community struct {
 	Hosts []string
 	// MinPoW is the minimum NIP-13 difficulty of an event, in bits.
 	MinPoW uint32
+	// Quotas holds the overrides of the default quotas.
+	Quotas map[string]int64
 	// BlockedNetworks lists up to 1,024 blocked CIDR prefixes, most recent first.
 	BlockedNetworks []string
 	// Owner is the key of the owner who joined first, if any.
@@ -52,7 +54,7 @@ const maxBlockedNetworks = 1024
 const communityByHost = `
 SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.access = 'public', c.acl_version,
     ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC, a.host),
-    c.min_pow,
+    c.min_pow, c.quotas,
     ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
         ORDER BY b.decided_at DESC, b.network LIMIT $2),
     (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner'
@@ -74,7 +76,7 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 		c = Community{}
 		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
 			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Public, &c.Version, &c.Hosts, &c.MinPoW,
-				&c.BlockedNetworks, &c.Owner,
+				&c.Quotas, &c.BlockedNetworks, &c.Owner,
 				&c.UUID, &c.Archived, &c.Standby)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil

@@ -43,7 +43,7 @@ func FreeAddress(ctx context.Context) (string, error) {
 // NoRateLimits holds the flags that disable per-client rate limits.
 var NoRateLimits = []string{
 	"--gateway.event-rate=0", "--gateway.req-rate=0", "--gateway.read-rate=0", "--gateway.ip-read-rate=0",
-	"--gateway.max-unauthenticated-per-ip=0",
+	"--gateway.max-unauthenticated-per-ip=0", "--gateway.max-connections-per-ip=0", "--gateway.ip-request-rate=0",
 }
 
 // StartServer runs "apiary serve" with extra flags and waits until it is ready.

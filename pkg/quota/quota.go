@@ -1,0 +1,47 @@
+// Package quota names the limits that an operator can set for each community.
+//
+// Overrides are stored in ingest.communities.quotas. A quota without one uses the default of the
+// service that enforces it. A value of 0 is unlimited.
+package quota
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Quota names.
+const (
+	// Connections limits open WebSocket connections that have access to the community.
+	Connections = "connections"
+	// EventRate limits submitted events per second.
+	EventRate = "event-rate"
+	// ReqRate limits REQ and COUNT messages, and members' other HTTP API requests, per second.
+	ReqRate = "req-rate"
+	// HTTPRate limits all HTTP requests except relay WebSocket upgrades, per second.
+	HTTPRate = "http-rate"
+	// MediaSize limits the total size of stored files, in bytes.
+	MediaSize = "media-size"
+)
+
+// Default is the value that removes an override.
+const Default = -1
+
+// maxCount is the maximum of all quotas except MediaSize.
+const maxCount = 100_000_000
+
+// Names returns all quota names in display order.
+func Names() []string { return []string{Connections, EventRate, ReqRate, HTTPRate, MediaSize} }
+
+// Check returns an error unless the named quota can be set to value.
+func Check(name string, value int64) error {
+	switch {
+	case !slices.Contains(Names(), name):
+		return fmt.Errorf("unknown quota %q; use one of %s", name, strings.Join(Names(), ", "))
+	case value < Default:
+		return fmt.Errorf("%s must not be negative", name)
+	case name != MediaSize && value > maxCount:
+		return fmt.Errorf("%s must be at most %d", name, maxCount)
+	}
+	return nil
+}

@@ -1,0 +1,48 @@
+package pairing
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+)
+
+func TestServer_PreemptsBusiestNetworkWhenFull(t *testing.T) {
+	m, err := metrics.New(noop.Meter{})
+	require.NoError(t, err)
+	cfg := conn.Config{Pressure: conn.NewPressure(0), ControlFrames: 8, ControlBytes: 1 << 10}
+	s := New(nil, conn.Upgrader{Config: cfg, Log: slog.New(slog.DiscardHandler), Metrics: m},
+		ratelimit.New(ratelimit.Config{}))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		caller := httpauth.Caller{Community: 1, IP: netip.MustParseAddr(r.URL.RawQuery)}
+		s.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+	}))
+	defer server.Close()
+	defer s.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var devices []*websocket.Conn
+	for i := range maxConns + 1 {
+		url := fmt.Sprintf("%s?192.0.2.%d", server.URL, i/maxConnsPerIP)
+		c, _, err := websocket.Dial(ctx, url, nil) //nolint:bodyclose // the library closes it
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = c.CloseNow() })
+		devices = append(devices, c)
+	}
+	_, _, err = devices[0].Read(ctx)
+	require.Error(t, err)
+	require.NoError(t, ctx.Err())
+}
