@@ -68,6 +68,8 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 		return fmt.Sprintf("text-%d-%d", community, n)
 	case "timestamp with time zone":
 		return time.Now().Add(time.Hour)
+	case "ARRAY":
+		return "{}"
 	case "boolean":
 		return true
 	case "tsvector":
