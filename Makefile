@@ -94,7 +94,7 @@ test-git: postgres versitygw ## Test Git hosting and its guide, and compare its 
 	@go run ./tools/pgtmp -- go test -count=1 -v ./tools/e2e -run '^TestGit' -git-commits $(or $(COMMITS),2000) | \
 		awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
 
-interop: postgres build nats-server ## Run nostr-tools, NDK and go-nostr against both topologies
+interop: postgres build nats-server ## Run nostr-tools, NDK, go-nostr and the MCP and ACP SDKs against both topologies
 	@tools/interop/run.sh
 
 conformance: go ## Run the NIP conformance suite against any relay (URL, ARGS)
@@ -106,6 +106,8 @@ conformance-local: postgres build nats-server ## Start both topologies and run t
 walkthrough: postgres ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
 	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
+	@go build -o bin/ ./tools/echobot
+	@go run ./tools/walk --bin bin services/docs/getting-started/bot.md
 	@go run ./tools/walk --bin bin services/docs/how-to/git.md
 
 bench: postgres build ## Measure throughput and latency (ARGS)

@@ -21,7 +21,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -100,6 +102,9 @@ func (c *Client) socket(ctx context.Context) (*client.Client, error) {
 	}
 	if c.conn != nil && c.conn.Err() == nil {
 		return c.conn, nil
+	}
+	if u, err := url.Parse(c.cfg.URL); err != nil || u.Host == "" {
+		return nil, fmt.Errorf("invalid relay URL %q", c.cfg.URL)
 	}
 	cfg := c.cfg
 	if rest, ok := strings.CutPrefix(cfg.URL, "http"); ok {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
+	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
@@ -48,6 +49,9 @@ func IsTemporary(err error) bool {
 	}
 	if status, ok := errors.AsType[*client.StatusError](err); ok {
 		return status.StatusCode >= http.StatusInternalServerError || isRateLimited(err)
+	}
+	if websocket.CloseStatus(err) == websocket.StatusMessageTooBig {
+		return false
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op != "listen"

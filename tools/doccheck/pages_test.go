@@ -117,3 +117,10 @@ func readAll(t *testing.T, names []string) string {
 	}
 	return text.String()
 }
+
+func TestBotGuide_ShowsWholeProgram(t *testing.T) {
+	t.Parallel()
+	program := readFile(t, "tools/echobot/main.go")
+	require.Contains(t, page(t, "getting-started/bot.md"), program)
+	require.Less(t, strings.Count(program, "\n"), 40)
+}

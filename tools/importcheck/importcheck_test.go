@@ -61,6 +61,15 @@ func TestServices_DoNotLinkEachOther(t *testing.T) {
 	}
 }
 
+func TestSDK_LinksNoServerCode(t *testing.T) {
+	for _, dep := range dependencies(t, "pkg/sdk") {
+		require.NotRegexp(t, `grpc|protobuf|pgx|nats|opentelemetry|prometheus`, dep)
+		if name, ok := strings.CutPrefix(dep, module); ok {
+			require.Regexp(t, `^pkg/(sdk|nostr)\b`, name)
+		}
+	}
+}
+
 // dependencies returns the import paths that a command links.
 func dependencies(t *testing.T, command string) []string {
 	t.Helper()

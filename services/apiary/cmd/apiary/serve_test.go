@@ -78,7 +78,7 @@ type server struct {
 	output sync.WaitGroup
 }
 
-var readyLine = regexp.MustCompile(`^ready +(ws://localhost:\d+)$`)
+var readyLine = regexp.MustCompile(`(?:^ready +|"url":")(ws://localhost:\d+)(?:$|")`)
 
 // serve starts "apiary serve" with additional flags and waits until it is ready.
 func serve(t *testing.T, dir string, settings ...string) *server {
@@ -99,7 +99,7 @@ func serve(t *testing.T, dir string, settings ...string) *server {
 	ready := make(chan struct{})
 	s.output.Go(func() {
 		lines := bufio.NewScanner(stdout)
-		for lines.Scan() && s.url == "" {
+		for s.url == "" && lines.Scan() {
 			s.banner += lines.Text() + "\n"
 			if match := readyLine.FindStringSubmatch(lines.Text()); match != nil {
 				s.url = match[1]
@@ -173,7 +173,7 @@ func TestServe_EndToEnd(t *testing.T) {
 	require.Regexp(t, `^sent and received: OK after \S+, delivered after \S+\n$`, pong)
 	_, stderr, code = apiary(t, dir, "client", "ping", "--relay", "ws://unknown.example", "--connect",
 		strings.TrimPrefix(first.url, "ws://"), "--timeout", "5s")
-	require.Equal(t, 1, code, "a host without a community")
+	require.Equal(t, 5, code, "a host without a community")
 	require.Contains(t, stderr, "no community at")
 	changeQuotas(t, dir)
 	closeCommunity(t, dir, first.url)
@@ -307,19 +307,19 @@ func joinByPolicy(t *testing.T, dir, url string) {
 			return apiary(t, dir, append(args, flags...)...)
 		}
 		_, stderr, code = join("bob")
-		require.Equal(t, 1, code)
+		require.Equal(t, 4, code)
 		require.Contains(t, stderr, "apiary: you must accept the relay's join policy\n    terms   "+
 			" http://team.example/terms\n    age ")
 		hint := acceptLine.FindStringSubmatch(stderr)
 		require.NotNil(t, hint, stderr)
 		_, stderr, code = join("bob", "--accept-policy", "0000", "--confirm-age")
-		require.Equal(t, 1, code)
+		require.Equal(t, 4, code)
 		require.Contains(t, stderr, "not the current join policy")
 		stdout, stderr, code := join("bob", strings.Fields(hint[1])...)
 		require.Zero(t, code, stderr)
 		require.Equal(t, "joined "+scheme+"://team.example\n", stdout)
 		_, stderr, code = join("carol", strings.Fields(hint[1])...)
-		require.Equal(t, 1, code)
+		require.Equal(t, 4, code)
 		require.Contains(t, stderr, "restricted: ", "the invite is single-use")
 	}
 }
@@ -359,7 +359,7 @@ func closeCommunity(t *testing.T, dir, url string) {
 	require.Contains(t, stdout, `{"pubkey":"`+member+`","role":"member","since":"20`)
 	require.Contains(t, stdout, `"role":"owner"`)
 	_, stderr, code = apiary(t, dir, "client", "publish", "--relay", url, "--key", "other.key", "let me in")
-	require.Equal(t, 1, code)
+	require.Equal(t, 4, code)
 	require.Contains(t, stderr, "restricted")
 	_, stderr, code = apiary(t, dir, "client", "publish", "--relay", url, "from a member")
 	require.Zero(t, code, stderr)

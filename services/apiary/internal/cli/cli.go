@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agentcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -27,6 +28,8 @@ import (
 type Commands struct {
 	Serve     serveCmd             `cmd:"" help:"Run all services in one process."`
 	Client    clientcmd.Commands   `cmd:"" help:"Read and publish events as a Nostr client."`
+	MCP       agentcmd.MCP         `cmd:"" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
+	Agent     agentcmd.Commands    `cmd:"" help:"Run an AI agent as a workspace member."`
 	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
 	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
 	Git       gitcmd.Commands      `cmd:"" help:"Manage hosted Git repositories."`
@@ -68,6 +71,8 @@ type Commands struct {
 	Doctor      statuscmd.Doctor   `cmd:"" help:"Find configuration and infrastructure problems, and suggest fixes."`
 	Selftest    statuscmd.Selftest `cmd:"" help:"Exercise every service in a temporary community."`
 	Healthcheck healthcheckCmd     `cmd:"" help:"Check whether a running server is ready."`
+	Completion  completionCmd      `cmd:"" help:"Print a shell completion script."`
+	Complete    completeCmd        `cmd:"" hidden:""`
 	Version     versionCmd         `cmd:"" help:"Print the version."`
 	VersionFlag versionFlag        `name:"version" help:"Print the version and exit." env:"-"`
 	JSON        bool               `name:"json" help:"Print results and errors as JSON." env:"-"`

@@ -14,7 +14,7 @@ type serveCmd struct {
 }
 
 func (c *serveCmd) Run(ctx context.Context, env command.Env) error {
-	return serve.Run(ctx, c.Settings, env.Loaded, env.Program, env.Out, env.Err)
+	return serve.Run(ctx, c.Settings, env)
 }
 
 type configPrintCmd struct {

@@ -20,15 +20,23 @@ type KeyFlag struct {
 	Key string `help:"Secret key file. A new key is generated if the file does not exist. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
 }
 
+// Path returns the name of the key file.
+func (f *KeyFlag) Path() (string, error) {
+	if f.Key != "" {
+		return f.Key, nil
+	}
+	base, err := os.UserConfigDir()
+	if err != nil {
+		return "", fmt.Errorf("locate default key file: %w; use --key", err)
+	}
+	return filepath.Join(base, "apiary", "client.key"), nil
+}
+
 // Load reads the key file, creating it if necessary.
 func (f *KeyFlag) Load(env Env) (*nostr.SecretKey, error) {
-	path := f.Key
-	if path == "" {
-		base, err := os.UserConfigDir()
-		if err != nil {
-			return nil, fmt.Errorf("locate default key file: %w; use --key", err)
-		}
-		path = filepath.Join(base, "apiary", "client.key")
+	path, err := f.Path()
+	if err != nil {
+		return nil, err
 	}
 	key, created, err := LoadKey(path)
 	if err != nil {

@@ -38,7 +38,7 @@ func (f *ClientFlags) With(ctx context.Context, env Env, op string, fn RelayFunc
 	relay.OnRetry = func(err error, delay time.Duration) {
 		env.Notef("%v; retrying in %s", &opError{op, f.Location(), relay.PubKey(), err}, delay.Round(10*time.Millisecond))
 	}
-	if err = fn(ctx, relay); responded(err) || sdk.IsTemporary(err) {
+	if err = fn(ctx, relay); responded(err) || sdk.IsTemporary(err) || errors.Is(err, client.ErrClosed) {
 		return &opError{op, f.Location(), relay.PubKey(), err}
 	}
 	return err

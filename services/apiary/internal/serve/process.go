@@ -3,7 +3,6 @@ package serve
 import (
 	"context"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // Together with the default drain timeout, these keep a shutdown under ten seconds.
@@ -30,11 +30,10 @@ const (
 // process runs Postgres, NATS and the services. It implements lifecycle.Service and
 // lifecycle.Drainer.
 type process struct {
-	cfg     Config
-	dir     *datadir.Dir
-	env     *boot.Process
-	program string
-	out     io.Writer
+	cfg Config
+	dir *datadir.Dir
+	env *boot.Process
+	cmd command.Env
 
 	relay             identity // zero if ingest.relay-key is set
 	audit             identity // zero if audit.signing-key is set
@@ -49,9 +48,9 @@ type process struct {
 
 // newProcess prepares the keys and the control directory without starting anything.
 func newProcess(
-	cfg Config, dir *datadir.Dir, env *boot.Process, program string, out io.Writer,
+	cfg Config, dir *datadir.Dir, env *boot.Process, cmd command.Env,
 ) (_ *process, err error) {
-	p := &process{cfg: cfg, dir: dir, env: env, program: program, out: out, sockets: map[string]string{}}
+	p := &process{cfg: cfg, dir: dir, env: env, cmd: cmd, sockets: map[string]string{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.discard())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -16,14 +15,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // adminFile holds the address of the admin listener while the process runs.
 const adminFile = "admin.addr"
 
-// Run runs the all-in-one until ctx is done. It writes the startup banner to out, using program in
-// the suggested commands.
-func Run(ctx context.Context, cfg Config, loaded *config.Loaded, program string, out, logs io.Writer) (err error) {
+// Run runs the all-in-one until ctx is done. It writes the startup banner to cmd.Out and logs to
+// cmd.Err.
+func Run(ctx context.Context, cfg Config, cmd command.Env) (err error) {
 	path, err := cfg.Dir()
 	if err != nil {
 		return err
@@ -41,10 +41,11 @@ func Run(ctx context.Context, cfg Config, loaded *config.Loaded, program string,
 		return err
 	}
 	cfg.Process.QuietFailure = true
-	return boot.Serve(ctx, "apiary", cfg.Process, loaded, logs, func(env *boot.Process) (_ lifecycle.Service, err error) {
-		p, err = newProcess(cfg, dir, env, program, out)
-		return p, err
-	})
+	return boot.Serve(ctx, "apiary", cfg.Process, cmd.Loaded, cmd.Err,
+		func(env *boot.Process) (_ lifecycle.Service, err error) {
+			p, err = newProcess(cfg, dir, env, cmd)
+			return p, err
+		})
 }
 
 // closeDataDir unlocks the directory. After a failed start it also removes the files that were just

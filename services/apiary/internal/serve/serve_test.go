@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 func TestMain(m *testing.M) {
@@ -83,7 +84,7 @@ func TestCloseDataDir_RemovesOnlyNewFiles(t *testing.T) {
 		t.Helper()
 		dir, err := datadir.Open(path)
 		require.NoError(t, err)
-		p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
+		p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, command.Env{})
 		require.NoError(t, err)
 		require.FileExists(t, dir.Path("relay.key"))
 		require.DirExists(t, filepath.Dir(p.sockets[Ingest]))
@@ -105,7 +106,7 @@ func TestCloseDataDir_RemovesOnlyNewFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(kept.path, []byte("not a key"), 0o600))
 	dir, err = datadir.Open(path)
 	require.NoError(t, err)
-	p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
+	p, err := newProcess(config.MustDefault(DefaultConfig()), dir, nil, command.Env{})
 	require.ErrorContains(t, err, "relay.key")
 	require.NoError(t, closeDataDir(dir, p))
 	require.NoFileExists(t, filepath.Join(path, "operator.key"))
@@ -113,7 +114,7 @@ func TestCloseDataDir_RemovesOnlyNewFiles(t *testing.T) {
 	require.NoError(t, os.Remove(kept.path))
 	dir, err = datadir.Open(path)
 	require.NoError(t, err)
-	p, err = newProcess(config.MustDefault(DefaultConfig()), dir, nil, "apiary", nil)
+	p, err = newProcess(config.MustDefault(DefaultConfig()), dir, nil, command.Env{})
 	require.NoError(t, err)
 	p.locked = true
 	require.NoError(t, closeDataDir(dir, p))
@@ -184,7 +185,8 @@ func TestBanner(t *testing.T) {
 	operator, err := loadIdentity(dir, "operator")
 	require.NoError(t, err)
 	p := &process{
-		cfg: config.MustDefault(DefaultConfig()), dir: dir, program: "bin/apiary", relay: relay, operator: operator,
+		cfg: config.MustDefault(DefaultConfig()), dir: dir, cmd: command.Env{Program: "bin/apiary"}, relay: relay,
+		operator: operator,
 	}
 
 	admin := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9090}

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.
@@ -26,11 +27,15 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
 	var ownerCode string
 	if p.cfg.OwnerLink {
 		if ownerCode, err = inviteOwner(ctx, services); err != nil { // the community may have been deleted
-			fmt.Fprintf(p.out, "Cannot create an owner link: %s\n", fault.Message(err))
+			p.cmd.Notef("cannot create an owner link: %s", fault.Message(err))
 		}
 	}
-	_, err = fmt.Fprint(p.out, p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode))
-	return err
+	_, port, _ := net.SplitHostPort(services.Addr().String())
+	ready := command.Fields{
+		"url": "ws://" + net.JoinHostPort(localHost, port), "data": p.dir.Path(), "owner_invite": ownerCode,
+	}
+	banner := p.banner(services.Addr(), p.env.AdminAddr(), created, ownerCode)
+	return p.cmd.Print(ready, "%s", strings.TrimSuffix(banner, "\n"))
 }
 
 func inviteOwner(ctx context.Context, services *apiary.Service) (code string, err error) {
@@ -85,9 +90,9 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 	}
 	if created {
 		fmt.Fprintf(&b, "Created community %q, open to any key. To restrict it to members:\n", localHost)
-		fmt.Fprintf(&b, "    %s client whoami    # prints your PUBKEY\n", p.program)
-		fmt.Fprintf(&b, "    %s community member-add %s PUBKEY%s\n", p.program, localHost, dataFlag)
-		fmt.Fprintf(&b, "    %s community set %s --access closed%s\n", p.program, localHost, dataFlag)
+		fmt.Fprintf(&b, "    %s client whoami    # prints your PUBKEY\n", p.cmd.Program)
+		fmt.Fprintf(&b, "    %s community member-add %s PUBKEY%s\n", p.cmd.Program, localHost, dataFlag)
+		fmt.Fprintf(&b, "    %s community set %s --access closed%s\n", p.cmd.Program, localHost, dataFlag)
 	}
 	fmt.Fprintf(&b, "\ndata    %s\n", p.dir.Path())
 	if admin != nil {
@@ -99,10 +104,10 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 		fmt.Fprintf(&b, "    http%s/invite/%s\n\n", strings.TrimPrefix(url, "ws"), ownerCode)
 	}
 	fmt.Fprintf(&b, "Try it in two other terminals:\n")
-	fmt.Fprintf(&b, "    %s client listen%s\n", p.program, relayFlag)
-	fmt.Fprintf(&b, "    %s client publish%s \"hello, hive\"\n", p.program, relayFlag)
+	fmt.Fprintf(&b, "    %s client listen%s\n", p.cmd.Program, relayFlag)
+	fmt.Fprintf(&b, "    %s client publish%s \"hello, hive\"\n", p.cmd.Program, relayFlag)
 	fmt.Fprintf(&b, "Then list the stored events:\n")
-	fmt.Fprintf(&b, "    %s client query%s\n", p.program, relayFlag)
+	fmt.Fprintf(&b, "    %s client query%s\n", p.cmd.Program, relayFlag)
 	fmt.Fprintf(&b, "\nPress Ctrl-C to stop.\n")
 	return b.String()
 }

@@ -1,0 +1,170 @@
+// Package harness connects an Agent Client Protocol (ACP) agent to a workspace. Mentions and direct
+// messages become prompts, and the agent's responses become replies.
+//
+// Each accepted message gets one reply, even across crashes. It is saved together with the
+// subscription position, and its signed reply is saved before it is published. An interrupted turn
+// runs again.
+package harness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+const (
+	// maxQueued is the number of unanswered messages beyond which only the owner's are accepted.
+	maxQueued = 1000
+	// replyTag marks a harness's replies. Harnesses ignore them, so two agents cannot loop.
+	replyTag = "agent-reply"
+	// noticeTimeout limits the publication of an event that may be dropped.
+	noticeTimeout = 3 * time.Second
+)
+
+// Config configures Run.
+type Config struct {
+	Agent AgentConfig
+	// Owner can prompt the agent and send !cancel and !shutdown.
+	Owner nostr.PubKey
+	// RespondsTo reports whether another user can prompt the agent.
+	RespondsTo func(nostr.PubKey) bool
+	// StateDir holds the queue. Only one process can use it at a time.
+	StateDir string
+	// MaxTurns is the maximum number of concurrent turns, each in a different channel.
+	MaxTurns int
+	// TurnTimeout limits one turn.
+	TurnTimeout time.Duration
+	Log         *slog.Logger
+}
+
+type harness struct {
+	Config
+	relay   *sdk.Client
+	queue   *queue
+	agents  *pool
+	slots   chan struct{} // semaphore for MaxTurns
+	workers *errgroup.Group
+}
+
+var errShutdown = errors.New("the owner requested a shutdown")
+
+// Run answers messages until ctx is done or the owner sends !shutdown, and then returns nil. It
+// fails if the agent does not start, the relay denies access or the queue cannot be saved.
+func Run(ctx context.Context, relay *sdk.Client, cfg Config) error {
+	dir, err := datadir.Open(cfg.StateDir)
+	if err != nil {
+		return fmt.Errorf("open agent state: %w", err)
+	}
+	defer dir.Close()
+	q, inbox, err := openQueue(dir.Path("queue.json"))
+	if err != nil {
+		return err
+	}
+	h := &harness{
+		Config: cfg, relay: relay, queue: q,
+		agents: &pool{cfg: cfg.Agent, log: cfg.Log}, slots: make(chan struct{}, cfg.MaxTurns),
+	}
+	defer h.agents.close()
+	if err = h.serve(ctx, inbox); ctx.Err() != nil || errors.Is(err, errShutdown) {
+		return nil //nolint:nilerr // these are the normal ways to stop
+	}
+	return err
+}
+
+func (h *harness) serve(ctx context.Context, inbox *sdk.Inbox) error {
+	spare, err := h.agents.get(ctx, "") // reports a broken command now instead of in a thread
+	if err != nil {
+		return err
+	}
+	h.agents.put(spare)
+	h.Log.InfoContext(ctx, "agent started", slog.Any("pubkey", h.relay.PubKey()), slog.Any("owner", h.Owner))
+
+	h.workers, ctx = errgroup.WithContext(ctx)
+	for _, j := range h.queue.heads() {
+		h.startWorker(ctx, j)
+	}
+	h.workers.Go(func() error {
+		if err := h.relay.KeepPresence(ctx, "online"); err != nil {
+			h.Log.WarnContext(ctx, "presence update failed", slog.Any("error", err))
+		}
+		return nil
+	})
+	h.workers.Go(func() error {
+		for message, err := range h.relay.Mentions(ctx, inbox) {
+			if err == nil {
+				err = h.receive(ctx, message, inbox)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return h.workers.Wait()
+}
+
+// controlPattern matches a command, optionally preceded by a mention.
+var controlPattern = regexp.MustCompile(`^\s*(?:(?:@|nostr:)[^\n!]*\s)?(!cancel|!shutdown)\s*$`)
+
+// receive queues, obeys or ignores a message, and saves the position after it.
+func (h *harness) receive(ctx context.Context, message sdk.Event, inbox *sdk.Inbox) error {
+	fromOwner := message.PubKey == h.Owner
+	control := controlPattern.FindStringSubmatch(message.Content)
+	switch {
+	case message.Tags.Count(replyTag) > 0, !fromOwner && (control != nil || !h.RespondsTo(message.PubKey)):
+		h.Log.InfoContext(ctx, "message ignored", slog.Any("message", message.Event))
+	case control != nil && control[1] == "!shutdown":
+		return cmp.Or(h.queue.skip(inbox), errShutdown)
+	case control != nil:
+		return h.queue.cancel(channelOf(message), inbox)
+	case !fromOwner && h.queue.len() >= maxQueued:
+		h.notify(ctx, markReply(sdk.Reply(message.Event, "I have too many requests. Please ask again later."), message))
+	default:
+		j := &job{Message: message}
+		first, err := h.queue.push(j, inbox)
+		if first && err == nil {
+			h.startWorker(ctx, j)
+		}
+		return err
+	}
+	return h.queue.skip(inbox)
+}
+
+// startWorker answers a channel's jobs in order, starting with j, until there are none left.
+func (h *harness) startWorker(ctx context.Context, j *job) {
+	h.workers.Go(func() (err error) {
+		for j != nil && err == nil {
+			if err = h.answer(ctx, j); err == nil {
+				j, err = h.queue.pop(j)
+			}
+		}
+		return err
+	})
+}
+
+// notify publishes an event on a best-effort basis.
+func (h *harness) notify(ctx context.Context, event *nostr.Event) {
+	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+	defer cancel()
+	_, _ = h.relay.Publish(ctx, event)
+}
+
+func markReply(reply *nostr.Event, to sdk.Event) *nostr.Event {
+	reply.Tags = append(reply.Tags, nostr.Tag{replyTag, to.ID.String()})
+	return sdk.Mention(reply, to.PubKey)
+}
+
+func channelOf(message sdk.Event) string {
+	channel, _ := message.Channel()
+	return channel
+}

@@ -1,0 +1,65 @@
+// A scripted agent on the official TypeScript ACP SDK. The first word of a message selects its behavior.
+import { Readable, Writable } from 'node:stream'
+import * as acp from '@agentclientprotocol/sdk'
+
+const { agent, client } = acp.methods
+let mcpServer, onCancel, busy
+
+async function turn({ params: { sessionId, prompt }, client: peer }) {
+  const update = (update) => peer.notify(client.session.update, { sessionId, update })
+  const say = (text) => update({ sessionUpdate: 'agent_message_chunk', content: { type: 'text', text } })
+  const [background, message] = prompt.map((block) => block.text)
+  const [verb, argument] = message.split(' ')
+  if (verb === 'wait' || message === process.env.STALL_ON) {
+    console.error('waiting:', message)
+    await new Promise((resolve) => (onCancel = resolve))
+    return { stopReason: 'cancelled' }
+  }
+  switch (verb) {
+    case 'crash':
+      process.exit(7)
+    case 'fail':
+      throw new Error('secret details')
+    case 'context':
+      await say(background)
+      break
+    case 'flood':
+      await Promise.all(Array.from({ length: 3000 }, () => say('x')))
+      break
+    case 'permission': {
+      await update({ sessionUpdate: 'tool_call', toolCallId: '1', title: 'tool', kind: argument })
+      const options = ['allow_always', 'allow_once', 'reject_once'].map((kind) => ({ kind, name: kind, optionId: kind }))
+      const request = { sessionId, options, toolCall: { toolCallId: '1' } }
+      await say((await peer.request(client.session.requestPermission, request)).outcome.optionId)
+      break
+    }
+    case 'channels': {
+      const { Client } = await import('@modelcontextprotocol/sdk/client/index.js')
+      const { StdioClientTransport } = await import('@modelcontextprotocol/sdk/client/stdio.js')
+      const mcp = new Client({ name: 'agent', version: '1' })
+      await mcp.connect(new StdioClientTransport({ command: mcpServer.command, args: mcpServer.args }))
+      await say((await mcp.callTool({ name: 'list_channels' })).content[0].text)
+      await mcp.close()
+      break
+    }
+    default:
+      await say('echo: ')
+      await say(message)
+  }
+  return { stopReason: 'end_turn' }
+}
+
+acp
+  .agent({ name: 'scripted' })
+  .onRequest(agent.initialize, () => ({ protocolVersion: acp.PROTOCOL_VERSION }))
+  .onRequest(agent.session.new, ({ params }) => {
+    mcpServer = params.mcpServers[0]
+    return { sessionId: 'session' }
+  })
+  .onRequest(agent.session.prompt, (request) => {
+    if (busy) throw new Error('overlapping turns')
+    busy = true
+    return turn(request).finally(() => (busy = false))
+  })
+  .onNotification(agent.session.cancel, () => onCancel?.())
+  .connect(acp.ndJsonStream(Writable.toWeb(process.stdout), Readable.toWeb(process.stdin)))
