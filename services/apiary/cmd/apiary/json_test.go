@@ -28,6 +28,7 @@ import (
 var testedElsewhere = map[string]string{
 	"serve":     "TestCommands_SupportJSON starts it with --json",
 	"mcp":       "its output is JSON-RPC; see tools/interop",
+	"git setup": "the script runs it with exec, to isolate the Git configuration",
 	"agent run": "it has no output; see tools/interop",
 }
 
@@ -46,6 +47,8 @@ func TestCommands_SupportJSON(t *testing.T) {
 			Cmds:  map[string]func(*testscript.TestScript, bool, []string){"json": r.run},
 			Setup: func(env *testscript.Env) error {
 				env.Vars = append(env.Vars, r.environ...)
+				env.Setenv("HOME", env.WorkDir)
+				env.Setenv("GATEWAY", strings.TrimPrefix(server.url, "ws://"))
 				return nil
 			},
 		})
@@ -82,7 +85,7 @@ func (r *jsonRunner) run(ts *testscript.TestScript, wantFailure bool, args []str
 		std.Out = cancelingWriter{&stdout, cancel}
 	}
 	args = append([]string{"apiary", "--json"}, args...)
-	commands := cli.New(args, strings.NewReader(ts.Getenv("STDIN")))
+	commands := cli.New(args, strings.NewReader(strings.ReplaceAll(ts.Getenv("STDIN"), `\n`, "\n")))
 	loaded, err := config.Parse("apiary", commands, args[1:], config.Options{Environ: r.environ})
 	ts.Check(err)
 	err = commands.Run(ctx, loaded, std)
@@ -94,10 +97,10 @@ func (r *jsonRunner) run(ts *testscript.TestScript, wantFailure bool, args []str
 	}
 	fmt.Fprint(ts.Stdout(), &stdout)
 	fmt.Fprint(ts.Stderr(), &stderr)
-	if wantFailure != (err != nil) || !wantFailure && stdout.Len() == 0 {
+	if mode != "-report" && wantFailure != (err != nil) || !wantFailure && stdout.Len() == 0 {
 		ts.Fatalf("unexpected result: error %v and %d bytes of output", err, stdout.Len())
 	}
-	if err == nil || testedElsewhere[loaded.Command()] != "" {
+	if !wantFailure || testedElsewhere[loaded.Command()] != "" {
 		r.covered[loaded.Command()] = true
 	}
 	for decoder := json.NewDecoder(io.MultiReader(&stderr, &stdout)); decoder.More(); {

@@ -103,6 +103,6 @@ func (c *credentialCmd) Run(_ context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Out, "username=nostr\npassword=%s\n", strings.TrimPrefix(header, "Nostr "))
-	return err
+	password := strings.TrimPrefix(header, "Nostr ")
+	return env.Print(command.Fields{"username": "nostr", "password": password}, "username=nostr\npassword=%s", password)
 }
