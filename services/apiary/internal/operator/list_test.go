@@ -93,7 +93,7 @@ func TestReader_StopsAtLimit(t *testing.T) {
 	require.Len(t, lines, 3)
 	require.JSONEq(t, `{"hosts":["c1.example","alias"],"name":"Team\n\u001b[31m1","access":"open","members":25000,
 			"created":"2026-01-02T03:04:05Z","state":"active","uuid":"u1"}`, lines[1])
-	require.Equal(t, "output truncated to 3 rows; raise --limit to see more\n", notes.String())
+	require.JSONEq(t, `{"note":"output truncated to 3 rows; raise --limit to see more"}`, notes.String())
 }
 
 func TestReader_Members(t *testing.T) {
