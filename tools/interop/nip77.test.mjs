@@ -1,19 +1,19 @@
 // Tests nostr-tools' NIP-77 client against a running relay.
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
-import { NegentropyStorageVector, NegentropySync } from 'nostr-tools/nip77'
+import { nip77 } from 'nostr-tools'
 import { User, now, query, within } from './client.mjs'
 import { readURL, writeURL } from './relays.mjs'
 
 // compare returns the sorted IDs that only the client has and that only the relay has.
 async function compare(relay, filter, events) {
-  const storage = new NegentropyStorageVector()
+  const storage = new nip77.NegentropyStorageVector()
   for (const event of events) storage.insert(event.created_at, event.id)
   storage.seal()
   const have = []
   const need = []
   const closed = new Promise((onclose) =>
-    new NegentropySync(relay, storage, filter, { onhave: (id) => have.push(id), onneed: (id) => need.push(id), onclose }).start(),
+    new nip77.NegentropySync(relay, storage, filter, { onhave: (id) => have.push(id), onneed: (id) => need.push(id), onclose }).start(),
   )
   assert.equal(await within(closed, 'end of sync'), undefined)
   return { have: have.sort(), need: need.sort() }

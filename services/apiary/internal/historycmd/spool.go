@@ -7,6 +7,7 @@ import (
 	"compress/gzip"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -124,11 +125,7 @@ func (s *spool) fill(
 		for ; errors.Is(err, bufio.ErrBufferFull); text = nil {
 			_, err = r.ReadSlice('\n')
 		}
-		if bytes.HasPrefix(text, []byte("[")) { // some dumps keep the relay's EVENT frames
-			if frame, _ := wire.DecodeRelay(text); frame.RawEvent != nil {
-				text = frame.RawEvent
-			}
-		}
+		text = unwrapFrame(text)
 		ev, _ := wire.DecodeEvent(text, wire.Limits{}) // ingest explains what is wrong with the line
 		rec := newRecord(ev, line, offset, len(text))
 		offset += int64(len(text))
@@ -142,6 +139,15 @@ func (s *spool) fill(
 		return 0, cmp.Or(err, ctx.Err())
 	}
 	return n, errors.Join(lines.Flush(), records.Flush())
+}
+
+// unwrapFrame returns the event in a client's or relay's EVENT frame, and any other text unchanged.
+func unwrapFrame(text []byte) []byte {
+	var frame []json.RawMessage
+	if bytes.HasPrefix(text, []byte(`["EVENT"`)) && json.Unmarshal(text, &frame) == nil {
+		return frame[len(frame)-1]
+	}
+	return text
 }
 
 // decompress detects gzip and zstd by their magic numbers.
