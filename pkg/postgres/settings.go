@@ -27,11 +27,15 @@ func IndexPlans() Settings {
 	}
 }
 
-func (c *Config) timeouts() Settings {
+// sessionSettings returns the settings of every service.
+func (c *Config) sessionSettings() Settings {
 	ms := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 	return Settings{
 		"statement_timeout": ms(c.StatementTimeout), "lock_timeout": ms(c.LockTimeout),
 		"idle_in_transaction_session_timeout": ms(c.IdleTxTimeout),
+		// Cost estimates grow with the number of partitions. With a few years of history, Postgres would
+		// spend seconds compiling index lookups.
+		"jit": "off",
 	}
 }
 
@@ -111,7 +115,7 @@ func (c *Config) configure(ctx context.Context, conn *pgx.Conn, readOnly bool) e
 	if err != nil {
 		return err
 	}
-	want := c.timeouts()
+	want := c.sessionSettings()
 	if c.Role != "" && c.Role != s.role {
 		if s.pooled {
 			return fmt.Errorf("each service needs its own login behind a connection pooler; connect as %s instead "+
@@ -139,7 +143,7 @@ func (c *Config) RoleScript(owner string) string {
 	for _, role := range Roles() {
 		fmt.Fprintf(&b, "DO $$ BEGIN CREATE ROLE %s; EXCEPTION WHEN duplicate_object THEN NULL; END $$;\n", role)
 		fmt.Fprintf(&b, "GRANT %s TO %s;\n", role, pgx.Identifier{owner}.Sanitize())
-		defaults := c.timeouts()
+		defaults := c.sessionSettings()
 		if role == "apiary_search" {
 			maps.Copy(defaults, IndexPlans())
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"slices"
@@ -70,7 +71,7 @@ func call[Req, Resp any](
 ) (Resp, error) {
 	resp, err := retry(ctx, func(ctx context.Context) (Resp, error) { return method(ctx, req) })
 	if err != nil {
-		return resp, operator.Explain(op, "ingest", err)
+		return resp, command.WithCode(command.CodeOf(err), fmt.Errorf("%s: %s", op, status.Convert(err).Message()))
 	}
 	return resp, nil
 }

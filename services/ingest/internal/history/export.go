@@ -47,7 +47,7 @@ ORDER BY created_at, id DESC`
 
 	// Without statistics, as just after an import, the planner would sort all remaining events for
 	// every page.
-	sqlDisableSort = `SELECT set_config('enable_sort', 'off', true), set_config('jit', 'off', true)`
+	sqlDisableSort = `SELECT set_config('enable_sort', 'off', true)`
 
 	// Index: channels_pkey.
 	sqlChannels = `SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`
