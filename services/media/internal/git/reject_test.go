@@ -71,7 +71,7 @@ func TestPush_RejectsBadInput(t *testing.T) {
 
 	evil := f.local.Git("commit-tree", "-m", "evil", f.local.Pipe("040000 tree "+tree+"\t.GIT\n", "mktree"))
 	f.local.Fails("hasDotgit", "push", r.url, "main", evil+":refs/heads/evil")
-	f.local.Fails("failed to update ref", "push", r.url, "main", tree+":refs/heads/tree")
+	f.local.Fails("non-commit object", "push", r.url, "main", tree+":refs/heads/tree")
 	require.Equal(t, before, f.local.Git("ls-remote", r.url))
 	require.Len(t, f.collect(), 1)
 }
