@@ -57,6 +57,8 @@ type PoolOptions struct {
 	// ReadOnly makes transactions read-only regardless of the role's privileges. It has no effect
 	// behind a pooler.
 	ReadOnly bool
+	// Standby makes the pool connect only to standbys instead of the primary.
+	Standby bool
 	// OnStorageError, if set, is called when a statement fails because the disk is full, faulty or
 	// read-only. It must not block.
 	OnStorageError func(error)
@@ -88,7 +90,9 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	params["application_name"] = cfg.AppName
 	params["timezone"] = "UTC"
 	pc.ConnConfig.OnNotice = failUnreplicatedCommit
-	if pc.ConnConfig.ValidateConnect == nil {
+	if opts.Standby {
+		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsStandby
+	} else if pc.ConnConfig.ValidateConnect == nil {
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
 	}
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }

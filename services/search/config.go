@@ -1,9 +1,12 @@
 package search
 
 import (
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 // Config holds the search.* settings. See package config for the struct tags.
@@ -14,13 +17,22 @@ type Config struct {
 	MaxResponseSize int64 `help:"Maximum size of the events returned by one query, divided evenly among its filters." default:"16MiB" type:"size"`
 	MaxCount        int   `help:"Maximum result of a COUNT. Requests that match more events are rejected." default:"100000"`
 
+	ReplicaURL  config.Secret `help:"Postgres URL of a streaming standby that runs queries whenever it has caught up with the primary." placeholder:"URL" group:"Read replica"`
+	ReplicaWait time.Duration `help:"Maximum time a query waits for the standby before it runs on the primary." default:"100ms" advanced:"" group:"Read replica"`
+
 	QueryTimeout      time.Duration `help:"Maximum database time per request. Should exceed --postgres.statement-timeout." default:"15s" group:"Timeouts"`
 	AcquireTimeout    time.Duration `help:"Maximum time to wait for a database connection." default:"2s" advanced:"" group:"Timeouts"`
-	ReplicaLagTimeout time.Duration `help:"Maximum time an access check waits for a Postgres replica to catch up." default:"1s" advanced:"" group:"Timeouts"`
+	ReplicaLagTimeout time.Duration `help:"Maximum time an access check waits for the database to catch up after a failover." default:"1s" advanced:"" group:"Timeouts"`
 }
 
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
 
 // Validate reports all invalid settings.
-func (c *Config) Validate() error { return config.CheckRanges(c) }
+func (c *Config) Validate() error {
+	err := postgres.CheckURL(c.ReplicaURL)
+	if err != nil {
+		err = fmt.Errorf("replica-%w", err)
+	}
+	return errors.Join(err, config.CheckRanges(c))
+}

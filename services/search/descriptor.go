@@ -33,8 +33,12 @@ func Describe(cfg *Config) boot.Descriptor {
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
+			replica, err := database.OpenStandby(env, cfg.ReplicaURL)
+			if err != nil {
+				return nil, err
+			}
 			return New(*cfg, Deps{
-				DB: database.Pool(env), Bus: env.Bus, Log: env.Log, Meter: env.Meter,
+				DB: database.Pool(env), Replica: replica, Bus: env.Bus, Log: env.Log, Meter: env.Meter,
 			})
 		},
 	}

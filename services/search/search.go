@@ -30,6 +30,8 @@ const Role = "apiary_search"
 type Deps struct {
 	// DB is a pool whose connections use Role. The service does not close it.
 	DB *pgxpool.Pool
+	// Replica is an optional pool like DB on a standby.
+	Replica *pgxpool.Pool
 	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index.
 	// The service does not close it.
 	Bus *bus.Bus
@@ -84,6 +86,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
 	st := store.New(deps.DB, cfg.AcquireTimeout, cfg.QueryTimeout)
+	if err := useReplica(st, cfg, deps); err != nil {
+		return nil, fmt.Errorf("configure read replica: %w", err)
+	}
 	var ix *index.Index
 	if deps.Bus != nil {
 		if ix, err = index.New(deps.DB, deps.Bus, st, deps.Log, deps.Meter); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/recent"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -29,7 +30,7 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	}
 	cfg := postgres.Config(*c)
 	cfg.Role, cfg.AppName = db.Role, db.Role
-	pool := &checkedPool{readOnly: db.ReadOnly}
+	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
 		OnStorageError: pool.storageError.Set,
@@ -49,11 +50,33 @@ func Pool(env *boot.Env) *pgxpool.Pool {
 	return nil
 }
 
+// OpenStandby returns a pool like the service's own for the standby at url, or nil if url is not
+// set. It is closed together with the service's pool. Call it at most once.
+func OpenStandby(env *boot.Env, url config.Secret) (standby *pgxpool.Pool, err error) {
+	if pool, ok := env.DB.(*checkedPool); ok && url.IsSet() {
+		cfg := pool.cfg
+		cfg.URL = url
+		standby, err = postgres.NewPool(context.Background(), cfg, postgres.PoolOptions{ReadOnly: true, Standby: true})
+		pool.standby = standby
+	}
+	return standby, err
+}
+
 // checkedPool extends Ping to cover writes.
 type checkedPool struct {
 	*pgxpool.Pool
 	readOnly     bool
 	storageError recent.Error
+	cfg          postgres.Config
+	standby      *pgxpool.Pool // set by OpenStandby
+}
+
+// Close closes the pool and any standby pool.
+func (p *checkedPool) Close() {
+	p.Pool.Close()
+	if p.standby != nil {
+		p.standby.Close()
+	}
 }
 
 // Ping fails if the server is unreachable, commits are blocked on a synchronous standby, or a

@@ -46,6 +46,9 @@ func (c *Cluster) planPooler() error {
 			url = c.Pair.PooledURL
 		}
 		process.Spec.Env = append(slices.Clone(process.Spec.Env), "APIARY_POSTGRES_URL="+url("apiary_"+process.Service))
+		if process.Service == "search" { // it selects the standby among the URL's hosts
+			process.Spec.Env = append(process.Spec.Env, "APIARY_SEARCH_REPLICA_URL="+c.Pair.URL("apiary_search"))
+		}
 	}
 	return nil
 }

@@ -164,17 +164,19 @@ func (s *Store) CountWithSketch(
 // inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows
 // for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
 //
-// It fails with Overloaded on a standby, where replication lag could expose revoked data or leave a
-// gap between history and live delivery.
+// It fails with Overloaded if the primary turns out to be a standby, where replication lag could
+// expose revoked data or leave a gap between history and live delivery.
 func (s *Store) inSnapshot(
 	ctx context.Context, plans []plan.Plan,
 	onSnapshot func(taken Snapshot) error,
 	onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
 ) error {
-	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	return s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, standby *Snapshot) error {
 		var batch pgx.Batch
-		batch.Queue(begin)
-		batch.Queue(readSnapshot)
+		if standby == nil {
+			batch.Queue(begin)
+			batch.Queue(readSnapshot)
+		}
 		for i := range plans {
 			if isFullText(&plans[i]) {
 				batch.Queue(enableBitmapScan)
@@ -186,7 +188,10 @@ func (s *Store) inSnapshot(
 		}
 		batch.Queue(commit)
 		results := conn.SendBatch(ctx, &batch)
-		err := readResults(results, plans, onSnapshot, onRows, observe)
+		err := reportSnapshot(results, standby, onSnapshot)
+		if err == nil {
+			err = readResults(results, plans, onRows, observe)
+		}
 		if closeErr := results.Close(); err == nil && closeErr != nil {
 			err = fmt.Errorf("end snapshot: %w", closeErr)
 		}
@@ -196,10 +201,11 @@ func (s *Store) inSnapshot(
 
 func isFullText(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverText }
 
-func readResults(
-	results pgx.BatchResults, plans []plan.Plan,
-	onSnapshot func(Snapshot) error, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
-) error {
+// reportSnapshot calls onSnapshot with known or, if that is nil, with the snapshot in results.
+func reportSnapshot(results pgx.BatchResults, known *Snapshot, onSnapshot func(Snapshot) error) error {
+	if known != nil {
+		return onSnapshot(*known)
+	}
 	if _, err := results.Exec(); err != nil {
 		return fmt.Errorf("begin snapshot: %w", err)
 	}
@@ -217,9 +223,12 @@ func readResults(
 		return err
 	}
 	taken.TakenAt = takenAt
-	if err := onSnapshot(taken); err != nil {
-		return err
-	}
+	return onSnapshot(taken)
+}
+
+func readResults(
+	results pgx.BatchResults, plans []plan.Plan, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
+) error {
 	last := time.Now()
 	readSetResult := func(p *plan.Plan) error {
 		if !isFullText(p) {

@@ -25,6 +25,8 @@ type Store struct {
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
 	// lookups and access checks.
 	bulk *semaphore.Weighted
+	// replica is nil if all reads use pool.
+	replica *Replica
 }
 
 // Bulk reads leave reservedConns connections free in pools of at least minConnsToReserve.

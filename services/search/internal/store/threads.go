@@ -69,7 +69,7 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 	for i := range r.Keys {
 		keys[i] = r.Keys[i][:]
 	}
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ *Snapshot) error {
 		list = nil
 		rows, err := conn.Query(ctx, threads, int64(r.Community), keys, ids, r.Now)
 		if err != nil {
@@ -280,7 +280,7 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 // Replies returns the JSON of a page of replies and reports whether another page follows. The page
 // ends early once it reaches 6 MiB.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
-	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ *Snapshot) error {
 		raws, more = nil, false
 		next, bytesLeft := page, maxPageBytes
 		for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
