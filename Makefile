@@ -48,11 +48,43 @@ data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
 help: ## List the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 19
 
-up: postgres ## Build and run the all-in-one server (PORT, DATA, ARGS)
+up: postgres web-if-possible ## Build and run the all-in-one server (PORT, DATA, ARGS)
 	@$(MAKE) -s bin/apiary
-	@exec bin/apiary serve --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
+	@exec bin/apiary serve --owner-link --listen 127.0.0.1:$(PORT) $(data_flag) $(ARGS)
 
-cluster: postgres build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
+.PHONY: demo web web-if-possible node test-web lint-web
+NPM         := npm --silent --prefix services/web
+WEB_MODULES := services/web/node_modules/.package-lock.json
+WEB_BUNDLE  := services/gateway/internal/webapp/dist/app/index.html
+
+demo: postgres web ## Run the all-in-one with a temporary sample workspace (PORT)
+	@$(MAKE) -s bin/apiary
+	@cd services/web && exec node --import tsx demo/main.ts $(PORT)
+
+web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
+
+web-if-possible:
+	@$(MAKE) -s web || echo "continuing without building the web app" >&2
+
+$(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src) services/web/index.html services/web/vite.config.ts
+	@echo "building the web app"
+	@$(NPM) run build
+
+$(WEB_MODULES): services/web/package-lock.json | node
+	@echo "installing the web app's packages"
+	@$(NPM) ci --include=dev --no-audit --no-fund --loglevel=error
+
+node:
+	@tools/setup/web.sh node >/dev/null
+
+test-web: postgres web nats-server ## Test the web app in Chromium against a local cluster (SPECS)
+	@$(MAKE) build
+	@chromium=$$(tools/setup/web.sh chromium) && CHROMIUM=$$chromium $(NPM) test -- $(SPECS)
+
+lint-web: $(WEB_MODULES) ## Lint and type-check the web app
+	@$(NPM) run lint
+
+cluster: postgres web-if-possible build nats-server ## Run each service as a local process (HA=1, GATEWAYS, INGESTS, FANOUTS, SEARCHES, PORT, DATA, ARGS)
 	@exec bin/cluster --bin bin --nats-server .bin/nats-server --port $(PORT) --gateways $(GATEWAYS) --ingests $(INGESTS) \
 		--fanouts $(FANOUTS) --searches $(SEARCHES) $(if $(filter 1,$(HA)),--ha) $(data_flag) $(ARGS)
 
@@ -74,10 +106,11 @@ go:
 postgres: go ## Install Postgres with the system package manager if it is missing
 	@tools/setup/postgres.sh
 
-test: postgres ## Run every test: Go with -race -shuffle=on, then the interop suite
+test: postgres web ## Run every test: Go with -race -shuffle=on, the interop suite and the web app
 	@tools/interop/run.sh --check
 	@$(MAKE) test-go
 	@$(MAKE) interop
+	@$(MAKE) test-web
 
 # make lint runs go vet.
 test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres
@@ -256,7 +289,7 @@ proto-check: $(TOOLS_STAMP) ## Lint the protos and check for breaking changes si
 	@if tag=$$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null); then \
 		cd proto && buf breaking --against "../.git#tag=$$tag,subdir=proto"; fi
 
-lint: $(TOOLS_STAMP) proto-check ## Lint all modules (includes go vet)
+lint: $(TOOLS_STAMP) proto-check lint-web ## Lint all modules (includes go vet)
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 
 tidy: ## Tidy every module and the workspace
@@ -268,7 +301,7 @@ check: ## Verify that each module is tidy and builds outside the workspace
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy -diff); done
 
 clean: ## Remove build output
-	@rm -rf bin coverage.out
+	@rm -rf bin coverage.out $(dir $(WEB_BUNDLE))
 
 ci: ## Run the full CI pipeline
 	@.ci/run

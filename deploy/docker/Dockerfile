@@ -4,6 +4,14 @@
 #   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
 ARG GO=1.26
 ARG SERVICE=apiary
+
+FROM --platform=$BUILDPLATFORM node:22-bookworm-slim AS web
+WORKDIR /src/services/web
+COPY services/web/package.json services/web/package-lock.json services/web/.npmrc ./
+RUN --mount=type=cache,target=/root/.npm npm ci
+COPY services/web ./
+RUN npm run build
+
 FROM --platform=$BUILDPLATFORM golang:${GO}-bookworm AS build
 WORKDIR /src
 # Download dependencies first so that all images share this layer.
@@ -16,6 +24,7 @@ RUN --mount=type=cache,target=/go/pkg/mod go mod download
 COPY proto proto
 COPY pkg pkg
 COPY services services
+COPY --from=web /src/services/gateway/internal/webapp/dist services/gateway/internal/webapp/dist
 ARG SERVICE
 ARG VERSION=dev
 ARG TARGETOS

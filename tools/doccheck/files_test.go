@@ -55,7 +55,8 @@ func findFiles(t *testing.T, suffix string, dirs ...string) []string {
 
 func markdownFiles(t *testing.T) []string {
 	t.Helper()
-	return findFiles(t, ".md", "README.md", "services/README.md", docsDir, ".github", "charts", "deploy")
+	return findFiles(t, ".md", "README.md", "services/README.md", "services/web/README.md", docsDir,
+		".github", "charts", "deploy")
 }
 
 // productionFiles is like findFiles but omits tests, test helper packages and golden files.

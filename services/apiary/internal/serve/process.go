@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -62,8 +63,10 @@ func newProcess(
 	if p.cfg.Services.Gateway.Contact == "" {
 		p.cfg.Services.Gateway.Contact = p.operator.key.PubKey().String()
 	}
-	if g := &p.cfg.Services.Gateway; len(g.OperatorHosts) == 0 {
-		g.OperatorHosts, g.OperatorKeys = []string{"operator." + localHost}, []string{p.operator.key.PubKey().String()}
+	g := &p.cfg.Services.Gateway
+	if _, port, _ := net.SplitHostPort(g.Listen); len(g.OperatorHosts) == 0 && port != "0" {
+		g.OperatorHosts = []string{"operator." + localHost + ":" + port} // tokens must match the port
+		g.OperatorKeys = []string{p.operator.key.PubKey().String()}
 	}
 	if !p.cfg.Services.Ingest.RelayKey.IsSet() {
 		if p.relay, err = loadIdentity(dir, "relay"); err != nil {

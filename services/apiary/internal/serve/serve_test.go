@@ -190,7 +190,8 @@ func TestBanner(t *testing.T) {
 	}
 
 	admin := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9090}
-	first := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true, "")
+	first := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 3000}, admin, true, "CODE")
+	require.Contains(t, first, "    http://localhost:3000/invite/CODE\n")
 	require.Contains(t, first, "data    "+dir.Path()+"\nadmin   http://127.0.0.1:9090\n")
 	require.Contains(t, first, "ready   ws://localhost:3000\n")
 	require.Contains(t, first, "    bin/apiary client listen\n")
@@ -203,7 +204,7 @@ func TestBanner(t *testing.T) {
 	later := p.banner(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 4000}, nil, false, "")
 	require.NotContains(t, later, "admin  ")
 	require.Contains(t, later, `bin/apiary client publish --relay ws://localhost:4000 "hello, hive"`)
-	require.NotRegexp(t, "Generated|Created", later)
+	require.NotRegexp(t, "Generated|Created|invite", later)
 }
 
 func TestQuote(t *testing.T) {

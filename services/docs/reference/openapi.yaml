@@ -1,0 +1,1131 @@
+openapi: "3.1.0"
+info:
+  title: Apiary HTTP API
+  version: unreleased
+  description: The hostname selects the community. The linked pages describe permissions and limits.
+servers: [{url: "http://localhost:3000"}]
+security: [{nip98: []}]
+tags:
+  - {name: Relay, externalDocs: {url: http-api.md}}
+  - {name: Events, externalDocs: {url: http-api.md}}
+  - {name: Tokens, externalDocs: {url: http-api.md}}
+  - {name: Moderation, externalDocs: {url: http-api.md}}
+  - {name: Invites, externalDocs: {url: http-api.md}}
+  - {name: Audit, externalDocs: {url: audit.md}}
+  - {name: Workflows, externalDocs: {url: workflows.md}}
+  - {name: Media, externalDocs: {url: media.md}}
+  - {name: Git, externalDocs: {url: git.md}}
+  - name: Operator
+    externalDocs: {url: http-api.md}
+    description: "Served only on operator hosts, which also serve the relay-wide audit log."
+paths:
+  /:
+    get:
+      tags: [Relay]
+      summary: "Open a WebSocket, or get the NIP-11 document or the web app"
+      security: []
+      responses:
+        "200": {description: OK, content: {application/nostr+json: {}, text/html: {}}}
+        "101": {description: Switching Protocols}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      tags: [Moderation]
+      summary: Call a NIP-86 management method
+      requestBody:
+        content:
+          application/nostr+json+rpc:
+            schema:
+              type: object
+              required: [method]
+              properties: {method: {type: string}, params: {type: array, items: {}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: object, properties: {result: {}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/assets/{file}":
+    parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Relay]
+      summary: Get a file of the web app
+      security: []
+      responses:
+        "200": {description: OK, content: {"*/*": {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /info:
+    get:
+      tags: [Relay]
+      summary: Get the NIP-11 document
+      security: []
+      responses:
+        "200": {description: OK, content: {application/nostr+json: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /.well-known/nostr.json:
+    get:
+      tags: [Relay]
+      summary: Resolve a NIP-05 name
+      security: []
+      parameters: [{name: name, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {names: {type: object}, relays: {type: object}}}
+        default: {$ref: "#/components/responses/Error"}
+  /pair:
+    get:
+      tags: [Relay]
+      summary: Open a WebSocket for device pairing
+      security: []
+      responses: {"101": {description: Switching Protocols}, default: {$ref: "#/components/responses/Error"}}
+  /events:
+    post:
+      tags: [Events]
+      summary: Publish an event
+      security: [{nip98: []}, {apiToken: ["messages:write"]}]
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/Event"}}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  event_id: {$ref: "#/components/schemas/Hex32"}
+                  accepted: {type: boolean}
+                  message: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /query:
+    post:
+      tags: [Events]
+      summary: Query stored events
+      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      requestBody:
+        content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Filter"}}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Event"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /count:
+    post:
+      tags: [Events]
+      summary: Count stored events
+      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      requestBody:
+        content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Filter"}}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {count: {type: integer}, hll: {type: string}}}
+        default: {$ref: "#/components/responses/Error"}
+  /search:
+    post:
+      tags: [Events]
+      summary: "Search text, with highlights"
+      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [query]
+              properties:
+                query: {type: string}
+                prefix: {type: boolean}
+                sort: {enum: [relevance, recent]}
+                kinds: {type: array, items: {type: integer}}
+                channels: {type: array, items: {type: string}}
+                limit: {type: integer}
+                cursor: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  hits: {type: array, items: {$ref: "#/components/schemas/Hit"}}
+                  next_cursor: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /api/tokens:
+    post:
+      tags: [Tokens]
+      summary: Create an API token
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name, scopes]
+              properties:
+                name: {type: string}
+                scopes: {type: array, items: {type: string}}
+                channels: {type: array, items: {type: string}}
+                ttl_secs: {type: integer}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Token"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    get:
+      tags: [Tokens]
+      summary: List API tokens
+      parameters: [{name: issuer, in: query, schema: {$ref: "#/components/schemas/Hex32"}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/tokens/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    delete:
+      tags: [Tokens]
+      summary: Revoke an API token
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /moderation/reports:
+    get:
+      tags: [Moderation]
+      summary: List reports
+      parameters:
+        - {name: status, in: query, schema: {enum: [open, resolved, dismissed, escalated]}}
+        - {name: limit, in: query, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Report"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /moderation/audit:
+    get:
+      tags: [Moderation]
+      summary: List moderation actions
+      parameters: [{name: limit, in: query, schema: {type: integer}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    id: {type: string}
+                    action: {type: string}
+                    actor_pubkey: {type: [string, "null"]}
+                    target_pubkey: {type: [string, "null"]}
+                    target_event_id: {type: [string, "null"]}
+                    public_reason: {type: [string, "null"]}
+                    created_at: {type: string, format: date-time}
+        default: {$ref: "#/components/responses/Error"}
+  /moderation/restricted:
+    get:
+      tags: [Moderation]
+      summary: List bans and timeouts
+      parameters: [{name: limit, in: query, schema: {type: integer}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    pubkey: {$ref: "#/components/schemas/Hex32"}
+                    banned: {type: boolean}
+                    ban_expires_at: {type: [string, "null"], format: date-time}
+                    ban_reason: {type: [string, "null"]}
+                    muted_until: {type: [string, "null"], format: date-time}
+                    mute_reason: {type: [string, "null"]}
+                    actor_pubkey: {type: [string, "null"]}
+                    updated_at: {type: string, format: date-time}
+        default: {$ref: "#/components/responses/Error"}
+  "/invite/{code}":
+    parameters: [{name: code, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Invites]
+      summary: Get instructions for joining
+      security: []
+      responses:
+        "200": {description: OK, content: {text/plain: {}}}
+        "303": {description: Browsers are sent to the join page.}
+        default: {$ref: "#/components/responses/Error"}
+  /api/invites:
+    post:
+      tags: [Invites]
+      summary: Create an invite
+      requestBody:
+        content:
+          application/json:
+            schema: {type: object, properties: {ttl_secs: {type: integer}, max_uses: {type: integer}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  code: {type: string}
+                  url: {type: string}
+                  expires_at: {$ref: "#/components/schemas/UnixTime"}
+                  max_uses: {type: [integer, "null"]}
+                  uses_remaining: {type: [integer, "null"]}
+        default: {$ref: "#/components/responses/Error"}
+  /api/invites/claim:
+    post:
+      tags: [Invites]
+      summary: Join with an invite
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [code]
+              properties: {code: {type: string}, policy_receipt: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  status: {enum: [joined, already_member]}
+                  community_id: {type: string}
+                  host: {type: string}
+                  role: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /api/invites/accept-policy:
+    post:
+      tags: [Invites]
+      summary: Accept the join policy
+      security: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [code, policy_version]
+              properties:
+                code: {type: string}
+                policy_version: {type: string}
+                age_confirmed: {type: boolean}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: object, properties: {receipt: {type: string}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/join-policy:
+    get:
+      tags: [Invites]
+      summary: Get the join policy
+      security: []
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  policy:
+                    type: object
+                    properties:
+                      terms_markdown: {type: string}
+                      privacy_markdown: {type: string}
+                      age_attestation_required: {type: boolean}
+                      version: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /terms:
+    get:
+      tags: [Invites]
+      summary: Get the terms of use
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /privacy:
+    get:
+      tags: [Invites]
+      summary: Get the privacy policy
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /audit/entries:
+    get:
+      tags: [Audit]
+      summary: List audit entries
+      security: [{nip98: []}, {apiToken: ["audit:read"]}]
+      parameters:
+        - {name: action, in: query, schema: {type: string}}
+        - {name: actor, in: query, schema: {type: string}}
+        - {name: object, in: query, schema: {type: string}}
+        - {name: channel, in: query, schema: {type: string}}
+        - {name: since, in: query, schema: {type: string, format: date-time}}
+        - {name: until, in: query, schema: {type: string, format: date-time}}
+        - {name: from, in: query, schema: {type: integer}}
+        - {name: to, in: query, schema: {type: integer}}
+        - {name: order, in: query, schema: {enum: [asc, desc]}}
+        - {name: limit, in: query, schema: {type: integer}}
+        - {name: cursor, in: query, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
+                  next: {type: [integer, "null"]}
+        default: {$ref: "#/components/responses/Error"}
+  /audit/checkpoint:
+    get:
+      tags: [Audit]
+      summary: Get the signed checkpoint
+      security: [{nip98: []}, {apiToken: ["audit:read"]}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {checkpoint: {type: string}, key: {type: string}, first: {type: integer}}
+        default: {$ref: "#/components/responses/Error"}
+  /audit/proof:
+    get:
+      tags: [Audit]
+      summary: Prove inclusion (seq) or consistency (old_size)
+      security: [{nip98: []}, {apiToken: ["audit:read"]}]
+      parameters:
+        - {name: size, in: query, required: true, schema: {type: integer}}
+        - {name: seq, in: query, schema: {type: integer}}
+        - {name: old_size, in: query, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {hashes: {type: array, items: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/hooks/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Workflows]
+      summary: Start a run from a webhook
+      security: [{webhookSecret: []}]
+      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
+      requestBody: {content: {application/json: {schema: {type: object}}}}
+      responses:
+        "202":
+          description: Accepted
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {run_id: {type: string}, workflow_id: {type: string}, status: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  /workflows/validate:
+    post:
+      tags: [Workflows]
+      summary: Check a definition without saving it
+      requestBody: {content: {application/yaml: {}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  problems:
+                    type: array
+                    items:
+                      type: object
+                      properties: {line: {type: integer}, column: {type: integer}, message: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/runs":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Workflows]
+      summary: List runs
+      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
+      parameters:
+        - {name: limit, in: query, schema: {type: integer}}
+        - {name: before, in: query, schema: {type: string, format: date-time}}
+        - {name: before_id, in: query, schema: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
+                  next:
+                    type: [object, "null"]
+                    properties: {before: {type: string, format: date-time}, before_id: {type: string}}
+                  skipped:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        reason: {type: string}
+                        count: {type: integer}
+                        message: {type: string}
+                        last_at: {$ref: "#/components/schemas/UnixTime"}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/runs/{run}":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: run, in: path, required: true, schema: {type: string}}
+    get:
+      tags: [Workflows]
+      summary: Get a run
+      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Run"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/runs/{run}/approvals":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: run, in: path, required: true, schema: {type: string}}
+    get:
+      tags: [Workflows]
+      summary: List the approvals of a run
+      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {approvals: {type: array, items: {$ref: "#/components/schemas/Approval"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/runs/{run}/cancel":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: run, in: path, required: true, schema: {type: string}}
+    post:
+      tags: [Workflows]
+      summary: Cancel a run
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Run"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/{blob}":
+    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Media]
+      summary: Download a blob
+      security: [{blossom: []}, {apiToken: ["files:read"]}, {}]
+      responses:
+        "200": {description: OK, content: {"*/*": {}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Media]
+      summary: Delete your upload
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      responses: {"204": {description: No Content}, default: {$ref: "#/components/responses/Error"}}
+  /upload:
+    head:
+      tags: [Media]
+      summary: Check whether an upload would be accepted
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      parameters:
+        - {name: X-SHA-256, in: header, schema: {type: string}}
+        - {name: X-Content-Length, in: header, schema: {type: integer}}
+        - {name: X-Content-Type, in: header, schema: {type: string}}
+      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
+    put:
+      tags: [Media]
+      summary: Upload a file unchanged
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      requestBody: {content: {"*/*": {}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /media:
+    head:
+      tags: [Media]
+      summary: Check whether a media upload would be accepted
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      parameters:
+        - {name: X-SHA-256, in: header, schema: {type: string}}
+        - {name: X-Content-Length, in: header, schema: {type: integer}}
+        - {name: X-Content-Type, in: header, schema: {type: string}}
+      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
+    put:
+      tags: [Media]
+      summary: Upload media and strip its metadata
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      requestBody: {content: {"*/*": {}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /mirror:
+    put:
+      tags: [Media]
+      summary: Copy a blob from another server
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      requestBody:
+        content:
+          application/json: {schema: {type: object, required: [url], properties: {url: {type: string}}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /report:
+    put:
+      tags: [Media]
+      summary: Report a blob
+      security: []
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/Event"}}}}
+      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
+  "/list/{pubkey}":
+    parameters: [{name: pubkey, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Media]
+      summary: List your uploads
+      security: [{blossom: []}, {apiToken: ["files:read"]}]
+      parameters:
+        - {name: cursor, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer}}
+        - {name: since, in: query, schema: {type: integer}}
+        - {name: until, in: query, schema: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Blob"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/media/{blob}":
+    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Media]
+      summary: Download a blob from the Buzz path
+      security: [{blossom: []}, {apiToken: ["files:read"]}, {}]
+      responses:
+        "200": {description: OK, content: {"*/*": {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /media/upload:
+    put:
+      tags: [Media]
+      summary: Upload media to the Buzz path
+      security: [{blossom: []}, {apiToken: ["files:write"]}]
+      parameters: [{name: X-SHA-256, in: header, required: true, schema: {type: string}}]
+      requestBody: {content: {"*/*": {}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/media/usage:
+    get:
+      tags: [Media]
+      summary: Get storage usage
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/media/settings:
+    get:
+      tags: [Media]
+      summary: Get the media settings
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      tags: [Media]
+      summary: Change the media settings
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/media/blocked/{blob}":
+    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+    put:
+      tags: [Media]
+      summary: Block a blob
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: object, properties: {blocked: {type: boolean}}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Media]
+      summary: Unblock a blob
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: object, properties: {blocked: {type: boolean}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/git/{owner}/{repo}/info/refs":
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
+    get:
+      tags: [Git]
+      summary: Discover references
+      security: [{nip98: []}, {apiToken: ["repos:read"]}, {apiToken: ["repos:write"]}]
+      parameters:
+        - {name: service, in: query, required: true, schema: {enum: [git-upload-pack, git-receive-pack]}}
+      responses:
+        "200": {description: OK, content: {"*/*": {}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/git/{owner}/{repo}/git-upload-pack":
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
+    post:
+      tags: [Git]
+      summary: Fetch
+      security: [{nip98: []}, {apiToken: ["repos:read"]}]
+      requestBody: {content: {application/x-git-upload-pack-request: {}}}
+      responses:
+        "200": {description: OK, content: {application/x-git-upload-pack-result: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/git/{owner}/{repo}/git-receive-pack":
+    parameters:
+      - {name: owner, in: path, required: true, schema: {type: string}}
+      - {name: repo, in: path, required: true, schema: {type: string}}
+    post:
+      tags: [Git]
+      summary: Push
+      security: [{nip98: []}, {apiToken: ["repos:write"]}]
+      requestBody: {content: {application/x-git-receive-pack-request: {}}}
+      responses:
+        "200": {description: OK, content: {application/x-git-receive-pack-result: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/status:
+    get:
+      tags: [Operator]
+      summary: Get the state of all replicas
+      parameters: [{name: diagnose, in: query, schema: {type: boolean}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
+                  consumers:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name: {type: string}
+                        lag_seconds: {type: number}
+                        dead_letters: {type: number}
+                  findings: {type: array, items: {type: object}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities:
+    get:
+      tags: [Operator]
+      summary: List the communities of an owner
+      parameters: [{name: owner_pubkey, in: query, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  communities:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        community_id: {type: string}
+                        host: {type: string}
+                        created_at: {$ref: "#/components/schemas/UnixTime"}
+                        archived_at: {type: [integer, "null"]}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      tags: [Operator]
+      summary: Create a community
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [host]
+              properties:
+                host: {type: string}
+                initial_owner_pubkey: {type: string}
+                create_only: {type: boolean}
+                aliases: {type: array, items: {type: string}}
+                access: {enum: [open, closed, public]}
+                name: {type: string}
+                description: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  community_id: {type: string}
+                  host: {type: string}
+                  status: {enum: [created, existed]}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/all:
+    get:
+      tags: [Operator]
+      summary: List all communities
+      parameters: [{name: cursor, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  communities: {type: array, items: {$ref: "#/components/schemas/Community"}}
+                  next: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/availability:
+    get:
+      tags: [Operator]
+      summary: Check a hostname
+      parameters: [{name: host, in: query, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  host: {type: string}
+                  normalized_host: {type: string}
+                  available: {type: boolean}
+                  community_id: {type: [string, "null"]}
+                  retired: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/archive:
+    post:
+      tags: [Operator]
+      summary: Archive a community
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/OwnedCommunity"}}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {status: {type: string}, archived_at: {type: [integer, "null"]}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/unarchive:
+    post:
+      tags: [Operator]
+      summary: Unarchive a community
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/OwnedCommunity"}}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {status: {type: string}, archived_at: {type: [integer, "null"]}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/transfer:
+    post:
+      tags: [Operator]
+      summary: Transfer a community
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [new_owner_pubkey]
+              properties:
+                community_id: {type: string}
+                new_owner_pubkey: {type: string}
+                expected_owner_pubkey: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {status: {enum: [transferred, already_owner]}}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/delete:
+    post:
+      tags: [Operator]
+      summary: "Delete a community, or poll its deletion"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [owner_pubkey, request_id]
+              properties:
+                host: {type: string}
+                community_id: {type: string}
+                owner_pubkey: {type: string}
+                request_id: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {stage: {enum: [requested, purging, deleted]}}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/aliases:
+    post:
+      tags: [Operator]
+      summary: Add a hostname
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [alias]
+              properties: {host: {type: string}, alias: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json: {schema: {type: object, properties: {status: {enum: [added, existed]}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Operator]
+      summary: Remove a hostname
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [alias]
+              properties: {host: {type: string}, alias: {type: string}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {type: object, properties: {status: {type: string}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /operator/communities/release:
+    post:
+      tags: [Operator]
+      summary: Release the hostname of a deleted community
+      requestBody:
+        content:
+          application/json: {schema: {type: object, required: [host], properties: {host: {type: string}}}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json: {schema: {type: object, properties: {status: {enum: [released, free]}}}}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    nip98: {type: http, scheme: Nostr, description: A single-use kind 27235 event in base64.}
+    blossom: {type: http, scheme: Nostr, description: A kind 24242 event in base64.}
+    apiToken: {type: http, scheme: bearer}
+    webhookSecret: {type: apiKey, in: header, name: X-Webhook-Secret}
+  responses:
+    Error:
+      description: The request failed.
+      content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+  schemas:
+    Hex32: {type: string, pattern: "^[0-9a-f]{64}$"}
+    UnixTime: {type: integer, description: Seconds since the Unix epoch.}
+    Error:
+      type: object
+      required: [error]
+      properties: {error: {type: string}, message: {type: string}, code: {type: string}}
+    Event:
+      type: object
+      required: [id, pubkey, created_at, kind, tags, content, sig]
+      properties:
+        id: {$ref: "#/components/schemas/Hex32"}
+        pubkey: {$ref: "#/components/schemas/Hex32"}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+        kind: {type: integer}
+        tags: {type: array, items: {type: array, items: {type: string}}}
+        content: {type: string}
+        sig: {type: string}
+    Filter:
+      type: object
+      properties:
+        ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
+        authors: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
+        kinds: {type: array, items: {type: integer}}
+        since: {$ref: "#/components/schemas/UnixTime"}
+        until: {$ref: "#/components/schemas/UnixTime"}
+        limit: {type: integer}
+        search: {type: string}
+        before_id: {$ref: "#/components/schemas/Hex32"}
+        page: {type: integer}
+        top_level: {type: boolean}
+        thread_window: {type: boolean}
+        depth_limit: {type: integer}
+        include_aux: {type: boolean}
+        include_summaries: {type: boolean}
+        feed_types: {type: array, items: {type: string}}
+      patternProperties: {"^#[A-Za-z]$": {type: array, items: {type: string}}}
+    Hit:
+      type: object
+      properties:
+        event: {$ref: "#/components/schemas/Event"}
+        edit: {$ref: "#/components/schemas/Event"}
+        snippet:
+          type: array
+          items: {type: object, properties: {text: {type: string}, match: {type: boolean}}}
+    Token:
+      type: object
+      properties:
+        id: {type: string}
+        token: {type: string}
+        name: {type: string}
+        issuer: {$ref: "#/components/schemas/Hex32"}
+        scopes: {type: array, items: {type: string}}
+        channels: {type: array, items: {type: string}}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+        expires_at: {$ref: "#/components/schemas/UnixTime"}
+        last_used_at: {$ref: "#/components/schemas/UnixTime"}
+    Report:
+      type: object
+      properties:
+        id: {$ref: "#/components/schemas/Hex32"}
+        reporter_pubkey: {$ref: "#/components/schemas/Hex32"}
+        target_kind: {enum: [event, pubkey, blob]}
+        target: {type: string}
+        channel_id: {type: [string, "null"]}
+        report_type: {type: string}
+        note: {type: [string, "null"]}
+        status: {type: string}
+        action: {type: string}
+        resolved_by: {type: [string, "null"]}
+        resolved_at: {type: [string, "null"], format: date-time}
+        created_at: {type: string, format: date-time}
+    AuditEntry:
+      type: object
+      properties:
+        log: {type: string}
+        seq: {type: integer}
+        prev: {type: string}
+        time: {type: string, format: date-time}
+        action: {type: string}
+        actor: {$ref: "#/components/schemas/Hex32"}
+        object_type: {type: string}
+        object_id: {type: string}
+        channel: {type: string}
+        event_id: {$ref: "#/components/schemas/Hex32"}
+        details: {type: object}
+        nonce: {type: string}
+        hash: {type: string}
+    Run:
+      type: object
+      properties:
+        id: {type: string}
+        workflow_id: {type: string}
+        version: {$ref: "#/components/schemas/Hex32"}
+        trigger: {type: string}
+        status: {enum: [pending, running, waiting, waiting_approval, completed, failed, cancelled]}
+        current_step: {type: integer}
+        execution_trace: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        error_code: {type: string}
+        error_message: {type: string}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+        started_at: {type: [integer, "null"]}
+        completed_at: {type: [integer, "null"]}
+    Step:
+      type: object
+      properties:
+        step_id: {type: string}
+        status: {type: string}
+        output: {type: object}
+        error: {type: string}
+        attempts: {type: integer}
+        started_at: {$ref: "#/components/schemas/UnixTime"}
+        completed_at: {$ref: "#/components/schemas/UnixTime"}
+    Approval:
+      type: object
+      properties:
+        token: {type: string}
+        approval_ref: {$ref: "#/components/schemas/Hex32"}
+        workflow_id: {type: string}
+        run_id: {type: string}
+        step_id: {type: string}
+        step_index: {type: integer}
+        approver_spec: {type: string}
+        status: {type: string}
+        approver_pubkey: {$ref: "#/components/schemas/Hex32"}
+        note: {type: string}
+        expires_at: {$ref: "#/components/schemas/UnixTime"}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+    Blob:
+      type: object
+      properties:
+        url: {type: string}
+        sha256: {$ref: "#/components/schemas/Hex32"}
+        size: {type: integer}
+        type: {type: string}
+        uploaded: {$ref: "#/components/schemas/UnixTime"}
+        dim: {type: string}
+        blurhash: {type: string}
+        thumb: {type: string}
+        duration: {type: number}
+        nip94: {type: array, items: {type: array, items: {type: string}}}
+    Usage:
+      type: object
+      properties:
+        pubkey: {$ref: "#/components/schemas/Hex32"}
+        blobs: {type: integer}
+        bytes: {type: integer}
+        quota: {type: integer}
+        keys: {type: array, items: {$ref: "#/components/schemas/Usage"}}
+    MediaSettings:
+      type: object
+      properties: {downloads: {enum: [auto, members, public]}, attachments: {enum: [local, any]}}
+    Replica:
+      type: object
+      properties:
+        id: {type: string}
+        service: {type: string}
+        host: {type: string}
+        version: {type: string}
+        state: {enum: [starting, ready, draining, unresponsive]}
+        start_time: {type: string, format: date-time}
+        time: {type: string, format: date-time}
+        dependencies:
+          type: array
+          items: {type: object, properties: {name: {type: string}, error: {type: string}}}
+        stats: {type: object}
+    Community:
+      type: object
+      properties:
+        community_id: {type: string}
+        hosts: {type: array, items: {type: string}}
+        name: {type: string}
+        access: {enum: [open, closed, public]}
+        members: {type: integer}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+        archived_at: {type: [integer, "null"]}
+        deleting: {type: boolean}
+    OwnedCommunity:
+      type: object
+      required: [owner_pubkey]
+      properties: {host: {type: string}, community_id: {type: string}, owner_pubkey: {type: string}}

@@ -1,0 +1,92 @@
+import { createHash, randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { request } from "node:http";
+import { json } from "node:stream/consumers";
+import { finalizeEvent, generateSecretKey, getPublicKey } from "nostr-tools/pure";
+import { type Event, Kind, now } from "../src/relay/events";
+
+const sha256 = (data: string | Buffer) => createHash("sha256").update(data).digest("hex");
+
+/** A scripted user of a relay on this machine, for the demo and the tests. */
+export class Client {
+  readonly pubkey: string;
+
+  constructor(
+    readonly origin: string,
+    readonly secret = generateSecretKey(),
+  ) {
+    this.pubkey = getPublicKey(secret);
+  }
+
+  private sign(kind: number, tags: string[][], content = "", createdAt = now()): Event {
+    return finalizeEvent({ kind, tags, content, created_at: createdAt }, this.secret);
+  }
+
+  /** Connects to loopback directly, because Node cannot resolve subdomains of localhost everywhere. */
+  private async send<T>(method: string, path: string, body: string | Buffer, token: Event): Promise<T> {
+    const { host, port } = new URL(this.origin);
+    const headers = {
+      Host: host,
+      Authorization: `Nostr ${btoa(JSON.stringify(token))}`,
+      ...(path === "/" && { "Content-Type": "application/nostr+json+rpc" }),
+    };
+    const [response] = await once(
+      request({ host: "127.0.0.1", port, method, path, headers, agent: false }).end(body),
+      "response",
+    );
+    const result = await json(response);
+    if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(result)}`);
+    return result as T;
+  }
+
+  post<T>(path: string, data: unknown): Promise<T> {
+    const body = JSON.stringify(data);
+    const tags = [
+      ["u", this.origin + path],
+      ["method", "POST"],
+      ["payload", sha256(body)],
+      ["nonce", randomUUID()],
+    ];
+    return this.send("POST", path, body, this.sign(Kind.HttpAuth, tags));
+  }
+
+  /** Publishes an event and returns its ID. Each property of tags is a tag's name and its values. */
+  async publish(kind: number, tags: Record<string, string | string[]>, content = "", createdAt?: number) {
+    const event = this.sign(
+      kind,
+      Object.entries(tags).map((tag) => tag.flat()),
+      content,
+      createdAt,
+    );
+    await this.post("/events", event);
+    return event.id;
+  }
+
+  /** Uploads a file and returns the values of its imeta tag. */
+  async upload(filename: string, data: string | Buffer): Promise<string[]> {
+    const token = this.sign(
+      Kind.MediaAuth,
+      [
+        ["t", "upload"],
+        ["x", sha256(data)],
+        ["expiration", String(now() + 60)],
+      ],
+      "Upload",
+    );
+    const { nip94 } = await this.send<{ nip94: string[][] }>("PUT", "/upload", data, token);
+    return [...nip94.map((field) => field.join(" ")), `filename ${filename}`];
+  }
+
+  async describeCommunity(name: string, description: string) {
+    await this.post("/", { method: "changerelayname", params: [name] });
+    await this.post("/", { method: "changerelaydescription", params: [description] });
+  }
+
+  /** Creates a user with a profile and adds it to the community. */
+  async addMember(name: string, about = "", role = "member"): Promise<Client> {
+    const member = new Client(this.origin);
+    await this.publish(Kind.AddMember, { p: member.pubkey, role });
+    await member.publish(Kind.Profile, {}, JSON.stringify({ name, about }));
+    return member;
+  }
+}

@@ -1,0 +1,34 @@
+// Runs the all-in-one with a sample workspace, which is deleted on exit. Usage: main.ts [PORT]
+
+import { readFileSync } from "node:fs";
+import { hexToBytes } from "nostr-tools/utils";
+import { Client } from "./client";
+import { seed } from "./seed";
+import { startServer } from "./server";
+
+// The terminal also interrupts the relay. Stay alive until it exits, to delete its data.
+process.on("SIGINT", () => {});
+
+const port = process.argv[2] ?? "3000";
+const relay = await startServer(
+  "bin/apiary",
+  ["serve", "--owner-link", "--listen", `127.0.0.1:${port}`],
+  /http\S+\/invite\/\S+/,
+);
+process.on("SIGTERM", relay.stop);
+
+const keyFile = `${relay.data}/operator.key`;
+try {
+  await seed(new Client(`http://localhost:${port}`, hexToBytes(readFileSync(keyFile, "utf8").trim())));
+} catch (error) {
+  await relay.stop();
+  throw error;
+}
+
+console.log(`Open this link to join the sample workspace as an owner (it works once):
+    ${relay.match}
+
+For the operator view, sign in with the key in ${keyFile}:
+    http://operator.localhost:${port}
+
+Press Ctrl-C to stop the relay and delete the workspace.`);

@@ -1,0 +1,42 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+export const repositoryRoot = join(import.meta.dirname, "../../..");
+
+/** Runs a relay on a temporary data directory, and waits until its output matches ready. */
+export async function startServer(program: string, args: string[], ready: RegExp, env = {}) {
+  const parent = mkdtempSync(join(tmpdir(), "apiary-"));
+  chmodSync(parent, 0o755); // when started by root, Postgres runs as another user
+  const data = join(parent, "data");
+  const child = spawn(program, [...args, "--data", data], {
+    cwd: repositoryRoot,
+    // Sample data must never end up in the user's own database.
+    env: {
+      ...process.env,
+      DATABASE_URL: undefined,
+      APIARY_POSTGRES_URL: undefined,
+      APIARY_POSTGRES_URL_FILE: undefined,
+      APIARY_CONFIG: undefined,
+      ...env,
+    },
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  const exited = once(child, "exit").finally(() => rmSync(parent, { recursive: true, force: true }));
+  const match = await new Promise<string>((resolve, reject) => {
+    let output = "";
+    child.stdout.on("data", (chunk) => {
+      output += chunk;
+      const found = output.match(ready);
+      if (found) resolve(found[0]);
+    });
+    exited.then(() => reject(new Error(`${program} exited before it was ready`)), reject);
+  });
+  const stop = async () => {
+    child.kill("SIGINT");
+    await exited;
+  };
+  return { data, match, stop };
+}

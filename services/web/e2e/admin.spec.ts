@@ -1,0 +1,72 @@
+import { expect } from "@playwright/test";
+import { seed } from "../demo/seed";
+import { button, chooseFromMenu, field, link, message, openAs, submitDialog, test } from "./fixtures";
+
+test("an owner manages the sample workspace", async ({ owner, newPage }) => {
+  await seed(owner);
+  const page = await openAs(await newPage(), owner);
+
+  await test.step("cancel, edit, run and delete a workflow", async () => {
+    await link(page, "View run").click();
+    await button(page, "Cancel").click();
+    await submitDialog(page, "Cancel run");
+    await link(page, "general").click();
+    await expect(message(page, "to production?")).toContainText("Canceled");
+    await link(page, "View run").click();
+    await link(page, "Edit").click();
+    await field(page, "Definition").press("ControlOrMeta+a");
+    await page.keyboard.press("Delete"); // typing over colored text makes Chromium attempt an inline style
+    await page.keyboard.insertText(
+      "{name: Ask, trigger: {on: manual}, steps: [{id: a, action: request_approval, from: any, message: Go}]}",
+    );
+    await button(page, "Save workflow").click();
+    await button(page, "Run").click();
+    await submitDialog(page, "Start run");
+    await button(page, "Deny").click();
+    await expect(page.getByRole("listitem")).toContainText(["denied"]);
+    await link(page, "Edit").click();
+    await button(page, "Delete").click();
+    await submitDialog(page, "Delete workflow");
+    await expect(page.locator("a.card")).toHaveText([/Daily standup/]);
+  });
+
+  await test.step("change a role, time out, and delete reported content", async () => {
+    await link(page, "Members").click();
+    await chooseFromMenu(button(page, "Manage Scout"), "Make admin");
+    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Admin");
+    await chooseFromMenu(button(page, "Manage Dale Deals"), "Time out");
+    await submitDialog(page, "Time out");
+    await link(page, "Moderation").click();
+    await button(page, "Delete content").click();
+    await submitDialog(page, "Confirm");
+    await page.getByText("Restricted").click();
+    await button(page, "Lift").click();
+    await expect(page.getByText("No bans or timeouts")).toBeVisible();
+    await link(page, "random").click();
+    await expect(page.getByText("No messages yet")).toBeVisible();
+  });
+
+  await test.step("edit a channel and the profile", async () => {
+    await button(page, "Edit channel").click();
+    await submitDialog(page, "Save", { Name: "lounge" });
+    await expect(link(page, "lounge")).toBeVisible();
+    const buffer = await page.screenshot({ clip: { x: 0, y: 0, width: 64, height: 64 } });
+    await chooseFromMenu(page.getByTitle("Account"), "Edit profile");
+    await page
+      .getByRole("dialog")
+      .locator("input[type=file]")
+      .setInputFiles({ name: "me.png", mimeType: "image/png", buffer });
+    await submitDialog(page, "Save");
+    await expect(page.getByTitle("Account").locator("img")).toHaveJSProperty("naturalWidth", 64);
+  });
+
+  await test.step("change settings on a phone", async () => {
+    await page.setViewportSize({ width: 390, height: 820 });
+    await button(page, "Open navigation").click();
+    await link(page, "Settings").click();
+    await field(page, "Name").fill("Orchard");
+    await button(page, "Save details").click();
+    await button(page, "Open navigation").click();
+    await expect(page.getByRole("heading", { name: "Orchard" })).toBeVisible();
+  });
+});

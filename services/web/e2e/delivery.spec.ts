@@ -1,0 +1,137 @@
+import { realpathSync } from "node:fs";
+import { dirname } from "node:path";
+import { expect, type Page } from "@playwright/test";
+import { Client } from "../demo/client";
+import { Kind, now } from "../src/relay/events";
+import { cluster, replica, run } from "./cluster";
+import { button, composer, message, openAs, say, test } from "./fixtures";
+
+const general = { h: "general" };
+
+const texts = (page: Page) => page.locator("article .markdown");
+
+/** Bypasses the load balancer. */
+function onGateway(index: number, user: Client): Client {
+  const port = replica("gateway", index).address.split(":")[1];
+  return new Client(user.origin.replace(/:\d+$/, `:${port}`), user.secret);
+}
+
+test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
+
+test("killing a gateway loses and repeats no message", async ({ owner, newPage }) => {
+  const member = onGateway(1, await owner.addMember("Bob"));
+  const alice = await openAs(await newPage(), onGateway(0, owner));
+  const bob = await openAs(await newPage(), member);
+  await say(alice, "before");
+  await expect(texts(bob)).toHaveText(["before"]);
+  await expect(texts(alice)).toHaveText(["before"]);
+  const reloads: string[] = [];
+  alice.on("request", (request) => request.postData()?.includes("top_level") && reloads.push(request.url()));
+
+  // Freezing the gateway first guarantees that messages are in flight in both directions.
+  const { pid } = replica("gateway", 0);
+  process.kill(pid, "SIGSTOP");
+  try {
+    await say(alice, "in flight");
+    await say(bob, "missed");
+    await member.publish(Kind.Message, general, "backdated", now() - 600);
+  } finally {
+    process.kill(pid, "SIGKILL");
+  }
+  await say(alice, "after");
+
+  for (const page of [alice, bob]) {
+    await expect
+      .poll(async () => (await texts(page).allInnerTexts()).sort())
+      .toEqual(["after", "backdated", "before", "in flight", "missed"]);
+    await expect(page.getByText("Sending…")).toHaveCount(0);
+  }
+  expect(reloads, "the cursor makes reloading history unnecessary").toEqual([]);
+});
+
+test("unsent messages survive a reload, and an unusable cursor reloads history", async ({
+  owner,
+  newPage,
+}) => {
+  const page = await newPage();
+  const network = { up: true, drop: () => {} };
+  await page.routeWebSocket(/./, (client) => {
+    if (!network.up) return client.close();
+    network.drop = () => client.close();
+    const server = client.connectToServer();
+    client.onMessage((frame) => server.send(String(frame).replace(/"cursor":"[^"]+"/, '"cursor":"AAAA"')));
+  });
+  const disconnect = async () => {
+    network.up = false;
+    network.drop();
+    await expect(page.getByRole("status")).toContainText("Reconnecting");
+  };
+  const stale = await owner.publish(Kind.Message, general, "deleted later");
+  await openAs(page, owner);
+  await expect(texts(page)).toHaveText(["deleted later"]);
+
+  await disconnect();
+  await owner.publish(Kind.Deletion, { e: stale });
+  await owner.publish(Kind.Message, general, "backdated", now() - 600);
+  network.up = true;
+  await expect(texts(page)).toHaveText(["backdated"]);
+
+  await disconnect();
+  await say(page, "queued");
+  await composer(page).fill("draft");
+  await page.reload();
+  network.up = true;
+  await expect(composer(page)).toHaveValue("draft");
+  await expect.poll(() => owner.post("/count", [{ kinds: [Kind.Message] }])).toEqual({ count: 2 });
+  await expect(texts(page)).toHaveText(["backdated", "queued"]);
+});
+
+/** Inserts older copies of a message, ten per second. Signing this many would take minutes. */
+function insertHistory(messageId: string, count: number) {
+  const sql = `
+    INSERT INTO ingest.events (community_id, channel_id, pubkey, kind, id, created_at, raw)
+    SELECT community_id, channel_id, pubkey, kind, copy.id, copy.at, convert_to((
+      convert_from(raw, 'UTF8')::jsonb ||
+      jsonb_build_object('id', encode(copy.id, 'hex'), 'created_at', copy.at, 'content', n::text)
+    )::text, 'UTF8')
+    FROM ingest.events e, generate_series(1, ${count}) n,
+      LATERAL (SELECT decode(lpad(to_hex(n), 64, '0'), 'hex') AS id, e.created_at - 1 - n / 10 AS at) copy
+    WHERE e.id = '\\x${messageId}'`;
+  const binaries = dirname(realpathSync(`${run("tools/setup/postgres.sh", "--check")}/postgres`));
+  expect(run(`${binaries}/psql`, "-Xc", sql, cluster().database_url)).toBe(`INSERT 0 ${count}`);
+}
+
+test("a channel with 50,000 messages needs little JavaScript and a bounded DOM", async ({
+  owner,
+  newPage,
+}) => {
+  insertHistory(await owner.publish(Kind.Message, general, "newest"), 50_000);
+  const page = await openAs(await newPage(), owner);
+  await expect(message(page, "newest")).toBeInViewport();
+
+  const scriptBytes = await page.evaluate(() =>
+    (performance.getEntriesByType("resource") as PerformanceResourceTiming[])
+      .filter(({ name }) => name.endsWith(".js"))
+      .reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0),
+  );
+  console.log(`first screen: ${scriptBytes} bytes of gzipped JavaScript`);
+  expect(scriptBytes).toBeGreaterThan(0);
+  expect(scriptBytes).toBeLessThan(300_000);
+
+  for (let oldest = 99; oldest < 500; oldest += 100) {
+    await page.getByRole("log").evaluate((log) => log.scrollTo(0, 0));
+    await expect(
+      texts(page).getByText(String(oldest + 1), { exact: true }),
+      "the next page loads",
+    ).toBeAttached();
+    await expect(
+      texts(page).getByText(String(oldest - 1), { exact: true }),
+      "the position is kept",
+    ).toBeInViewport();
+    const shown = (await texts(page).allTextContents()).map(Number);
+    expect(shown.length).toBeLessThan(100);
+    expect(shown).toEqual(shown.map((_, i) => Math.max(...shown) - i));
+  }
+  await button(page, "Jump to latest").click();
+  await expect(message(page, "newest")).toBeInViewport();
+});

@@ -1,0 +1,91 @@
+import { randomUUID } from "node:crypto";
+import { type BrowserContext, test as base, expect, type Locator, type Page } from "@playwright/test";
+import { bytesToHex } from "nostr-tools/utils";
+import { Client } from "../demo/client";
+import { cluster, operatorSecret } from "./cluster";
+
+interface Fixtures {
+  operator: Client;
+  /** The owner of a new, closed community. */
+  owner: Client;
+  /** Opens a blank page in a new browser profile. Uncaught errors and CSP violations fail the test. */
+  newPage(): Promise<Page>;
+}
+
+const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
+
+export const test = base.extend<Fixtures>({
+  // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from the pattern
+  operator: ({}, use) => use(new Client(originOf("operator"), operatorSecret)),
+
+  owner: async ({ operator }, use) => {
+    const owner = new Client(originOf(randomUUID().slice(0, 8)));
+    const host = new URL(owner.origin).hostname;
+    await operator.post("/operator/communities", {
+      host,
+      name: "Test team",
+      initial_owner_pubkey: owner.pubkey,
+    });
+    await use(owner);
+  },
+
+  newPage: async ({ browser }, use) => {
+    const contexts: BrowserContext[] = [];
+    const problems: string[] = [];
+    await use(async () => {
+      const context = await browser.newContext();
+      contexts.push(context);
+      context.on("weberror", (event) => problems.push(String(event.error().stack)));
+      context.on(
+        "console",
+        (line) => /Content.Security.Policy/.test(line.text()) && problems.push(line.text()),
+      );
+      return context.newPage();
+    });
+    await Promise.all(contexts.map((context) => context.close()));
+    expect(problems).toEqual([]);
+  },
+});
+
+type Scope = Page | Locator;
+
+export const button = (scope: Scope, name: string) => scope.getByRole("button", { name, exact: true });
+export const field = (scope: Scope, name: string) => scope.getByRole("textbox", { name, exact: true });
+export const link = (scope: Scope, name: string) => scope.getByRole("link", { name });
+export const message = (scope: Scope, text: string) => scope.getByRole("article").filter({ hasText: text });
+export const composer = (scope: Scope) => scope.getByPlaceholder(/^(Message |Reply)/).last();
+
+/** Opens the app with a saved session. */
+export async function openAs(page: Page, { pubkey, secret, origin }: Client): Promise<Page> {
+  const session = { version: 0, state: { pubkey, credentials: { type: "key", secret: bytesToHex(secret) } } };
+  await page.addInitScript(
+    (json) => location.host && localStorage.setItem("session", json),
+    JSON.stringify(session),
+  );
+  await page.goto(origin);
+  return page;
+}
+
+export async function say(scope: Scope, text: string) {
+  await composer(scope).fill(text);
+  await composer(scope).press("Enter");
+}
+
+/** Clicks a button in a message's toolbar. */
+export async function act(target: Locator, name: string) {
+  await target.hover();
+  await button(target, name).click();
+}
+
+export async function chooseFromMenu(trigger: Locator, name: string) {
+  await trigger.click();
+  await trigger.page().getByRole("menuitem", { name }).click();
+}
+
+/** Fills the open dialog's fields by label, and submits it. */
+export async function submitDialog(page: Page, name: string, values: Record<string, string> = {}) {
+  const dialog = page.getByRole("dialog");
+  for (const [label, value] of Object.entries(values)) await field(dialog, label).fill(value);
+  await button(dialog, name).click();
+  await expect(button(dialog, name)).toBeHidden();
+}

@@ -1,0 +1,112 @@
+// Checks every screen with axe. By default, the screens rotate through the variants. With
+// SCREENSHOTS=dir, each screen is checked in all variants and saved as an image.
+
+import AxeBuilder from "@axe-core/playwright";
+import { expect, type Page } from "@playwright/test";
+import { seed } from "../demo/seed";
+import { Kind } from "../src/relay/events";
+import { button, field, link, openAs, submitDialog, test } from "./fixtures";
+
+const desktop = { width: 1360, height: 820 };
+const variants = [
+  { name: "light", colorScheme: "light", viewport: desktop },
+  { name: "dark", colorScheme: "dark", viewport: desktop },
+  { name: "phone", colorScheme: "light", viewport: { width: 390, height: 820 } },
+] as const;
+
+const directory = process.env.SCREENSHOTS;
+let screens = 0;
+
+/** Waits for readyText, and then checks the screen. */
+async function check(page: Page, screen: string, readyText: string) {
+  screens++;
+  for (const { name, colorScheme, viewport } of variants.filter(
+    (_, i) => directory || i === screens % variants.length,
+  )) {
+    await page.setViewportSize(viewport);
+    await page.emulateMedia({ colorScheme });
+    await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
+    await expect(page.getByText(readyText).first()).toBeVisible();
+    await page.evaluate(() =>
+      Promise.allSettled(
+        document
+          .getAnimations()
+          .filter((a) => a instanceof CSSTransition)
+          .map((a) => a.finished),
+      ),
+    );
+    const { violations } = await new AxeBuilder({ page })
+      .setLegacyMode()
+      .options({ resultTypes: ["violations"], preload: false })
+      .analyze();
+    const serious = violations
+      .filter(({ impact }) => impact === "serious" || impact === "critical")
+      .flatMap(({ nodes }) => nodes.map(({ html, failureSummary }) => `${html}: ${failureSummary}`));
+    expect.soft(serious, `${screen} (${name})`).toEqual([]);
+    expect.soft(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(viewport.width);
+    if (directory) await page.screenshot({ path: `${directory}/${screen}-${name}.png` });
+  }
+  await page.setViewportSize(desktop);
+}
+
+test("the sign-up screens are accessible", async ({ owner, newPage }) => {
+  const page = await newPage();
+  await page.goto(`${owner.origin}/invite/wrong`);
+  await check(page, "sign-in", "You're invited");
+  await field(page, "Your name").fill("Sam");
+  await page.keyboard.press("Enter");
+  await check(page, "backup", "Back up your key");
+  await page.getByRole("checkbox").check();
+  await button(page, "Continue").click();
+  await page.getByLabel("I accept").check();
+  await button(page, "Accept invite").click();
+  await check(page, "join", "This invite is not valid");
+  await link(page, "Not now").click();
+  await check(page, "no-access", "You don't have access");
+});
+
+test("the workspace screens are accessible", async ({ owner, newPage }) => {
+  const page = await openAs(await newPage(), owner);
+  await check(page, "empty", "Start the conversation");
+  const team = await seed(owner);
+  for (const { pubkey } of Object.values(team)) await owner.publish(Kind.OpenConversation, { p: pubkey });
+  await page.reload();
+  await check(page, "channel", "Approval needed");
+  await link(page, "3 replies").click();
+  await check(page, "thread", "Ship it!");
+  await button(page, "4 members").click();
+  await check(page, "dialog", "Add people");
+  await page.keyboard.press("Escape");
+  await link(page, "Search").click();
+  await page.getByRole("searchbox").fill("checkout");
+  await check(page, "search", "No orders were lost");
+  for (const [name, screen, readyText] of [
+    ["Workflows", "workflows", "Daily standup"],
+    ["Production deploy", "run", "can decide"],
+    ["Edit", "editor", "Valid"],
+    ["Members", "members", "Dale Deals"],
+    ["Moderation", "moderation", "Third time"],
+    ["Audit log", "audit", "Verified"],
+    ["Storage", "storage", "Largest users"],
+    ["Settings", "settings", "Downloads"],
+  ] as const) {
+    await link(page, name).click();
+    await check(page, screen, readyText);
+  }
+});
+
+test("the operator screens are accessible", async ({ operator, newPage }) => {
+  const page = await openAs(await newPage(), operator);
+  await link(page, "Communities").click();
+  await button(page, "New community").click();
+  await submitDialog(page, "Create community", {
+    Name: "Orchard",
+    Host: "orchard.localhost",
+    "Owner's public key": operator.pubkey,
+  });
+  await check(page, "communities", "orchard.localhost");
+  await link(page, "Services").click();
+  await expect(page.getByRole("row", { name: "gateway Healthy" })).toHaveCount(2);
+  await expect(page.getByRole("main")).toContainText(/Events per second\d/);
+  await check(page, "services", "Consumers");
+});

@@ -1,0 +1,69 @@
+import { expect, type WebSocketRoute } from "@playwright/test";
+import { nsecEncode } from "nostr-tools/nip19";
+import { decrypt, encrypt, getConversationKey } from "nostr-tools/nip44";
+import { type EventTemplate, finalizeEvent } from "nostr-tools/pure";
+import { bytesToHex } from "nostr-tools/utils";
+import { Client } from "../demo/client";
+import { button, openAs, submitDialog, test } from "./fixtures";
+
+/** Acts as a relay with a NIP-46 signer behind it. */
+function serveSigner(socket: WebSocketRoute, { secret, pubkey }: Client) {
+  const methods: Record<string, (param: string) => string> = {
+    connect: () => "ack",
+    get_public_key: () => pubkey,
+    sign_event: (template) => JSON.stringify(finalizeEvent(JSON.parse(template), secret)),
+  };
+  let subscription = "";
+  socket.onMessage((frame) => {
+    const [label, payload] = JSON.parse(String(frame));
+    if (label === "REQ") subscription = payload;
+    if (label !== "EVENT") return;
+    const key = getConversationKey(secret, payload.pubkey);
+    const { id, method, params } = JSON.parse(decrypt(payload.content, key));
+    const content = encrypt(JSON.stringify({ id, result: methods[method]?.(params[0]) }), key);
+    const response = finalizeEvent({ ...payload, tags: [["p", payload.pubkey]], content }, secret);
+    socket.send(JSON.stringify(["OK", payload.id, true, ""]));
+    socket.send(JSON.stringify(["EVENT", subscription, response]));
+  });
+}
+
+test("every kind of signer works, and the key never reaches the relay", async ({ owner, newPage }) => {
+  const user = await owner.addMember("Carol");
+  const page = await newPage();
+  let traffic = "";
+  page.on("request", (request) => {
+    traffic += request.url() + request.postData() + atob(request.headers().authorization?.slice(6) ?? "");
+  });
+  page.on("websocket", (socket) =>
+    socket.on("framesent", ({ payload }) => {
+      traffic += payload;
+    }),
+  );
+  await page.routeWebSocket(/signer\.localhost/, (socket) => serveSigner(socket, user));
+  await page.exposeFunction("getPublicKey", () => user.pubkey);
+  await page.exposeFunction("signEvent", (template: EventTemplate) => finalizeEvent(template, user.secret));
+  await page.addInitScript("window.nostr = { getPublicKey, signEvent }");
+  await page.goto(user.origin);
+
+  for (const credentials of [
+    nsecEncode(user.secret),
+    `bunker://${user.pubkey}?relay=wss://signer.localhost`,
+  ]) {
+    await button(page, "Key or remote signer").click();
+    await submitDialog(page, "Sign in", { "Secret key or bunker URL": credentials });
+    await expect(page.getByTitle("Account")).toContainText("CarolOnline");
+    await page.getByTitle("Account").click();
+    await page.getByRole("menuitem", { name: "Sign out" }).click();
+    await submitDialog(page, "Sign out");
+  }
+  await button(page, "Browser extension").click();
+  await expect(page.getByTitle("Account")).toContainText("CarolOnline");
+
+  expect(traffic).toContain('["AUTH"');
+  for (const encode of [nsecEncode, bytesToHex]) expect(traffic).not.toContain(encode(user.secret));
+});
+
+test("the operator view rejects a community's owner", async ({ owner, operator, newPage }) => {
+  const page = await openAs(await newPage(), new Client(operator.origin, owner.secret));
+  await expect(page.getByText("Operators only")).toBeVisible();
+});

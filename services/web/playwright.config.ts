@@ -1,0 +1,18 @@
+import { defineConfig } from "@playwright/test";
+
+export default defineConfig({
+  testDir: "e2e",
+  globalSetup: "./e2e/cluster.ts",
+  workers: 1, // one test kills a gateway
+  reporter: "list",
+  timeout: 600_000,
+  expect: { timeout: 30_000 },
+  use: {
+    actionTimeout: 30_000,
+    screenshot: "only-on-failure",
+    locale: "en-US",
+    viewport: { width: 1360, height: 820 },
+    contextOptions: { reducedMotion: "reduce" },
+    launchOptions: { executablePath: process.env.CHROMIUM, args: ["--disable-gpu", "--disable-quic"] },
+  },
+});

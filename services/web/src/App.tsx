@@ -1,0 +1,23 @@
+import { lazy } from "react";
+import { useRoute } from "wouter";
+import { Join } from "./account/Join";
+import { SignIn } from "./account/SignIn";
+import { useSession } from "./relay/session";
+import { type Community, useCommunity } from "./state/community";
+import { Async } from "./ui/states";
+import { Workspace } from "./workspace/Workspace";
+
+const Operator = lazy(() => import("./operator/Operator"));
+
+export function App() {
+  return <Async result={useCommunity()}>{(community) => <Screen community={community} />}</Async>;
+}
+
+function Screen({ community }: { community: Community | null }) {
+  const signedIn = useSession((session) => Boolean(session.pubkey));
+  const [invited, invite] = useRoute("/invite/:code");
+  if (!signedIn) return <SignIn community={community} invited={invited} />;
+  if (!community) return <Operator />;
+  if (invite) return <Join code={invite.code} />;
+  return <Workspace relayKey={community.self ?? ""} />;
+}

@@ -1,0 +1,61 @@
+import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
+import { ChevronsUpDown, KeyRound, LogOut, SunMoon, UserPen } from "lucide-react";
+import type { PropsWithChildren } from "react";
+import { signOut, useSession } from "../relay/session";
+import { openDialog, openForm } from "../ui/actions";
+import { KeyBackup } from "./KeyBackup";
+
+export function confirmSignOut() {
+  const { credentials } = useSession.getState();
+  openForm({
+    title: "Sign out?",
+    body: (
+      <>
+        Your credentials, drafts and unsent messages will be erased from this browser.
+        {credentials?.type === "key" && <KeyBackup secret={credentials.secret} />}
+      </>
+    ),
+    submit: "Sign out",
+    destructive: true,
+    onSubmit: signOut,
+  });
+}
+
+/** The menu at the bottom of the sidebar. children is the content of its button. */
+export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onEditProfile?(): void }>) {
+  const { credentials } = useSession();
+  const { setColorScheme } = useMantineColorScheme();
+  const otherScheme = useComputedColorScheme() === "dark" ? "light" : "dark";
+  return (
+    <Menu position="top" width="target">
+      <Menu.Target>
+        <UnstyledButton className="nav-item" title="Account">
+          {children}
+          <ChevronsUpDown />
+        </UnstyledButton>
+      </Menu.Target>
+      <Menu.Dropdown>
+        {onEditProfile && (
+          <Menu.Item leftSection={<UserPen />} onClick={onEditProfile}>
+            Edit profile
+          </Menu.Item>
+        )}
+        {credentials?.type === "key" && (
+          <Menu.Item
+            leftSection={<KeyRound />}
+            onClick={() => openDialog("Back up your key", <KeyBackup secret={credentials.secret} />)}
+          >
+            Back up key
+          </Menu.Item>
+        )}
+        <Menu.Item leftSection={<SunMoon />} onClick={() => setColorScheme(otherScheme)}>
+          Use {otherScheme} theme
+        </Menu.Item>
+        <Menu.Divider />
+        <Menu.Item leftSection={<LogOut />} onClick={confirmSignOut}>
+          Sign out
+        </Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}

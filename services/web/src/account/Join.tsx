@@ -1,0 +1,70 @@
+import { Anchor, Checkbox, ScrollArea } from "@mantine/core";
+import useSWRImmutable from "swr/immutable";
+import { Link } from "wouter";
+import { api, getPublic, relayUrl, request } from "../relay/http";
+import { useCommunityName } from "../state/community";
+import { Form } from "../ui/actions";
+import { Heading, Welcome } from "../ui/layout";
+import { Markdown } from "../ui/Markdown";
+import { Async } from "../ui/states";
+
+interface Policy {
+  terms_markdown: string;
+  privacy_markdown: string;
+  age_attestation_required: boolean;
+  version: string;
+}
+
+async function acceptPolicy(code: string, policy: Policy): Promise<string> {
+  const body = JSON.stringify({
+    code,
+    policy_version: policy.version,
+    age_confirmed: policy.age_attestation_required,
+  });
+  const response = await request("api/invites/accept-policy", { method: "POST", body });
+  return (await response.json()).receipt;
+}
+
+async function join(code: string, policy?: Policy) {
+  await api("POST", "api/invites/claim", {
+    code,
+    policy_receipt: policy && (await acceptPolicy(code, policy)),
+  });
+  location.replace(relayUrl()); // also discards any connection that was made as a non-member
+}
+
+/** Shows the join policy and claims an invite. */
+export function Join({ code }: { code: string }) {
+  const result = useSWRImmutable("api/join-policy", getPublic<{ policy?: Policy }>);
+  return (
+    <Welcome title={`Join ${useCommunityName()}`} subtitle="Accept the invite to start chatting.">
+      <Async result={result}>
+        {({ policy }) => (
+          <Form submit="Accept invite" onSubmit={() => join(code, policy)}>
+            <PolicyText title="Terms of use" text={policy?.terms_markdown} />
+            <PolicyText title="Privacy policy" text={policy?.privacy_markdown} />
+            {(policy?.terms_markdown || policy?.privacy_markdown) && (
+              <Checkbox required label="I accept these terms" />
+            )}
+            {policy?.age_attestation_required && (
+              <Checkbox required label="I meet the minimum age requirement" />
+            )}
+          </Form>
+        )}
+      </Async>
+      <Anchor component={Link} to="/" size="sm" ta="center">
+        Not now
+      </Anchor>
+    </Welcome>
+  );
+}
+
+function PolicyText({ title, text }: { title: string; text?: string }) {
+  if (!text) return null;
+  return (
+    <ScrollArea.Autosize className="card" mah={200} type="auto" viewportProps={{ tabIndex: 0 }}>
+      <Heading>{title}</Heading>
+      <Markdown text={text} />
+    </ScrollArea.Autosize>
+  );
+}

@@ -1,0 +1,83 @@
+import { Button, Checkbox, Divider, TextInput } from "@mantine/core";
+import { KeyRound, Puzzle } from "lucide-react";
+import { generateSecretKey } from "nostr-tools/pure";
+import { bytesToHex } from "nostr-tools/utils";
+import { useState } from "react";
+import { parseCredentials, signIn } from "../relay/session";
+import { type Community, useCommunityName } from "../state/community";
+import { ActionButton, Form, openForm } from "../ui/actions";
+import { Welcome } from "../ui/layout";
+import { KeyBackup } from "./KeyBackup";
+
+/** The sign-in screen. community is null on an operator host, where new keys are useless. */
+export function SignIn({ community, invited }: { community: Community | null; invited: boolean }) {
+  const communityName = useCommunityName();
+  const [account, setAccount] = useState<{ name: string; secret: string }>();
+  if (!community) {
+    return (
+      <Welcome title="Apiary operator" subtitle="Sign in with one of this relay's operator keys.">
+        <ExistingAccount />
+      </Welcome>
+    );
+  }
+  if (account) {
+    return (
+      <Welcome title="Back up your key" subtitle="It takes the place of a password.">
+        <Form
+          submit="Continue"
+          onSubmit={() => signIn({ type: "key", secret: account.secret }, account.name)}
+        >
+          <KeyBackup secret={account.secret} />
+          <Checkbox required label="I have saved my key" />
+        </Form>
+      </Welcome>
+    );
+  }
+  return (
+    <Welcome
+      title={`${invited ? "You're invited to" : "Welcome to"} ${communityName}`}
+      subtitle={community.description || "A workspace for your team and its agents."}
+    >
+      <Form
+        submit="Create account"
+        onSubmit={(field) => setAccount({ name: field("name"), secret: bytesToHex(generateSecretKey()) })}
+      >
+        <TextInput name="name" label="Your name" autoComplete="name" maxLength={80} required autoFocus />
+      </Form>
+      <Divider label="or sign in with" />
+      <ExistingAccount />
+    </Welcome>
+  );
+}
+
+function openCredentials() {
+  openForm({
+    title: "Sign in",
+    body: (
+      <TextInput
+        name="credentials"
+        type="password"
+        label="Secret key or bunker URL"
+        description="A key stays in this browser and is never sent to the relay."
+        placeholder="nsec1… or bunker://…"
+        required
+        data-autofocus
+      />
+    ),
+    submit: "Sign in",
+    onSubmit: (field) => signIn(parseCredentials(field("credentials"))),
+  });
+}
+
+function ExistingAccount() {
+  return (
+    <>
+      <ActionButton size="sm" leftSection={<Puzzle />} action={() => signIn({ type: "extension" })}>
+        Browser extension
+      </ActionButton>
+      <Button variant="default" mt={-6} leftSection={<KeyRound />} onClick={openCredentials}>
+        Key or remote signer
+      </Button>
+    </>
+  );
+}

@@ -1,0 +1,78 @@
+import { FileInput, Group, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import { npubEncode } from "nostr-tools/nip19";
+import { navigate } from "wouter/use-hash-location";
+import { Kind } from "../relay/events";
+import { upload } from "../relay/media";
+import { me } from "../relay/session";
+import { changeChannel, channelPath } from "../state/channels";
+import { saveProfile, usePeople, useProfile } from "../state/people";
+import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
+import { humanize } from "../ui/format";
+import { Avatar } from "../ui/people";
+
+export function openEditProfile() {
+  const profile = usePeople.getState().profiles[me()];
+  let file: File | null = null;
+  openForm({
+    title: "Edit profile",
+    body: (
+      <>
+        <TextInput
+          name="name"
+          label="Name"
+          defaultValue={profile?.name}
+          maxLength={80}
+          required
+          data-autofocus
+        />
+        <Textarea name="about" label="About" defaultValue={profile?.about} />
+        <FileInput
+          label="Picture"
+          placeholder="Choose an image"
+          accept="image/png,image/jpeg"
+          onChange={(chosen) => {
+            file = chosen;
+          }}
+        />
+      </>
+    ),
+    submit: "Save",
+    onSubmit: async (field) => {
+      const picture = file && { picture: (await upload(file)).url };
+      await saveProfile({ name: field("name"), about: field("about"), ...picture });
+    },
+  });
+}
+
+export const openProfile = (pubkey: string) => openDialog("Profile", <ProfileCard pubkey={pubkey} />);
+
+function ProfileCard({ pubkey }: { pubkey: string }) {
+  const { name, about } = useProfile(pubkey);
+  const { roles, online, relayKey } = usePeople();
+  const status = `${humanize(roles[pubkey] ?? "guest")} · ${online[pubkey] ? "Online" : "Offline"}`;
+  const openConversation = async () => {
+    navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
+    modals.closeAll();
+  };
+  return (
+    <Stack>
+      <Group wrap="nowrap">
+        <Avatar pubkey={pubkey} size={64} />
+        <div>
+          <Text size="lg" fw={650}>
+            {name}
+          </Text>
+          <Text c="dimmed">{pubkey === relayKey ? "Posts on behalf of workflows" : status}</Text>
+        </div>
+      </Group>
+      {about && <Text>{about}</Text>}
+      <CopyField label="Public key" value={npubEncode(pubkey)} />
+      {pubkey !== me() && pubkey !== relayKey && (
+        <ActionButton size="sm" variant="filled" action={openConversation}>
+          Send a message
+        </ActionButton>
+      )}
+    </Stack>
+  );
+}

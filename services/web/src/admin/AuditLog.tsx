@@ -1,0 +1,175 @@
+import { Button, Code, Group, NativeSelect, SimpleGrid, Text, TextInput } from "@mantine/core";
+import { Braces, ScrollText } from "lucide-react";
+import { type ChangeEvent, useState } from "react";
+import useSWR from "swr";
+import useSWRImmutable from "swr/immutable";
+import { ChannelLabel } from "../chat/ChannelLabel";
+import { get } from "../relay/http";
+import { useChannels } from "../state/channels";
+import { useDirectory } from "../state/people";
+import { IconButton, openDialog } from "../ui/actions";
+import { describeError, formatDateTime, humanize } from "../ui/format";
+import { DataTable, Page } from "../ui/layout";
+import { Name, Person } from "../ui/people";
+import { Async, Empty, Status } from "../ui/states";
+import { type Entry, verifyEntries } from "./verifyAudit";
+
+/** The filter offers these actions, and any others that are on the current page. */
+const commonActions = [
+  "approval.denied",
+  "approval.granted",
+  "auth.denied",
+  "auth.failed",
+  "blob.uploaded",
+  "channel.created",
+  "channel.deleted",
+  "community.updated",
+  "event.banned",
+  "event.deleted",
+  "invite.claimed",
+  "invite.created",
+  "member.removed",
+  "member.role_changed",
+  "report.resolved",
+  "user.banned",
+  "user.timed_out",
+  "workflow.saved",
+];
+
+/** since and until are local dates, and both are inclusive. */
+const noFilters = { action: "", actor: "", channel: "", since: "", until: "" };
+type Filters = typeof noFilters;
+
+function entriesPath(filters: Filters, cursor?: number): string {
+  const params = {
+    ...filters,
+    since: filters.since && new Date(`${filters.since}T00:00`).toJSON(),
+    until: filters.until && new Date(`${filters.until}T24:00`).toJSON(),
+    cursor: String(cursor ?? ""),
+  };
+  const query = [["order", "desc"], ["limit", "25"], ...Object.entries(params).filter(([, value]) => value)];
+  return `audit/entries?${new URLSearchParams(query)}`;
+}
+
+export function AuditLog() {
+  const [filters, setFilters] = useState(noFilters);
+  const [cursors, setCursors] = useState<number[]>([]);
+  const result = useSWR(
+    entriesPath(filters, cursors.at(-1)),
+    get<{ entries: Entry[]; next: number | null }>,
+    { refreshInterval: 5000 },
+  );
+  const next = result.data?.next;
+  const applyFilters = (changed: Filters) => {
+    setFilters(changed);
+    setCursors([]);
+  };
+  return (
+    <Page title="Audit log">
+      <FilterBar filters={filters} entries={result.data?.entries ?? []} onChange={applyFilters} />
+      <Async result={result}>{({ entries }) => <Entries entries={entries} />}</Async>
+      <Group justify="end" gap="xs">
+        {cursors.length > 0 && (
+          <Button variant="default" onClick={() => setCursors(cursors.slice(0, -1))}>
+            Newer
+          </Button>
+        )}
+        {typeof next === "number" && (
+          <Button variant="default" onClick={() => setCursors([...cursors, next])}>
+            Older
+          </Button>
+        )}
+      </Group>
+    </Page>
+  );
+}
+
+interface FilterBarProps {
+  filters: Filters;
+  entries: Entry[];
+  onChange(filters: Filters): void;
+}
+
+function FilterBar({ filters, entries, onChange }: FilterBarProps) {
+  const all = { value: "", label: "All" };
+  const names = new Set(["", filters.action, ...commonActions, ...entries.map(({ action }) => action)]);
+  const actions = [...names].sort().map((value) => (value ? { value, label: humanize(value) } : all));
+  const actors = useDirectory().map(({ pubkey, name }) => ({ value: pubkey, label: name }));
+  const channels = (useChannels().data ?? [])
+    .filter(({ type }) => type !== "direct")
+    .map(({ id, name }) => ({ value: id, label: name }));
+  const bind = (name: keyof Filters) => ({
+    value: filters[name],
+    onChange: (event: ChangeEvent<HTMLInputElement | HTMLSelectElement>) =>
+      onChange({ ...filters, [name]: event.target.value }),
+  });
+  return (
+    <SimpleGrid cols={{ base: 2, md: 5 }} spacing="xs">
+      <NativeSelect label="Action" data={actions} {...bind("action")} />
+      <NativeSelect label="Actor" data={[all, ...actors]} {...bind("actor")} />
+      <TextInput label="From" type="date" {...bind("since")} />
+      <TextInput label="To" type="date" {...bind("until")} />
+      <NativeSelect label="Channel" data={[all, ...channels]} {...bind("channel")} />
+    </SimpleGrid>
+  );
+}
+
+const openEntry = (entry: Entry) =>
+  openDialog(`Entry ${entry.seq}`, <Code block>{JSON.stringify(entry, null, 2)}</Code>);
+
+function Entries({ entries }: { entries: Entry[] }) {
+  if (entries.length === 0)
+    return (
+      <Empty icon={ScrollText} title="No matching entries">
+        Try different filters.
+      </Empty>
+    );
+  return (
+    <>
+      <Verification entries={entries} />
+      <DataTable
+        rows={entries}
+        rowKey={({ seq }) => seq}
+        columns={{
+          Action: ({ action }) => humanize(action),
+          Actor: ({ actor }) => (actor ? <Person pubkey={actor} /> : <Text c="dimmed">System</Text>),
+          Target: (entry) => <Target {...entry} />,
+          Time: ({ time }) => <Text c="dimmed">{formatDateTime(time)}</Text>,
+          Details: (entry) => (
+            <IconButton icon={Braces} label={`Show entry ${entry.seq}`} onClick={() => openEntry(entry)} />
+          ),
+        }}
+      />
+    </>
+  );
+}
+
+function Target({ object_type: type = "", object_id: id = "", channel, details }: Entry) {
+  if (!type) return <Text c="dimmed">{details?.transport && `via ${details.transport}`}</Text>;
+  if (type === "channel") return <ChannelLabel id={id} />;
+  return (
+    <>
+      {type === "pubkey" ? <Name pubkey={id} /> : humanize(details?.kind ? `kind ${details.kind}` : type)}
+      {channel && (
+        <Text span c="dimmed">
+          {" "}
+          in <ChannelLabel id={channel} />
+        </Text>
+      )}
+    </>
+  );
+}
+
+function Verification({ entries }: { entries: Entry[] }) {
+  const { data, error } = useSWRImmutable(entries, verifyEntries);
+  return (
+    <Group gap="xs" role="status" wrap="nowrap" mih={22}>
+      {data ? (
+        <Status tone={data.valid ? "good" : "bad"}>{data.valid ? "Verified" : "Verification failed"}</Status>
+      ) : (
+        <Status>{error ? "Not checked" : "Checking…"}</Status>
+      )}
+      <Text c="dimmed">{error ? describeError(error) : data?.summary}</Text>
+    </Group>
+  );
+}

@@ -1,0 +1,195 @@
+import { Button, Group, SegmentedControl, Stack, Text, TextInput } from "@mantine/core";
+import { ShieldCheck } from "lucide-react";
+import { useState } from "react";
+import useSWR from "swr";
+import { ChannelLabel } from "../chat/ChannelLabel";
+import { MessageBody } from "../chat/Message";
+import { type Event, isHex32, Kind, oldestFirst, tagValue } from "../relay/events";
+import { get, query } from "../relay/http";
+import { publish } from "../relay/socket";
+import { removeMessage } from "../state/messages";
+import { ActionButton, openForm } from "../ui/actions";
+import { formatDateTime, humanize } from "../ui/format";
+import { DataTable, Page } from "../ui/layout";
+import { Name, Person } from "../ui/people";
+import { Async, Empty, Status } from "../ui/states";
+
+interface Report {
+  id: string;
+  reporter_pubkey: string;
+  target_kind: "event" | "pubkey" | "blob";
+  target: string;
+  channel_id: string | null;
+  report_type: string;
+  note: string | null;
+  status: string;
+  action?: string;
+  resolved_by: string | null;
+  created_at: string;
+}
+
+/** A report with the reported message and its latest edit, if the moderator can read them. */
+interface Case extends Report {
+  message?: Event;
+  edit?: Event;
+}
+
+const actionLabels = { delete: "Delete content", timeout: "Time out for a day", ban: "Ban author" };
+
+export function Moderation() {
+  const [tab, setTab] = useState("Open reports");
+  return (
+    <Page title="Moderation">
+      <Group>
+        <SegmentedControl
+          aria-label="View"
+          data={["Open reports", "All reports", "Restricted"]}
+          value={tab}
+          onChange={setTab}
+        />
+      </Group>
+      {tab === "Restricted" ? <Restrictions /> : <Reports status={tab === "Open reports" ? "open" : ""} />}
+    </Page>
+  );
+}
+
+async function fetchCases(path: string): Promise<Case[]> {
+  const reports = await get<Report[]>(path);
+  const ids = reports.map(({ target }) => target).filter(isHex32);
+  const events =
+    ids.length > 0 ? (await query({ ids }, { kinds: [Kind.Edit], "#e": ids })).sort(oldestFirst) : [];
+  return reports.map((report) => ({
+    ...report,
+    message: events.find(({ id }) => id === report.target),
+    edit: events.findLast((event) => event.kind === Kind.Edit && tagValue(event, "e") === report.target),
+  }));
+}
+
+function Reports({ status }: { status: string }) {
+  const result = useSWR(`moderation/reports?status=${status}`, fetchCases, { refreshInterval: 15_000 });
+  if (result.data?.length === 0)
+    return (
+      <Empty icon={ShieldCheck} title="All clear">
+        Messages that members report appear here.
+      </Empty>
+    );
+  return (
+    <Async result={result}>
+      {(cases) =>
+        cases.map((report) => <ReportCard key={report.id} report={report} onChange={result.mutate} />)
+      }
+    </Async>
+  );
+}
+
+function ReportCard({ report, onChange }: { report: Case; onChange(): Promise<unknown> }) {
+  const resolve = async (status: string, action: string, reason = "") => {
+    await publish(Kind.ResolveReport, [
+      ["report", report.id],
+      ["status", status],
+      ["action", action],
+      ["reason", reason],
+    ]);
+    if (action === "delete" && report.message) removeMessage(report.message);
+    await onChange();
+  };
+  const confirm = (action: string, label: string) =>
+    openForm({
+      title: `${label}?`,
+      body: <TextInput name="reason" label="Reason" data-autofocus />,
+      submit: "Confirm",
+      destructive: true,
+      onSubmit: (field) => resolve("resolved", action, field("reason")),
+    });
+  return (
+    <Stack className="card" gap="sm">
+      <Group gap="xs">
+        <Status tone="bad">{humanize(report.report_type)}</Status>
+        <Text>
+          Reported by <Name pubkey={report.reporter_pubkey} />{" "}
+          {report.channel_id && (
+            <>
+              in <ChannelLabel id={report.channel_id} />
+            </>
+          )}
+        </Text>
+        <Text size="xs" c="dimmed">
+          {formatDateTime(report.created_at)}
+        </Text>
+      </Group>
+      {report.note && <Text c="dimmed">“{report.note}”</Text>}
+      <Stack className="card" gap={6} bg="var(--subtle)">
+        <Target {...report} />
+      </Stack>
+      {report.resolved_by && (
+        <Text c="dimmed">
+          {humanize(report.status)} by <Name pubkey={report.resolved_by} /> ({report.action})
+        </Text>
+      )}
+      {["open", "escalated"].includes(report.status) && (
+        <Group gap="xs">
+          {Object.entries(actionLabels).map(([action, label]) => (
+            <Button key={action} size="xs" variant="default" onClick={() => confirm(action, label)}>
+              {label}
+            </Button>
+          ))}
+          <ActionButton action={() => resolve("dismissed", "dismiss")}>Dismiss</ActionButton>
+        </Group>
+      )}
+    </Stack>
+  );
+}
+
+function Target({ target, target_kind, message, edit }: Case) {
+  if (target_kind === "pubkey") return <Person pubkey={target} />;
+  if (target_kind === "blob") return <Text>File {target}</Text>;
+  if (!message)
+    return <Text c="dimmed">The message was deleted, or is in a channel that you cannot read.</Text>;
+  return (
+    <>
+      <Person pubkey={message.pubkey} />
+      <MessageBody event={message} />
+      {edit && <MessageBody event={message} edit={edit} />}
+    </>
+  );
+}
+
+interface Restriction {
+  pubkey: string;
+  banned: boolean;
+  ban_reason: string | null;
+  ban_expires_at: string | null;
+  mute_reason: string | null;
+  muted_until: string | null;
+}
+
+function Restrictions() {
+  const result = useSWR("moderation/restricted?limit=500", get<Restriction[]>);
+  const lift = async ({ banned, pubkey }: Restriction) => {
+    await publish(banned ? Kind.Unban : Kind.LiftTimeout, [["p", pubkey]]);
+    await result.mutate();
+  };
+  if (result.data?.length === 0) return <Empty icon={ShieldCheck} title="No bans or timeouts" />;
+  return (
+    <Async result={result}>
+      {(rows) => (
+        <DataTable
+          rows={rows}
+          rowKey={({ pubkey }) => pubkey}
+          columns={{
+            Name: ({ pubkey }) => <Person pubkey={pubkey} />,
+            Status: ({ banned }) => (
+              <Status tone={banned ? "bad" : "warn"}>{banned ? "Banned" : "Timed out"}</Status>
+            ),
+            Ends: (row) => {
+              const end = row.banned ? row.ban_expires_at : row.muted_until;
+              return end ? formatDateTime(end) : "Never";
+            },
+            Reason: (row) => row.ban_reason ?? row.mute_reason,
+            Actions: (row) => <ActionButton action={() => lift(row)}>Lift</ActionButton>,
+          }}
+        />
+      )}
+    </Async>
+  );
+}

@@ -1,0 +1,91 @@
+// Verifies audit entries in the browser. services/docs/reference/audit.md specifies the formats.
+
+import { ed25519 } from "@noble/curves/ed25519.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { base64 } from "@scure/base";
+import { get } from "../relay/http";
+
+export interface Entry {
+  seq: number;
+  prev: string;
+  hash: string;
+  time: string;
+  action: string;
+  actor?: string;
+  object_type?: string;
+  object_id?: string;
+  channel?: string;
+  details?: Record<string, string>;
+}
+
+interface SignedCheckpoint {
+  checkpoint: string;
+  key: string;
+}
+
+/** Returns the tree that a checkpoint describes, or undefined if its signature is wrong. */
+function openCheckpoint({ checkpoint, key }: SignedCheckpoint) {
+  const [text = "", signatureLine = ""] = checkpoint.split("\n\n");
+  const [, size, root] = text.split("\n");
+  // The key starts with an algorithm byte, and the signature with a four-byte key ID.
+  const publicKey = base64.decode(key.split("+").slice(2).join("+")).slice(1);
+  const signature = base64.decode(signatureLine.split(/\s/)[2] ?? "").slice(4);
+  return ed25519.verify(signature, utf8ToBytes(`${text}\n`), publicKey)
+    ? { size: Number(size), root }
+    : undefined;
+}
+
+/** The log does not use JSON's short escapes for control characters. */
+const longEscapes: Record<string, string> = {
+  b: "\\u0008",
+  t: "\\u0009",
+  n: "\\u000a",
+  f: "\\u000c",
+  r: "\\u000d",
+};
+
+function hasValidHash({ hash, ...fields }: Entry): boolean {
+  const line = JSON.stringify(fields).replace(/\\(.)/g, (sequence, char) => longEscapes[char] ?? sequence);
+  return base64.encode(sha256(utf8ToBytes(`\0${line}`))) === hash;
+}
+
+/** Computes the root of a tree from an inclusion proof (RFC 6962, section 2.1.1). */
+function rootHash(leaf: Uint8Array, index: number, size: number, proof: string[]): Uint8Array {
+  if (size <= 1) return leaf;
+  let split = 1;
+  while (split * 2 < size) split *= 2;
+  const sibling = base64.decode(proof.at(-1) ?? "");
+  const rest = proof.slice(0, -1);
+  const children =
+    index < split
+      ? [rootHash(leaf, index, split, rest), sibling]
+      : [sibling, rootHash(leaf, index - split, size - split, rest)];
+  return sha256(concatBytes(Uint8Array.of(1), ...children));
+}
+
+export interface Verdict {
+  valid: boolean;
+  summary: string;
+}
+
+/** Checks that entries, newest first, belong to the relay's current signed checkpoint. */
+export async function verifyEntries(entries: Entry[]): Promise<Verdict> {
+  const tree = openCheckpoint(await get("audit/checkpoint"));
+  if (!tree) return { valid: false, summary: "The checkpoint's signature is not valid." };
+  const isIncluded = async ({ seq, hash }: Entry) => {
+    if (seq >= tree.size) throw new Error("The newest entries are not in a checkpoint yet.");
+    const { hashes } = await get<{ hashes: string[] }>(`audit/proof?seq=${seq}&size=${tree.size}`);
+    return base64.encode(rootHash(base64.decode(hash), seq, tree.size, hashes)) === tree.root;
+  };
+  for (const [i, entry] of entries.entries()) {
+    const chained = entries[i - 1]?.prev === entry.hash; // a verified successor makes a proof unnecessary
+    if (!hasValidHash(entry) || !(chained || (await isIncluded(entry)))) {
+      return { valid: false, summary: `Entry ${entry.seq} does not match the signed checkpoint.` };
+    }
+  }
+  return {
+    valid: true,
+    summary: "Your browser checked these entries against the relay's signed checkpoint.",
+  };
+}

@@ -1,0 +1,88 @@
+import { Anchor, Group, Stack, Text } from "@mantine/core";
+import { Check, X } from "lucide-react";
+import { Link } from "wouter";
+import { type Event, isHex32, Kind, parseObject, tagValue } from "../relay/events";
+import { publish } from "../relay/socket";
+import { ensureJoined, useChannel } from "../state/channels";
+import { useAnnotations } from "../state/messages";
+import { ActionButton } from "../ui/actions";
+import { formatDateTime } from "../ui/format";
+import { Markdown } from "../ui/Markdown";
+import { Name } from "../ui/people";
+import { Status } from "../ui/states";
+
+/** The content of a kind 46010 event. */
+interface ApprovalRequest {
+  message: string;
+  workflow_id: string;
+  run_id: string;
+  approver_spec: string;
+  expires_at: number;
+}
+
+/** A workflow's approval request, with its outcome or the buttons to decide it. */
+export function ApprovalCard({ request }: { request: Event }) {
+  const details: ApprovalRequest = JSON.parse(request.content);
+  const channel = tagValue(request, "h");
+  const [decision] = useAnnotations(channel, tagValue(request, "d"));
+  const [runEnd] = useAnnotations(channel, details.run_id);
+  const outcome = decision ?? runEnd;
+  return (
+    <Stack className="card" gap="xs" mt={6} maw={480}>
+      <Group justify="space-between">
+        {outcome ? <Outcome event={outcome} /> : <Status tone="warn">Approval needed</Status>}
+        <Anchor component={Link} size="xs" to={`/workflows/${details.workflow_id}/runs/${details.run_id}`}>
+          View run
+        </Anchor>
+      </Group>
+      <Markdown text={details.message} />
+      {!outcome && (
+        <Decision channel={channel} approval={{ ...details, approval_ref: tagValue(request, "d") }} />
+      )}
+    </Stack>
+  );
+}
+
+function Outcome({ event }: { event: Event }) {
+  const { approver, status } = parseObject<{ approver: string; status: string }>(event.content);
+  if (!approver) return <Status>{status === "expired" ? "Expired" : "Canceled"}</Status>;
+  const granted = event.kind === Kind.ApprovalGranted;
+  return (
+    <Status tone={granted ? "good" : "bad"}>
+      {granted ? "Approved" : "Denied"} by <Name pubkey={approver} />
+    </Status>
+  );
+}
+
+export interface Approval {
+  approval_ref: string;
+  /** A public key, "any", or "role:" and a channel role. */
+  approver_spec: string;
+  expires_at: number;
+}
+
+/** The Approve and Deny buttons. The relay checks whether the user may decide. */
+export function Decision({ channel: id, approval }: { channel: string; approval: Approval }) {
+  const channel = useChannel(id);
+  const spec = approval.approver_spec;
+  const decide = async (kind: number) => {
+    await ensureJoined(channel);
+    await publish(kind, [["d", approval.approval_ref]]);
+  };
+  return (
+    <>
+      <Text size="xs" c="dimmed">
+        {isHex32(spec) ? <Name pubkey={spec} /> : `Any channel ${spec.split(":")[1] ?? "member"}`} can decide
+        until {formatDateTime(approval.expires_at)}.
+      </Text>
+      <Group gap="xs">
+        <ActionButton variant="filled" leftSection={<Check />} action={() => decide(Kind.Approve)}>
+          Approve
+        </ActionButton>
+        <ActionButton leftSection={<X />} action={() => decide(Kind.Deny)}>
+          Deny
+        </ActionButton>
+      </Group>
+    </>
+  );
+}

@@ -1,0 +1,17 @@
+import { Hash, Lock } from "lucide-react";
+import { type Channel, useChannel, useChannelName } from "../state/channels";
+import { Avatar } from "../ui/people";
+
+export function ChannelIcon({ channel }: { channel: Channel }) {
+  if (channel.peers[0]) return <Avatar pubkey={channel.peers[0]} size={20} presence />;
+  return channel.type === "open" ? <Hash /> : <Lock />;
+}
+
+/** Returns a channel's name for use in a sentence, such as "#general". */
+export function useChannelLabel(id: string): string {
+  const channel = useChannel(id);
+  const name = useChannelName(channel);
+  return channel && channel.type !== "direct" ? `#${name}` : name;
+}
+
+export const ChannelLabel = ({ id }: { id: string }) => useChannelLabel(id);

@@ -1,0 +1,105 @@
+import { NativeSelect, Textarea } from "@mantine/core";
+import { Flag, MessageSquareReply, Pencil, Trash2 } from "lucide-react";
+import { navigate } from "wouter/use-hash-location";
+import { type Event, Kind, now, tagsNamed, tagValue, threadRoot } from "../relay/events";
+import { me } from "../relay/session";
+import { publish } from "../relay/socket";
+import { type Channel, channelPath } from "../state/channels";
+import { isManager } from "../state/people";
+import { IconButton, openForm, showSuccess } from "../ui/actions";
+import { humanize } from "../ui/format";
+import { ReactionPicker } from "./Reactions";
+
+/** The report types of NIP-56. */
+const reportTypes = ["spam", "profanity", "impersonation", "malware", "nudity", "illegal", "other"];
+
+const referenceTo = (message: Event) => [
+  ["h", tagValue(message, "h")],
+  ["e", message.id],
+];
+
+function openEdit(message: Event, current: Event) {
+  openForm({
+    title: "Edit message",
+    body: (
+      <Textarea
+        name="text"
+        aria-label="Text"
+        defaultValue={current.content}
+        autosize
+        minRows={3}
+        required
+        data-autofocus
+      />
+    ),
+    submit: "Save",
+    onSubmit: (field) => {
+      const tags = [...referenceTo(message), ...tagsNamed(message, "imeta")];
+      return publish(Kind.Edit, tags, field("text"), Math.max(now(), current.created_at + 1));
+    },
+  });
+}
+
+function confirmDelete(message: Event) {
+  openForm({
+    title: "Delete this message?",
+    body: "It will be removed for everyone. This cannot be undone.",
+    submit: "Delete",
+    destructive: true,
+    onSubmit: () =>
+      publish(message.pubkey === me() ? Kind.Deletion : Kind.RemoveMessage, referenceTo(message)),
+  });
+}
+
+function openReport(message: Event) {
+  openForm({
+    title: "Report this message",
+    body: (
+      <>
+        <NativeSelect
+          name="type"
+          label="Reason"
+          data={reportTypes.map((value) => ({ value, label: humanize(value) }))}
+        />
+        <Textarea name="note" label="Note" description="Only admins can read your report." />
+      </>
+    ),
+    submit: "Send report",
+    onSubmit: async (field) => {
+      await publish(
+        Kind.Report,
+        [
+          ["e", message.id, field("type")],
+          ["p", message.pubkey],
+        ],
+        field("note"),
+      );
+      showSuccess("Your report was sent to the admins.");
+    },
+  });
+}
+
+interface ActionsProps {
+  message: Event;
+  edit?: Event;
+  reactions: Event[];
+  channel: Channel;
+  inThread: boolean;
+}
+
+/** The toolbar that appears when a message is hovered, tapped or focused. */
+export function MessageActions({ message, edit, reactions, channel, inThread }: ActionsProps) {
+  const mine = message.pubkey === me();
+  const openThread = () => navigate(channelPath(channel.id, threadRoot(message) ?? message.id));
+  return (
+    <div className="message-actions">
+      <ReactionPicker message={message} reactions={reactions} />
+      {!inThread && <IconButton icon={MessageSquareReply} label="Reply in thread" onClick={openThread} />}
+      {mine && <IconButton icon={Pencil} label="Edit" onClick={() => openEdit(message, edit ?? message)} />}
+      {!mine && <IconButton icon={Flag} label="Report" onClick={() => openReport(message)} />}
+      {(mine || isManager(channel.members[me()])) && (
+        <IconButton icon={Trash2} label="Delete" onClick={() => confirmDelete(message)} />
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,109 @@
+import { Button, Code, Group, Text, TextInput } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { SearchIcon, SearchX } from "lucide-react";
+import useSWRInfinite from "swr/infinite";
+import { Link } from "wouter";
+import { create } from "zustand";
+import { type Event, messageKinds, tagValue, threadRoot } from "../relay/events";
+import { api } from "../relay/http";
+import { channelPath } from "../state/channels";
+import { formatDateTime } from "../ui/format";
+import { Page } from "../ui/layout";
+import { Person } from "../ui/people";
+import { Async, Empty } from "../ui/states";
+import { ChannelLabel } from "./ChannelLabel";
+
+interface Hit {
+  event: Event;
+  snippet: { text: string; match?: boolean }[];
+}
+
+interface ResultPage {
+  hits: Hit[];
+  next_cursor?: string;
+}
+
+/** Outlives the screen, so that going back from a result restores the search. */
+const useSearchText = create(() => "");
+
+export function Search() {
+  const text = useSearchText();
+  const [query] = useDebouncedValue(text.trim(), 250);
+  return (
+    <Page title="Search">
+      <TextInput
+        type="search"
+        size="md"
+        aria-label="Search messages"
+        placeholder="Search messages"
+        leftSection={<SearchIcon />}
+        autoFocus
+        value={text}
+        onChange={(event) => useSearchText.setState(event.target.value)}
+      />
+      {query ? (
+        <Results query={query} />
+      ) : (
+        <Empty icon={SearchIcon} title="Search every channel you can read">
+          Narrow it down with <Code>"a phrase"</Code>, <Code>from:me</Code>, <Code>in:general</Code>,{" "}
+          <Code>has:file</Code> or <Code>after:2026-01-31</Code>.
+        </Empty>
+      )}
+    </Page>
+  );
+}
+
+function Results({ query }: { query: string }) {
+  const result = useSWRInfinite(
+    (_, previous: ResultPage | null) => ({
+      query,
+      prefix: true,
+      kinds: messageKinds,
+      cursor: previous?.next_cursor,
+    }),
+    (request) => api<ResultPage>("POST", "search", request),
+  );
+  const hits = result.data?.flatMap((page) => page.hits) ?? [];
+  const empty = (
+    <Empty icon={SearchX} title="No results">
+      Check the spelling, or try fewer words.
+    </Empty>
+  );
+  return (
+    <>
+      <Async result={result}>
+        {() => (hits.length === 0 ? empty : hits.map((hit) => <Result key={hit.event.id} {...hit} />))}
+      </Async>
+      {result.data?.at(-1)?.next_cursor && (
+        <Button
+          variant="default"
+          loading={result.isValidating}
+          onClick={() => result.setSize(result.size + 1)}
+        >
+          More results
+        </Button>
+      )}
+    </>
+  );
+}
+
+/** Snippets are fragments of Markdown source, which cannot be parsed on their own. */
+const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~/g, "");
+
+function Result({ event, snippet }: Hit) {
+  const channel = tagValue(event, "h");
+  const parts = snippet.map(({ text, match }, i) =>
+    match ? <mark key={i}>{text}</mark> : stripMarkers(text),
+  );
+  return (
+    <Link className="card" to={channelPath(channel, threadRoot(event) ?? event.id)}>
+      <Group gap="xs" mb={6}>
+        <Person pubkey={event.pubkey} />
+        <Text size="xs" c="dimmed">
+          <ChannelLabel id={channel} /> · {formatDateTime(event.created_at)}
+        </Text>
+      </Group>
+      {parts}
+    </Link>
+  );
+}

@@ -1,0 +1,38 @@
+import "@fontsource-variable/inter";
+import "@mantine/core/styles.layer.css";
+import "@mantine/notifications/styles.layer.css";
+import "./ui/ui.css";
+import { MantineProvider } from "@mantine/core";
+import { ModalsProvider } from "@mantine/modals";
+import { Notifications } from "@mantine/notifications";
+import { setNonce } from "get-nonce";
+import { createRoot } from "react-dom/client";
+import { SWRConfig } from "swr";
+import { Router } from "wouter";
+import { useHashLocation } from "wouter/use-hash-location";
+import { App } from "./App";
+import { isTransient } from "./relay/http";
+import { Boundary } from "./ui/states";
+import { cssVariables, styleNonce, theme } from "./ui/theme";
+
+setNonce(styleNonce); // for the scroll lock of dialogs
+
+createRoot(document.getElementById("root") as HTMLElement).render(
+  <MantineProvider
+    theme={theme}
+    cssVariablesResolver={cssVariables}
+    defaultColorScheme="auto"
+    getStyleNonce={() => styleNonce}
+  >
+    <SWRConfig value={{ shouldRetryOnError: isTransient, errorRetryInterval: 1000, dedupingInterval: 500 }}>
+      <Router hook={useHashLocation}>
+        <ModalsProvider>
+          <Notifications position="top-center" />
+          <Boundary>
+            <App />
+          </Boundary>
+        </ModalsProvider>
+      </Router>
+    </SWRConfig>
+  </MantineProvider>,
+);

@@ -1,0 +1,110 @@
+import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
+import { Building2, Plus } from "lucide-react";
+import useSWRInfinite from "swr/infinite";
+import { api, get } from "../relay/http";
+import { openForm } from "../ui/actions";
+import { formatDateTime, formatNumber, humanize } from "../ui/format";
+import { DataTable, Page } from "../ui/layout";
+import { Async, Empty, Status } from "../ui/states";
+
+interface Community {
+  community_id: string;
+  hosts?: string[];
+  name: string;
+  access: string;
+  members: number;
+  created_at: number;
+  archived_at: number | null;
+  deleting: boolean;
+}
+
+interface CommunityPage {
+  communities: Community[];
+  next: string;
+}
+
+const accessOptions = [
+  { value: "closed", label: "Closed: members only" },
+  { value: "open", label: "Open: anyone can sign in" },
+  { value: "public", label: "Public: readable without signing in" },
+];
+
+function openCreate(onCreated: () => unknown) {
+  openForm({
+    title: "New community",
+    body: (
+      <>
+        <TextInput name="name" label="Name" required data-autofocus />
+        <TextInput name="host" label="Host" placeholder="team.example.com" required />
+        <TextInput name="owner" label="Owner's public key" placeholder="npub1…" required />
+        <NativeSelect name="access" label="Access" data={accessOptions} />
+      </>
+    ),
+    submit: "Create community",
+    onSubmit: async (field) => {
+      await api("POST", "operator/communities", {
+        name: field("name"),
+        host: field("host").toLowerCase(),
+        access: field("access"),
+        initial_owner_pubkey: field("owner"),
+        create_only: true,
+      });
+      await onCreated();
+    },
+  });
+}
+
+export function Communities() {
+  const result = useSWRInfinite(
+    (_, previous: CommunityPage | null) => `operator/communities/all?cursor=${previous?.next ?? ""}`,
+    get<CommunityPage>,
+  );
+  const create = (
+    <Button size="xs" leftSection={<Plus />} onClick={() => openCreate(result.mutate)}>
+      New community
+    </Button>
+  );
+  return (
+    <Page title="Communities" actions={create}>
+      <Async result={result}>
+        {(pages) => <List communities={pages.flatMap((page) => page.communities)} />}
+      </Async>
+      {result.data?.at(-1)?.next && (
+        <Button variant="default" onClick={() => result.setSize(result.size + 1)}>
+          Show more
+        </Button>
+      )}
+    </Page>
+  );
+}
+
+function List({ communities }: { communities: Community[] }) {
+  if (communities.length === 0) return <Empty icon={Building2} title="No communities yet" />;
+  return (
+    <DataTable
+      rows={communities}
+      rowKey={(row) => row.community_id}
+      columns={{
+        Community: ({ name, hosts }) => (
+          <>
+            <Text fw={550} maw={320} truncate>
+              {name}
+            </Text>
+            <Text size="xs" c="dimmed">
+              {hosts?.join(", ")}
+            </Text>
+          </>
+        ),
+        Status: ({ deleting, archived_at }) =>
+          deleting || archived_at ? (
+            <Status>{deleting ? "Deleting" : "Archived"}</Status>
+          ) : (
+            <Status tone="good">Active</Status>
+          ),
+        Access: ({ access }) => humanize(access),
+        Members: ({ members }) => formatNumber(members),
+        Created: ({ created_at }) => formatDateTime(created_at),
+      }}
+    />
+  );
+}

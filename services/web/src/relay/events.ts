@@ -1,0 +1,93 @@
+import type { Event } from "nostr-tools/pure";
+
+export type { Event };
+
+/** The event kinds that the app uses. See services/docs/reference/kinds.md. */
+export const Kind = {
+  Profile: 0,
+  Deletion: 5,
+  Reaction: 7,
+  Message: 9,
+  Report: 1984,
+  AddToChannel: 9000,
+  RemoveFromChannel: 9001,
+  EditChannel: 9002,
+  RemoveMessage: 9005,
+  CreateChannel: 9007,
+  JoinChannel: 9021,
+  LeaveChannel: 9022,
+  AddMember: 9030,
+  RemoveMember: 9031,
+  ChangeRole: 9032,
+  Ban: 9040,
+  Unban: 9041,
+  Timeout: 9042,
+  LiftTimeout: 9043,
+  ResolveReport: 9044,
+  Members: 13534,
+  Presence: 20001,
+  Typing: 20002,
+  SocketAuth: 22242,
+  MediaAuth: 24242,
+  HttpAuth: 27235,
+  Workflow: 30620,
+  Channel: 39000,
+  ChannelMembers: 39002,
+  ThreadSummary: 39005,
+  WindowBounds: 39006,
+  ThreadBounds: 39007,
+  RichMessage: 40002,
+  Edit: 40003,
+  OpenConversation: 41010,
+  AddedToChannel: 44100,
+  RemovedFromChannel: 44101,
+  ForumPost: 45001,
+  ForumComment: 45003,
+  RunFailed: 46006,
+  RunCanceled: 46007,
+  ApprovalRequested: 46010,
+  ApprovalGranted: 46011,
+  ApprovalDenied: 46012,
+  TriggerWorkflow: 46020,
+  Approve: 46030,
+  Deny: 46031,
+} as const;
+
+/** Kinds whose content is Markdown. */
+export const messageKinds: number[] = [Kind.Message, Kind.RichMessage, Kind.ForumPost, Kind.ForumComment];
+
+/** Returns the current time in Unix seconds. */
+export const now = () => Math.floor(Date.now() / 1000);
+
+export const tagsNamed = (event: Event, name: string) => event.tags.filter((tag) => tag[0] === name);
+
+export const tagValues = (event: Event, name: string) => tagsNamed(event, name).map((tag) => tag[1] ?? "");
+
+/** Returns the value of the first tag with the name, or "". */
+export const tagValue = (event: Event, name: string) => tagValues(event, name)[0] ?? "";
+
+/** Reports whether text has the form of a public key, event ID or SHA-256 hash. */
+export const isHex32 = (text: string) => /^[0-9a-f]{64}$/.test(text);
+
+/** Returns the ID of the thread that a message replies to (NIP-10), if any. */
+export function threadRoot(event: Event): string | undefined {
+  const marked = (marker: string) => tagsNamed(event, "e").find((tag) => tag[3] === marker)?.[1];
+  return marked("reply") && (marked("root") ?? marked("reply"));
+}
+
+/** An event's position in a timeline. */
+export type Position = Pick<Event, "created_at" | "id">;
+
+/** Sorts in the exact reverse of the relay's order, so that older pages are always prepended. */
+export const oldestFirst = (a: Position, b: Position) =>
+  a.created_at - b.created_at || Number(a.id < b.id) - Number(a.id > b.id);
+
+/** Parses a JSON object. Anything else yields an empty object. Field types are not checked. */
+export function parseObject<T = Record<string, unknown>>(json = ""): Partial<T> {
+  try {
+    const value = JSON.parse(json);
+    return value && typeof value === "object" ? value : {};
+  } catch {
+    return {};
+  }
+}

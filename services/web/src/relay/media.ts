@@ -1,0 +1,75 @@
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
+import useSWRImmutable from "swr/immutable";
+import { type Event, isHex32, Kind, now, tagsNamed } from "./events";
+import { authorization, request } from "./http";
+import { sign } from "./session";
+
+const tokenLifetimeSeconds = 600;
+
+/** The fields of an imeta tag (NIP-92): x is the SHA-256 hash, and m is the media type. */
+export interface Attachment {
+  url: string;
+  x: string;
+  m?: string;
+  size?: string;
+  dim?: string;
+  filename?: string;
+}
+
+export const imetaTag = (file: Attachment) => [
+  "imeta",
+  ...Object.entries(file).map((field) => field.join(" ")),
+];
+
+export function attachmentsOf(event: Event): Attachment[] {
+  return tagsNamed(event, "imeta")
+    .map((tag) => Object.fromEntries(tag.slice(1).map((field) => field.split(/ (.*)/s))))
+    .filter((file) => file.url && isHex32(file.x));
+}
+
+/** Reports whether a media type is an image that cannot contain scripts. */
+export const isRasterImage = (type = "") => /^image\/(png|jpeg|gif|webp|avif)$/.test(type);
+
+async function token(verb: string, ...tags: string[][]) {
+  tags.push(["t", verb], ["server", location.hostname], ["expiration", String(now() + tokenLifetimeSeconds)]);
+  return authorization(await sign(Kind.MediaAuth, tags, `Authorize ${verb}`));
+}
+
+export async function upload(file: File): Promise<Attachment> {
+  const hash = sha256.create();
+  await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }));
+  const headers = { Authorization: await token("upload", ["x", bytesToHex(hash.digest())]) };
+  const {
+    nip94,
+    url,
+    sha256: x,
+  } = await (await request("upload", { method: "PUT", headers, body: file })).json();
+  return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
+}
+
+let downloadToken = { header: Promise.resolve(""), renewAt: 0 };
+
+/** Downloads a blob and returns an object URL for it. */
+async function download(name: string): Promise<string> {
+  if (downloadToken.renewAt <= now()) {
+    downloadToken = { header: token("get"), renewAt: now() + tokenLifetimeSeconds / 2 };
+    downloadToken.header.catch(() => {
+      downloadToken.renewAt = 0;
+    });
+  }
+  const blob = await (await request(name, { headers: { Authorization: await downloadToken.header } })).blob();
+  // An object URL has the app's origin, so HTML and SVG must never keep their type.
+  return URL.createObjectURL(
+    isRasterImage(blob.type) ? blob : new Blob([blob], { type: "application/octet-stream" }),
+  );
+}
+
+/** Loads an image by its blob name. A plain img element could not authenticate. */
+export const useImage = (name?: string) => useSWRImmutable(name, download);
+
+export async function saveFile(file: Attachment) {
+  const href = await download(file.x);
+  Object.assign(document.createElement("a"), { href, download: file.filename ?? file.x }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}

@@ -1,0 +1,204 @@
+// The app's WebSocket. The nostr-tools relay client is not used because it cannot resume by cursor.
+
+import type { Filter } from "nostr-tools/filter";
+import { create } from "zustand";
+import { type Event, Kind, parseObject } from "./events";
+import { nonceTag, query, relayUrl } from "./http";
+import { sign } from "./session";
+
+const acknowledgeTimeoutMs = 20_000;
+/** The relay sends a cursor every 30 seconds, so a longer silence means that the link is dead. */
+const idleTimeoutMs = 75_000;
+
+interface Connection {
+  status: "connecting" | "online" | "offline" | "denied";
+  /** Why access was denied. */
+  reason?: string;
+}
+
+export const useConnection = create<Connection>(() => ({ status: "connecting" }));
+
+export const isOnline = () => useConnection.getState().status === "online";
+
+/** Calls listener after each successful authentication. */
+export const onOnline = (listener: () => void) => useConnection.subscribe(() => isOnline() && listener());
+
+/** A refusal that resending the same event will not change. */
+export class Rejection extends Error {}
+
+interface Subscription {
+  filters: Filter[];
+  /** Receives each event at least once. */
+  onEvent(event: Event): void;
+  /** Called when the cursor has expired, so events were missed. The subscription then starts over. */
+  onGap?(): void;
+  /** Called after the stored events, but not after a successful resume. */
+  onStart?(): void;
+  /** Called when the relay refuses or revokes the subscription. */
+  onRevoked?(): void;
+}
+
+type Frame =
+  | ["AUTH", challenge: string]
+  | ["OK", eventId: string, accepted: boolean, message: string]
+  | ["EVENT", subscription: string, event: Event]
+  | ["CURSOR" | "CLOSED", subscription: string, text: string];
+
+const url = relayUrl().replace(/^http/, "ws");
+const subscriptions = new Map<string, Subscription & { cursor: string }>();
+const awaitingOk = new Map<string, (accepted: boolean, message: string) => void>();
+let socket: WebSocket | undefined;
+let timer: number | undefined; // the idle timeout while connected, and the backoff otherwise
+let failures = 0;
+let lastId = 0;
+
+const isRetryable = (message: string) => /^(error|rate-limited):/.test(message);
+
+function send(...frame: unknown[]) {
+  if (socket?.readyState === WebSocket.OPEN) socket.send(JSON.stringify(frame));
+}
+
+function schedule(action: () => void, delayMs: number) {
+  clearTimeout(timer);
+  timer = window.setTimeout(action, delayMs);
+}
+
+/** Opens the connection and keeps it open until access is denied. */
+export function connect() {
+  if (socket) return;
+  socket = new WebSocket(url);
+  socket.onclose = reconnect;
+  socket.onmessage = ({ data }) => {
+    schedule(reconnect, idleTimeoutMs);
+    receive(JSON.parse(data));
+  };
+  schedule(reconnect, acknowledgeTimeoutMs);
+}
+
+function disconnect(state: Connection) {
+  clearTimeout(timer);
+  if (socket) socket.onclose = socket.onmessage = null;
+  socket?.close();
+  socket = undefined;
+  useConnection.setState(state);
+  for (const finish of awaitingOk.values()) finish(false, "error: the connection was lost");
+}
+
+function reconnect() {
+  disconnect({ status: "offline" });
+  schedule(connect, Math.min(500 * 2 ** failures++, 10_000) * (0.5 + Math.random() / 2));
+}
+
+addEventListener("offline", () => socket && reconnect());
+addEventListener("online", () => useConnection.getState().status === "offline" && connect());
+
+async function authenticate(challenge: string) {
+  const challenged = socket;
+  try {
+    const event = await sign(Kind.SocketAuth, [
+      ["relay", url],
+      ["challenge", challenge],
+    ]);
+    if (socket !== challenged) return;
+    await exchange("AUTH", event);
+    failures = 0;
+    useConnection.setState({ status: "online" });
+    for (const id of subscriptions.keys()) sendRequest(id);
+  } catch (error) {
+    if (error instanceof Rejection) disconnect({ status: "denied", reason: error.message });
+    else if (socket === challenged) reconnect();
+  }
+}
+
+function receive(frame: Frame) {
+  const subscription = subscriptions.get(frame[1]);
+  switch (frame[0]) {
+    case "AUTH":
+      void authenticate(frame[1]);
+      break;
+    case "OK":
+      awaitingOk.get(frame[1])?.(frame[2], frame[3]);
+      break;
+    case "EVENT":
+      subscription?.onEvent(frame[2]);
+      break;
+    case "CURSOR":
+      if (subscription?.cursor === "") subscription.onStart?.();
+      if (subscription) subscription.cursor = frame[2];
+      break;
+    case "CLOSED":
+      handleClosed(frame[1], frame[2]);
+  }
+}
+
+function handleClosed(id: string, reason: string) {
+  const subscription = subscriptions.get(id);
+  if (!subscription) return;
+  if (isRetryable(reason)) {
+    setTimeout(() => sendRequest(id), 1000 + Math.random() * 2000);
+  } else if (subscription.cursor && reason.startsWith("invalid:")) {
+    subscription.cursor = "";
+    subscription.onGap?.();
+    sendRequest(id);
+  } else {
+    subscriptions.delete(id);
+    subscription.onRevoked?.();
+  }
+}
+
+function sendRequest(id: string) {
+  const subscription = subscriptions.get(id);
+  if (!subscription || !isOnline()) return;
+  const [first, ...rest] = subscription.filters;
+  send("REQ", id, { ...first, cursor: subscription.cursor }, ...rest);
+}
+
+/** Opens a subscription that survives reconnects, and returns a function that closes it. */
+export function subscribe(subscription: Subscription) {
+  const id = String(++lastId);
+  subscriptions.set(id, { ...subscription, cursor: "" });
+  sendRequest(id);
+  return () => subscriptions.delete(id) && send("CLOSE", id);
+}
+
+/** Like query, but prefers the socket, where a request needs no signature and adds no audit entry. */
+export function queryStored(...filters: Filter[]): Promise<Event[]> {
+  if (!isOnline()) return query(...filters);
+  return new Promise((resolve) => {
+    const events = new Map<string, Event>();
+    const close = subscribe({
+      filters,
+      onEvent: (event) => events.set(event.id, event),
+      onStart: () => {
+        close();
+        resolve([...events.values()]);
+      },
+      onRevoked: () => resolve(query(...filters)),
+    });
+  });
+}
+
+function exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const timeout = setTimeout(reconnect, acknowledgeTimeoutMs);
+    awaitingOk.set(event.id, (accepted, message) => {
+      clearTimeout(timeout);
+      awaitingOk.delete(event.id);
+      if (accepted) resolve(message);
+      else reject(isRetryable(message) ? new Error(message) : new Rejection(message));
+    });
+    send(label, event);
+  });
+}
+
+/** Sends a signed event. After any error except a Rejection, the relay may still have stored it. */
+export async function submit(event: Event): Promise<string> {
+  if (!isOnline()) throw new Error("You are offline. Try again when the connection is back.");
+  return exchange("EVENT", event);
+}
+
+/** Signs and sends an event. It returns the JSON response if the event is a command that has one. */
+export async function publish(kind: number, tags: string[][], content = "", createdAt?: number) {
+  const message = await submit(await sign(kind, [...tags, nonceTag()], content, createdAt));
+  return parseObject<Record<string, string>>(message.replace(/^response:/, ""));
+}

@@ -1,0 +1,23 @@
+import useSWR from "swr";
+import { getPublic, HttpError } from "../relay/http";
+
+/** Part of the NIP-11 document. self is the relay's public key. */
+export interface Community {
+  name?: string;
+  description?: string;
+  self?: string;
+}
+
+async function fetchCommunity(path: string) {
+  try {
+    return await getPublic<Community>(path);
+  } catch (error) {
+    if (error instanceof HttpError && error.status === 404) return null;
+    throw error;
+  }
+}
+
+/** Loads this host's community. The data is null on an operator host. */
+export const useCommunity = () => useSWR("info", fetchCommunity, { revalidateIfStale: false });
+
+export const useCommunityName = () => useCommunity().data?.name || location.hostname;

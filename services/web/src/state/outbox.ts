@@ -1,0 +1,81 @@
+// Messages stay in local storage until the relay acknowledges them. Resending a signed event is
+// idempotent, so a lost acknowledgment or a second tab cannot create a duplicate.
+
+import { create } from "zustand";
+import { type Event, Kind, now, oldestFirst, tagValue } from "../relay/events";
+import { nonceTag } from "../relay/http";
+import { sign } from "../relay/session";
+import { isOnline, onOnline, Rejection, submit } from "../relay/socket";
+import { addEvents, feedOf } from "./messages";
+
+const keyPrefix = "outbox:";
+const retryDelayMs = 2000;
+const maxLeadSeconds = 60;
+
+interface Outbox {
+  events: Event[];
+  /** The reasons why events were rejected, by event ID. */
+  errors: Record<string, string>;
+}
+
+function storedEvents(): Event[] {
+  return Object.entries(localStorage)
+    .filter(([key]) => key.startsWith(keyPrefix))
+    .map(([, json]) => JSON.parse(json))
+    .sort(oldestFirst);
+}
+
+export const useOutbox = create<Outbox>(() => ({ events: storedEvents(), errors: {} }));
+
+export function discard(event: Event) {
+  localStorage.removeItem(keyPrefix + event.id);
+  useOutbox.setState({ events: storedEvents() });
+}
+
+let sending = false;
+
+async function sendNext() {
+  const { events, errors } = useOutbox.getState();
+  const event = events.find(({ id }) => !errors[id]);
+  if (!event || sending || !isOnline()) return;
+  sending = true;
+  try {
+    await submit(event);
+    addEvents(tagValue(event, "h"), [event]);
+    discard(event);
+  } catch (error) {
+    if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error.message } });
+    else await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
+  }
+  sending = false;
+  void sendNext();
+}
+
+onOnline(sendNext);
+
+/** Timestamps are in whole seconds, so a quick response must be dated ahead to keep its order. */
+function nextTimestamp(channel: string): number {
+  const recent = [...feedOf(channel).timeline.rows.slice(-10), ...useOutbox.getState().events];
+  const candidates = recent.map((event) => event.created_at + 1);
+  return Math.max(now(), ...candidates.filter((time) => time <= now() + maxLeadSeconds));
+}
+
+/** Signs a message and queues it for delivery. */
+export async function sendMessage(channel: string, content: string, tags: string[][]) {
+  const event = await sign(
+    Kind.Message,
+    [["h", channel], ...tags, nonceTag()],
+    content,
+    nextTimestamp(channel),
+  );
+  localStorage.setItem(keyPrefix + event.id, JSON.stringify(event));
+  useOutbox.setState({ events: storedEvents() });
+  void sendNext();
+}
+
+/** Replaces a rejected message with a copy that has the current time. */
+export async function resend(event: Event) {
+  const tags = event.tags.filter(([name]) => name !== "h" && name !== "nonce");
+  await sendMessage(tagValue(event, "h"), event.content, tags);
+  discard(event);
+}

@@ -1,0 +1,120 @@
+import { ActionIcon, Button, type ButtonProps, CopyButton, Stack, Text, TextInput } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import { notifications } from "@mantine/notifications";
+import { Check, Copy, type LucideIcon } from "lucide-react";
+import { type ComponentProps, type PropsWithChildren, type ReactNode, useState } from "react";
+import { describeError } from "./format";
+
+export const showError = (error: unknown) =>
+  void notifications.show({ color: "red", title: describeError(error), message: "" });
+
+export const showSuccess = (title: string) => void notifications.show({ color: "green", title, message: "" });
+
+export function IconButton({
+  icon: Icon,
+  label,
+  ...props
+}: { icon: LucideIcon; label: string } & ComponentProps<"button">) {
+  return (
+    <ActionIcon aria-label={label} title={label} c="dimmed" {...props}>
+      <Icon />
+    </ActionIcon>
+  );
+}
+
+/** A button that shows progress while its action runs, and reports failures. */
+export function ActionButton({ action, ...props }: ButtonProps & { action(): Promise<unknown> }) {
+  const [busy, setBusy] = useState(false);
+  const run = async () => {
+    setBusy(true);
+    await action().catch(showError);
+    setBusy(false);
+  };
+  return <Button size="xs" variant="default" loading={busy} onClick={run} {...props} />;
+}
+
+/** Returns the trimmed value of the form field with the name. */
+export type Fields = (name: string) => string;
+
+interface FormProps extends PropsWithChildren {
+  /** The label of the submit button. */
+  submit: string;
+  button?: ButtonProps;
+  onSubmit(field: Fields): unknown;
+}
+
+/** A form of uncontrolled inputs. It shows the error if onSubmit fails. */
+export function Form({ submit, button, onSubmit, children }: FormProps) {
+  const [state, setState] = useState<{ busy?: boolean; error?: string }>({});
+  const run = async (data: FormData) => {
+    setState({ busy: true });
+    try {
+      await onSubmit((name) => String(data.get(name) ?? "").trim());
+      setState({});
+    } catch (error) {
+      setState({ error: describeError(error) });
+    }
+  };
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        void run(new FormData(event.currentTarget));
+      }}
+    >
+      <Stack>
+        {children}
+        {state.error && (
+          <Text role="alert" data-tone="bad">
+            {state.error}
+          </Text>
+        )}
+        <Button type="submit" loading={state.busy} {...button}>
+          {submit}
+        </Button>
+      </Stack>
+    </form>
+  );
+}
+
+export const openDialog = (title: string, children: ReactNode) => modals.open({ title, children });
+
+interface FormDialog extends Pick<FormProps, "submit" | "onSubmit"> {
+  title: string;
+  body: ReactNode;
+  destructive?: boolean;
+}
+
+/** Opens a form in a dialog, which closes when onSubmit succeeds. */
+export function openForm({ title, body, submit, destructive, onSubmit }: FormDialog) {
+  const submitAndClose = async (field: Fields) => {
+    await onSubmit(field);
+    modals.close(id);
+  };
+  const id = openDialog(
+    title,
+    <Form submit={submit} button={destructive ? { color: "red.9" } : {}} onSubmit={submitAndClose}>
+      {body}
+    </Form>,
+  );
+}
+
+/** A read-only value with a copy button. */
+export function CopyField({ label, value }: { label: string; value: string }) {
+  const button = (
+    <CopyButton value={value}>
+      {({ copied, copy }) => (
+        <IconButton icon={copied ? Check : Copy} label={copied ? "Copied" : "Copy"} onClick={copy} />
+      )}
+    </CopyButton>
+  );
+  return (
+    <TextInput
+      readOnly
+      label={label}
+      value={value}
+      rightSection={button}
+      onFocus={(event) => event.target.select()}
+    />
+  );
+}

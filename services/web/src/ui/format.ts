@@ -1,0 +1,53 @@
+/** A time in Unix seconds or RFC 3339. */
+type Time = number | string;
+
+function formatter(options: Intl.DateTimeFormatOptions) {
+  const { format } = new Intl.DateTimeFormat(undefined, options);
+  return (time: Time) => format(new Date(typeof time === "number" ? time * 1000 : time));
+}
+
+export const formatTime = formatter({ timeStyle: "short" });
+export const formatDateTime = formatter({ dateStyle: "medium", timeStyle: "short" });
+const formatDate = formatter({ dateStyle: "full" });
+
+export const formatDay = (time: Time) =>
+  formatDate(time) === formatDate(Date.now() / 1000) ? "Today" : formatDate(time);
+
+export const formatNumber = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 }).format;
+
+export function formatBytes(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.max(
+    0,
+    units.findLastIndex((_, i) => bytes >= 1024 ** i),
+  );
+  return `${formatNumber(bytes / 1024 ** power)} ${units[power]}`;
+}
+
+export function formatDuration(seconds: number): string {
+  for (const [unit, size] of Object.entries({ d: 86_400, h: 3600, min: 60, s: 1 })) {
+    if (seconds >= size) return `${Math.floor(seconds / size)} ${unit}`;
+  }
+  return "< 1 s";
+}
+
+export const plural = (count: number, one: string, many = `${one}s`) =>
+  `${formatNumber(count)} ${count === 1 ? one : many}`;
+
+const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** Turns an identifier such as "user.timed_out" into "User timed out". */
+export const humanize = (identifier: string) => capitalize(identifier.replace(/[._]/g, " "));
+
+const errorCodes = new Map([
+  ["invite_invalid", "This invite is not valid. Ask an admin for a new link."],
+  ["invite_expired", "This invite has expired. Ask an admin for a new link."],
+  ["invite_exhausted", "This invite has already been used. Ask an admin for a new link."],
+  ["join_policy_not_accepted", "The terms have changed. Reload the page to read them."],
+]);
+
+/** Returns an error's message for display, without its NIP-01 prefix. */
+export function describeError(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error);
+  return errorCodes.get(message) ?? capitalize(message.replace(/^[a-z-]+: /, ""));
+}

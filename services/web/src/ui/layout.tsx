@@ -1,0 +1,185 @@
+import { Burger, Drawer, Group, Stack, Table, Text, Title } from "@mantine/core";
+import { useDocumentTitle, useMediaQuery } from "@mantine/hooks";
+import { createContext, type PropsWithChildren, type ReactNode, use, useState } from "react";
+import { Link, useRoute } from "wouter";
+import logo from "./logo.svg";
+import { Boundary } from "./states";
+
+/** Opens or closes the navigation drawer, which replaces the sidebar on phones. */
+const SetDrawer = createContext((_open: boolean) => {});
+
+interface ShellProps extends PropsWithChildren {
+  title: string;
+  navigation: ReactNode;
+  footer: ReactNode;
+}
+
+/** The frame of every signed-in screen. */
+export function Shell({ title, navigation, footer, children }: ShellProps) {
+  const wide = useMediaQuery("(min-width: 48em)", undefined, { getInitialValueInEffect: false });
+  const [open, setOpen] = useState(false);
+  const sidebar = (
+    <nav className="sidebar">
+      <div className="pane-header">
+        <img src={logo} alt="" width={24} />
+        <h2>{title}</h2>
+      </div>
+      <Stack flex={1} gap={1} p={8} style={{ overflowY: "auto" }}>
+        {navigation}
+      </Stack>
+      <Stack p={8}>{footer}</Stack>
+    </nav>
+  );
+  return (
+    <SetDrawer value={setOpen}>
+      {wide ? (
+        sidebar
+      ) : (
+        <Drawer.Root opened={open} onClose={() => setOpen(false)} size="16rem" zIndex={150}>
+          <Drawer.Overlay />
+          <Drawer.Content aria-label="Navigation">{sidebar}</Drawer.Content>
+        </Drawer.Root>
+      )}
+      <main className="pane">
+        <Boundary>{children}</Boundary>
+      </main>
+    </SetDrawer>
+  );
+}
+
+export function NavItem({
+  to,
+  icon,
+  label,
+  children,
+}: PropsWithChildren<{ to: string; icon: ReactNode; label: string }>) {
+  const [active] = useRoute(`${to}/*?`);
+  const setDrawer = use(SetDrawer);
+  return (
+    <Link to={to} className="nav-item" aria-current={active} onClick={() => setDrawer(false)}>
+      {icon}
+      <Text span inherit truncate flex={1}>
+        {label}
+      </Text>
+      {children}
+    </Link>
+  );
+}
+
+interface HeaderProps {
+  title: string;
+  icon?: ReactNode;
+  subtitle?: string;
+  actions?: ReactNode;
+}
+
+export function Header({ title, icon, subtitle, actions }: HeaderProps) {
+  const setDrawer = use(SetDrawer);
+  useDocumentTitle(`${title} · Apiary`);
+  return (
+    <header className="pane-header">
+      <Burger hiddenFrom="sm" size="sm" aria-label="Open navigation" onClick={() => setDrawer(true)} />
+      {icon}
+      <h1>{title}</h1>
+      <Text c="dimmed" truncate flex={1} visibleFrom="sm">
+        {subtitle}
+      </Text>
+      <Group gap="xs" ml="auto" flex="none">
+        {actions}
+      </Group>
+    </header>
+  );
+}
+
+/** A header above scrolling content. */
+export function Page({ children, ...header }: PropsWithChildren<HeaderProps>) {
+  return (
+    <>
+      <Header {...header} />
+      <div className="page-body">
+        <Stack maw={1040} mx="auto">
+          {children}
+        </Stack>
+      </div>
+    </>
+  );
+}
+
+export const Heading = ({ children }: PropsWithChildren) => (
+  <Title order={2} fz={15}>
+    {children}
+  </Title>
+);
+
+/** A full-screen card for users who are not in the workspace yet. */
+export function Welcome({
+  title,
+  subtitle,
+  children,
+}: PropsWithChildren<{ title: string; subtitle?: string }>) {
+  return (
+    <main className="welcome">
+      <Stack className="card">
+        <Stack align="center" ta="center" gap={6} mb="xs">
+          <img src={logo} alt="" width={48} height={48} />
+          <Title fz={22} mt="xs">
+            {title}
+          </Title>
+          <Text c="dimmed">{subtitle}</Text>
+        </Stack>
+        {children}
+      </Stack>
+    </main>
+  );
+}
+
+interface DataTableProps<T> {
+  rows: T[];
+  rowKey(row: T): string | number;
+  /** Cell renderers by column heading. */
+  columns: Record<string, (row: T) => ReactNode>;
+}
+
+export function DataTable<T>({ rows, rowKey, columns }: DataTableProps<T>) {
+  const align = (heading: string) => (heading === "Actions" ? "right" : undefined);
+  return (
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll sideways
+    <div className="card table" tabIndex={0}>
+      <Table horizontalSpacing="md" verticalSpacing="xs" borderColor="var(--border)">
+        <Table.Thead>
+          <Table.Tr>
+            {Object.keys(columns).map((heading) => (
+              <Table.Th key={heading} ta={align(heading)}>
+                {heading}
+              </Table.Th>
+            ))}
+          </Table.Tr>
+        </Table.Thead>
+        <Table.Tbody>
+          {rows.map((row) => (
+            <Table.Tr key={rowKey(row)}>
+              {Object.entries(columns).map(([heading, cell]) => (
+                <Table.Td key={heading} ta={align(heading)}>
+                  {cell(row)}
+                </Table.Td>
+              ))}
+            </Table.Tr>
+          ))}
+        </Table.Tbody>
+      </Table>
+    </div>
+  );
+}
+
+/** A labeled number. */
+export function Stat({ label, value, children }: PropsWithChildren<{ label: string; value: string }>) {
+  return (
+    <div className="card">
+      <Text c="dimmed">{label}</Text>
+      <Text fz={26} fw={650}>
+        {value}
+      </Text>
+      {children}
+    </div>
+  );
+}

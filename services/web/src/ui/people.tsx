@@ -1,0 +1,82 @@
+import { Group, MultiSelect, Text } from "@mantine/core";
+import { useState } from "react";
+import { useImage } from "../relay/media";
+import { me } from "../relay/session";
+import { useDirectory, usePeople, useProfile } from "../state/people";
+import logo from "./logo.svg";
+
+export function Avatar({
+  pubkey,
+  size = 36,
+  presence,
+}: {
+  pubkey: string;
+  size?: number;
+  presence?: boolean;
+}) {
+  const { name, picture } = useProfile(pubkey);
+  const online = usePeople((people) => people.online[pubkey]);
+  const isRelay = usePeople((people) => people.relayKey === pubkey);
+  const image = useImage(picture).data;
+  if (isRelay) return <img src={logo} alt="" width={size} height={size} />;
+  const initials = name
+    .split(/\s+/, size < 28 ? 1 : 2)
+    .map(([letter]) => letter)
+    .join("");
+  const background = `oklch(0.54 0.12 ${Number.parseInt(pubkey.slice(0, 4), 16) % 360})`;
+  return (
+    <span
+      className="avatar"
+      data-initials={initials.toUpperCase()}
+      style={{ width: size, height: size, fontSize: Math.max(10, size * 0.38), background }}
+    >
+      {image && <img src={image} alt="" />}
+      {presence && online && <span className="presence" role="img" aria-label="Online" />}
+    </span>
+  );
+}
+
+export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;
+
+/** An avatar and a name. */
+export function Person({ pubkey }: { pubkey: string }) {
+  return (
+    <Group gap="xs" wrap="nowrap" miw={0}>
+      <Avatar pubkey={pubkey} size={24} presence />
+      <Text fw={550} truncate>
+        <Name pubkey={pubkey} />
+      </Text>
+    </Group>
+  );
+}
+
+/** A form field named "people" whose value is a comma-separated list of public keys. */
+export function PeopleField({ exclude = [me()] }: { exclude?: string[] }) {
+  const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
+  const options = useDirectory()
+    .filter(({ pubkey }) => !exclude.includes(pubkey))
+    .map(({ pubkey, name }) => ({ value: pubkey, label: name }));
+  return (
+    <MultiSelect
+      name="people"
+      label="People"
+      placeholder="Search by name"
+      nothingFoundMessage="No matches"
+      data={options}
+      limit={20}
+      dropdownOpened={open}
+      onDropdownOpen={() => setOpen(true)}
+      onDropdownClose={() => setOpen(false)}
+      onChange={() => setOpen(false)}
+      searchable
+      hidePickedOptions
+      data-autofocus
+    />
+  );
+}
+
+/** Converts the value of a PeopleField to p tags. */
+export function peopleTags(value: string): string[][] {
+  if (!value) throw new Error("Select at least one person.");
+  return value.split(",").map((pubkey) => ["p", pubkey]);
+}

@@ -1,0 +1,57 @@
+import { type CSSVariablesResolver, createTheme } from "@mantine/core";
+
+/** The Content Security Policy requires this nonce on style elements. */
+export const styleNonce = document.querySelector<HTMLElement>("meta[property=csp-nonce]")?.nonce ?? "";
+
+const closeButtonProps = { "aria-label": "Close" };
+
+export const theme = createTheme({
+  fontFamily: '"Inter Variable", system-ui, sans-serif',
+  primaryColor: "yellow",
+  primaryShade: 6,
+  autoContrast: true,
+  black: "#1b1e26",
+  defaultRadius: "md",
+  respectReducedMotion: true,
+  headings: { fontWeight: "650" },
+  colors: {
+    dark: [
+      "#e2e4ea",
+      "#c0c4cf",
+      "#a0a6b5",
+      "#747b8c",
+      "#373c49",
+      "#2d313c",
+      "#242831",
+      "#1b1e26",
+      "#16181f",
+      "#111318",
+    ],
+  },
+  components: {
+    ActionIcon: { defaultProps: { variant: "subtle", color: "gray" } },
+    Checkbox: { defaultProps: { radius: "sm" } },
+    InputWrapper: { styles: { label: { marginBottom: 4 }, required: { display: "none" } } },
+    Menu: { defaultProps: { shadow: "md", position: "bottom-end", withInitialFocusPlaceholder: false } },
+    Modal: {
+      defaultProps: { closeButtonProps, padding: "lg", radius: "lg" },
+      styles: { title: { fontWeight: 650 } },
+    },
+    Notification: { defaultProps: { closeButtonProps, withBorder: true } },
+    Text: { defaultProps: { size: "sm" } },
+  },
+});
+
+// Mantine's own values for these do not meet WCAG AA contrast.
+const accessibleColors = {
+  "--mantine-color-dimmed": "var(--muted)",
+  "--mantine-color-placeholder": "var(--muted)",
+  "--mantine-color-anchor": "var(--link)",
+  "--mantine-color-error": "var(--bad)",
+};
+
+export const cssVariables: CSSVariablesResolver = () => ({
+  variables: {},
+  light: accessibleColors,
+  dark: accessibleColors,
+});

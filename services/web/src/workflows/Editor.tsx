@@ -1,0 +1,143 @@
+import { Button, Group, NativeSelect, Stack, Text } from "@mantine/core";
+import { useDebouncedValue } from "@mantine/hooks";
+import { useState } from "react";
+import { mutate } from "swr";
+import useSWRImmutable from "swr/immutable";
+import { v4 as uuid } from "uuid";
+import { navigate } from "wouter/use-hash-location";
+import { Kind, now } from "../relay/events";
+import { api } from "../relay/http";
+import { me } from "../relay/session";
+import { publish } from "../relay/socket";
+import { ensureJoined, useChannels } from "../state/channels";
+import { CopyField, type Fields, Form, openDialog, openForm } from "../ui/actions";
+import { describeError, humanize } from "../ui/format";
+import { Page } from "../ui/layout";
+import { Name } from "../ui/people";
+import { Status } from "../ui/states";
+import type { Workflow } from "./model";
+import { type Problem, YamlInput } from "./YamlInput";
+
+const template = `name: Deploy approval
+trigger:
+  on: message_posted
+  filter: str_starts_with(trigger_text, '!deploy')
+steps:
+  - id: gate
+    name: Ask for approval
+    action: request_approval
+    from: any
+    message: "Approve {{trigger.text}}?"
+  - id: announce
+    name: Tell the channel
+    action: send_message
+    text: The deploy was approved.
+`;
+
+async function validate({ source }: { source: string }) {
+  return (await api<{ problems: Problem[] }>("POST", "workflows/validate", source, "application/yaml"))
+    .problems;
+}
+
+export default function Editor({ workflow }: { workflow?: Workflow }) {
+  if (workflow && workflow.event.pubkey !== me()) {
+    return (
+      <Page title={workflow.name}>
+        <Text c="dimmed">
+          Only <Name pubkey={workflow.event.pubkey} /> can edit this workflow.
+        </Text>
+        <YamlInput initial={workflow.event.content} />
+      </Page>
+    );
+  }
+  const remove = workflow && (
+    <Button size="xs" variant="default" onClick={() => confirmDelete(workflow)}>
+      Delete
+    </Button>
+  );
+  return (
+    <Page title={workflow ? `Edit ${workflow.name}` : "New workflow"} actions={remove}>
+      <DefinitionForm workflow={workflow} />
+    </Page>
+  );
+}
+
+function DefinitionForm({ workflow }: { workflow?: Workflow }) {
+  const [id] = useState(() => workflow?.id ?? uuid());
+  const [revision] = useState(workflow?.event); // saving fails if a newer one exists
+  const initial = revision?.content ?? template;
+  const [source, setSource] = useState(initial);
+  const [debounced] = useDebouncedValue(source, 400);
+  const { data: problems, error } = useSWRImmutable(debounced === source && { source }, validate);
+  const channels = useChannels().data?.filter(({ type, archived }) => type !== "direct" && !archived) ?? [];
+
+  const save = async (field: Fields) => {
+    const channel = workflow?.channel ?? field("channel");
+    await ensureJoined(channels.find(({ id }) => id === channel));
+    const tags = [
+      ["d", id],
+      ["h", channel],
+    ];
+    if (revision) tags.push(["expected-revision", revision.id]);
+    showSecrets(await publish(Kind.Workflow, tags, source, Math.max(now(), (revision?.created_at ?? 0) + 1)));
+    await mutate("workflows");
+    navigate(`/workflows/${id}/runs`);
+  };
+  return (
+    <Form submit="Save workflow" button={{ mr: "auto", disabled: Boolean(problems?.length) }} onSubmit={save}>
+      {!workflow && (
+        <NativeSelect
+          name="channel"
+          label="Channel"
+          maw={320}
+          required
+          data={channels.map(({ id, name }) => ({ value: id, label: name }))}
+        />
+      )}
+      <YamlInput initial={initial} problem={problems?.[0]} onChange={setSource} />
+      <Group gap="xs" role="status" mih={22}>
+        <Validation problems={problems} error={error} />
+      </Group>
+    </Form>
+  );
+}
+
+function Validation({ problems, error }: { problems?: Problem[]; error: unknown }) {
+  if (error) return <Text c="dimmed">Not checked. {describeError(error)}</Text>;
+  if (!problems) return <Status>Checking…</Status>;
+  if (!problems[0]) return <Status tone="good">Valid</Status>;
+  return (
+    <>
+      <Status tone="bad">Line {problems[0].line}</Status>
+      {problems[0].message}
+    </>
+  );
+}
+
+function showSecrets(response: Partial<Record<string, string>>) {
+  const names = Object.keys(response).filter((name) => name.endsWith("_secret"));
+  if (names.length === 0) return;
+  openDialog(
+    "Copy these secrets now",
+    <Stack>
+      They are shown only once.
+      {names.map((name) => (
+        <CopyField key={name} label={humanize(name)} value={response[name] ?? ""} />
+      ))}
+    </Stack>,
+  );
+}
+
+function confirmDelete({ name, event }: Workflow) {
+  openForm({
+    title: `Delete ${name}?`,
+    body: "Its run history will be deleted too.",
+    submit: "Delete workflow",
+    destructive: true,
+    onSubmit: async () => {
+      await publish(Kind.Deletion, [["e", event.id]]);
+      await mutate("workflows");
+      navigate("/workflows");
+    },
+  });
+}

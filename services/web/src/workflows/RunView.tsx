@@ -1,0 +1,179 @@
+import { Button, Group, Stack, Text } from "@mantine/core";
+import {
+  Ban,
+  Check,
+  CircleDashed,
+  Clock,
+  Hourglass,
+  type LucideIcon,
+  Play,
+  SkipForward,
+  X,
+} from "lucide-react";
+import { Fragment, type PropsWithChildren } from "react";
+import useSWR from "swr";
+import { type Approval, Decision } from "../chat/Approval";
+import { ChannelLabel } from "../chat/ChannelLabel";
+import { Kind, now, parseObject } from "../relay/events";
+import { api, get, query } from "../relay/http";
+import { openForm } from "../ui/actions";
+import { formatDateTime, formatDuration, humanize } from "../ui/format";
+import { Heading } from "../ui/layout";
+import { Markdown } from "../ui/Markdown";
+import { Name } from "../ui/people";
+import { Async, Status, type Tone } from "../ui/states";
+import { type Run, runPollMs, type StepResult, type Workflow } from "./model";
+
+const statuses: Record<string, { label: string; tone: Tone; icon: LucideIcon }> = {
+  running: { label: "Running", tone: "info", icon: Play },
+  waiting: { label: "Waiting", tone: "info", icon: Clock },
+  waiting_approval: { label: "Needs approval", tone: "warn", icon: Hourglass },
+  completed: { label: "Completed", tone: "good", icon: Check },
+  failed: { label: "Failed", tone: "bad", icon: X },
+  cancelled: { label: "Canceled", tone: "neutral", icon: Ban },
+  skipped: { label: "Skipped", tone: "neutral", icon: SkipForward },
+};
+
+const appearance = (status = "") =>
+  statuses[status] ?? ({ label: "Not started", tone: "neutral", icon: CircleDashed } as const);
+
+export function RunStatus({ status }: { status?: string }) {
+  const { tone, label } = appearance(status);
+  return <Status tone={tone}>{label}</Status>;
+}
+
+function confirmCancel(runPath: string) {
+  openForm({
+    title: "Cancel this run?",
+    body: "A step that is in progress may still take effect.",
+    submit: "Cancel run",
+    destructive: true,
+    onSubmit: () => api("POST", `${runPath}/cancel`),
+  });
+}
+
+/** Returns a run's steps. Those that have not started are known only for the current definition. */
+function stepsOf(workflow: Workflow, run: Run): StepProps[] {
+  const trace = run.execution_trace ?? [];
+  if (run.version !== workflow.event.id) return trace.map((result) => ({ id: result.step_id, result }));
+  return workflow.steps.map(({ id, name, action }) => ({
+    id,
+    name,
+    action,
+    result: trace.find(({ step_id }) => step_id === id),
+  }));
+}
+
+export function RunView({ workflow, id }: { workflow: Workflow; id: string }) {
+  const path = `workflows/${workflow.id}/runs/${encodeURIComponent(id)}`;
+  const result = useSWR(path, get<Run>, { refreshInterval: runPollMs });
+  return (
+    <Async result={result}>
+      {(run) => (
+        <Stack component="section" aria-label="Run" className="card" p="lg">
+          <div>
+            <Group gap="xs" mih={30}>
+              <Heading>Run {run.id.slice(-8)}</Heading>
+              <RunStatus status={run.status} />
+              {!run.completed_at && (
+                <Button size="xs" variant="default" ml="auto" onClick={() => confirmCancel(path)}>
+                  Cancel
+                </Button>
+              )}
+            </Group>
+            <Text c="dimmed">
+              {humanize(run.trigger)} · <ChannelLabel id={workflow.channel} /> ·{" "}
+              {formatDateTime(run.created_at)}
+            </Text>
+          </div>
+          {run.error_message && <Text data-tone="bad">{run.error_message}</Text>}
+          <ol className="steps">
+            {stepsOf(workflow, run).map((step) => (
+              <Step key={step.id} {...step}>
+                {step.result?.status === "waiting_approval" && (
+                  <PendingApproval channel={workflow.channel} runPath={path} step={step.id} />
+                )}
+              </Step>
+            ))}
+          </ol>
+        </Stack>
+      )}
+    </Async>
+  );
+}
+
+interface StepProps extends PropsWithChildren {
+  id: string;
+  name?: string;
+  action?: string;
+  result?: StepResult;
+}
+
+function Step({ id, name, action, result, children }: StepProps) {
+  const { icon: Icon, tone, label } = appearance(result?.status);
+  const outputs = Object.entries(result?.output ?? {}).filter(([, value]) => value !== "");
+  const facts = [
+    action && humanize(action),
+    label,
+    result?.started_at && formatDuration((result.completed_at ?? now()) - result.started_at),
+    Number(result?.attempts) > 1 && `${result?.attempts} attempts`,
+  ];
+  return (
+    <li>
+      <span className="step-icon" data-tone={tone}>
+        <Icon />
+      </span>
+      <Stack gap={8}>
+        <div>
+          <Text fw={600}>{name ?? id}</Text>
+          <Text size="xs" c="dimmed">
+            {facts.filter(Boolean).join(" · ")}
+          </Text>
+        </div>
+        {result?.error && <Text data-tone="bad">{result.error}</Text>}
+        {outputs.length > 0 && (
+          <dl className="outputs">
+            {outputs.map(([key, value]) => (
+              <Fragment key={key}>
+                <dt>{key}</dt>
+                <dd>{key === "approver" ? <Name pubkey={String(value)} /> : String(value)}</dd>
+              </Fragment>
+            ))}
+          </dl>
+        )}
+        {children}
+      </Stack>
+    </li>
+  );
+}
+
+interface ApprovalKey {
+  channel: string;
+  runPath: string;
+  step: string;
+}
+
+async function fetchApproval({ channel, runPath, step }: ApprovalKey) {
+  const { approvals } = await get<{ approvals: (Approval & { step_id: string })[] }>(`${runPath}/approvals`);
+  const approval = approvals.find(({ step_id }) => step_id === step);
+  const [request] = approval
+    ? await query({ kinds: [Kind.ApprovalRequested], "#h": [channel], "#d": [approval.approval_ref] })
+    : [];
+  if (!approval || !request) throw new Error("The approval request has not been published yet.");
+  return { ...approval, message: String(parseObject(request.content).message) };
+}
+
+function PendingApproval(key: ApprovalKey) {
+  return (
+    <Stack className="card" gap="xs">
+      <Async result={useSWR(key, fetchApproval)}>
+        {(approval) => (
+          <>
+            <Markdown text={approval.message} />
+            <Decision channel={key.channel} approval={approval} />
+          </>
+        )}
+      </Async>
+    </Stack>
+  );
+}

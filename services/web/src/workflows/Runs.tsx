@@ -1,0 +1,111 @@
+import { Button, Group, Stack, Text, Textarea } from "@mantine/core";
+import { Play } from "lucide-react";
+import useSWRInfinite from "swr/infinite";
+import { Link } from "wouter";
+import { navigate } from "wouter/use-hash-location";
+import { Kind } from "../relay/events";
+import { get } from "../relay/http";
+import { me } from "../relay/session";
+import { publish } from "../relay/socket";
+import { openForm } from "../ui/actions";
+import { formatDateTime, humanize, plural } from "../ui/format";
+import { Heading, Page } from "../ui/layout";
+import { Async, Empty } from "../ui/states";
+import { type Run, runPollMs, type Workflow } from "./model";
+import { RunStatus, RunView } from "./RunView";
+
+interface RunPage {
+  runs: Run[];
+  next: Record<string, string> | null;
+  skipped: { reason: string; count: number }[] | null;
+}
+
+function openTrigger(workflow: Workflow) {
+  openForm({
+    title: `Run ${workflow.name}`,
+    body: (
+      <Textarea
+        name="inputs"
+        label="Inputs"
+        description="A JSON object. Steps read its fields as {{trigger.NAME}}."
+        defaultValue="{}"
+        autosize
+        minRows={3}
+      />
+    ),
+    submit: "Start run",
+    onSubmit: async (field) => {
+      await publish(Kind.TriggerWorkflow, [["d", workflow.id]], field("inputs"));
+      navigate(`/workflows/${workflow.id}/runs`);
+    },
+  });
+}
+
+/** A workflow's history beside the selected run, which defaults to the latest. */
+export function Runs({ workflow, selected }: { workflow: Workflow; selected?: string }) {
+  const path = `workflows/${workflow.id}/runs`;
+  const result = useSWRInfinite(
+    (_, previous: RunPage | null) => `${path}?${new URLSearchParams({ limit: "10", ...previous?.next })}`,
+    get<RunPage>,
+    { refreshInterval: runPollMs, revalidateAll: true },
+  );
+  const runs = result.data?.flatMap((page) => page.runs) ?? [];
+  const current = selected ?? runs[0]?.id;
+  const mine = workflow.event.pubkey === me();
+  const actions = (
+    <>
+      <Button component={Link} to={`/workflows/${workflow.id}/edit`} size="xs" variant="default">
+        {mine ? "Edit" : "Definition"}
+      </Button>
+      {mine && (
+        <Button size="xs" leftSection={<Play />} onClick={() => openTrigger(workflow)}>
+          Run
+        </Button>
+      )}
+    </>
+  );
+  const history = (
+    <Stack gap="xs">
+      <Heading>History</Heading>
+      {runs.map((run) => (
+        <Link key={run.id} className="card" to={`/${path}/${run.id}`} aria-current={run.id === current}>
+          <Group justify="space-between" gap={4}>
+            <Text fw={550}>{run.id.slice(-8)}</Text>
+            <RunStatus status={run.status} />
+          </Group>
+          <Text size="xs" c="dimmed">
+            {formatDateTime(run.created_at)}
+          </Text>
+        </Link>
+      ))}
+      {result.data?.at(-1)?.next && (
+        <Button variant="default" onClick={() => result.setSize(result.size + 1)}>
+          Older runs
+        </Button>
+      )}
+    </Stack>
+  );
+  return (
+    <Page title={workflow.name} subtitle={workflow.description} actions={actions}>
+      <Async result={result}>
+        {() =>
+          current ? (
+            <div className="runs">
+              <RunView workflow={workflow} id={current} />
+              {history}
+            </div>
+          ) : (
+            <Empty icon={Play} title="No runs yet">
+              Each run appears here, step by step.
+            </Empty>
+          )
+        }
+      </Async>
+      {result.data?.[0]?.skipped?.map(({ reason, count }) => (
+        <Text key={reason} size="xs" c="dimmed">
+          {humanize(reason)}: {plural(count, "trigger")} skipped
+        </Text>
+      ))}
+    </Page>
+  );
+}

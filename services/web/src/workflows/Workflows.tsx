@@ -1,0 +1,89 @@
+import "./workflows.css";
+import { Box, Button, Group, Text } from "@mantine/core";
+import { ChevronRight, Plus, WorkflowIcon } from "lucide-react";
+import { lazy } from "react";
+import { Link, Route, Switch } from "wouter";
+import { ChannelLabel } from "../chat/ChannelLabel";
+import { humanize, plural } from "../ui/format";
+import { Page } from "../ui/layout";
+import { Name } from "../ui/people";
+import { Async, Empty, Status } from "../ui/states";
+import { useWorkflows, type Workflow } from "./model";
+import { Runs } from "./Runs";
+
+const Editor = lazy(() => import("./Editor"));
+
+export default function Workflows() {
+  return (
+    <Async result={useWorkflows()}>
+      {(all) => (
+        <Switch>
+          <Route path="/workflows/new">
+            <Editor />
+          </Route>
+          <Route path="/workflows/:id/:view/:run?">
+            {({ id, view, run }) => {
+              const workflow = all.find((workflow) => workflow.id === id);
+              if (!workflow) return <List workflows={all} />;
+              return view === "edit" ? (
+                <Editor key={id} workflow={workflow} />
+              ) : (
+                <Runs key={id} workflow={workflow} selected={run} />
+              );
+            }}
+          </Route>
+          <Route>
+            <List workflows={all} />
+          </Route>
+        </Switch>
+      )}
+    </Async>
+  );
+}
+
+function List({ workflows }: { workflows: Workflow[] }) {
+  const create = (
+    <Button component={Link} to="/workflows/new" size="xs" leftSection={<Plus />}>
+      New workflow
+    </Button>
+  );
+  return (
+    <Page title="Workflows" actions={create}>
+      {workflows.length === 0 && (
+        <Empty icon={WorkflowIcon} title="No workflows yet">
+          Workflows respond to messages, run on a schedule, ask for approval and call other systems.
+        </Empty>
+      )}
+      {workflows.map((workflow) => (
+        <Card key={workflow.id} {...workflow} />
+      ))}
+    </Page>
+  );
+}
+
+function Card({ id, name, description, enabled, trigger, steps, channel, event }: Workflow) {
+  return (
+    <Link className="card" to={`/workflows/${id}/runs`}>
+      <Group wrap="nowrap">
+        <span className="icon-tile">
+          <WorkflowIcon />
+        </span>
+        <Box flex={1}>
+          <Group gap="xs">
+            <Text fw={600}>{name}</Text>
+            {enabled === "false" ? (
+              <Status>Disabled</Status>
+            ) : (
+              <Status tone="info">{humanize(trigger.on)}</Status>
+            )}
+          </Group>
+          <Text my={2}>{description}</Text>
+          <Text size="xs" c="dimmed">
+            <ChannelLabel id={channel} /> · {plural(steps.length, "step")} · <Name pubkey={event.pubkey} />
+          </Text>
+        </Box>
+        <ChevronRight />
+      </Group>
+    </Link>
+  );
+}

@@ -1,0 +1,27 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
+import { defineConfig, type Plugin } from "vite";
+
+/** Writes a .gz copy of each script and stylesheet, so that the gateway need not compress them. */
+const precompress: Plugin = {
+  name: "precompress",
+  writeBundle({ dir }, bundle) {
+    for (const name of Object.keys(bundle).filter((name) => /\.(js|css)$/.test(name))) {
+      writeFileSync(`${dir}/${name}.gz`, gzipSync(readFileSync(`${dir}/${name}`), { level: 9 }));
+    }
+  },
+};
+
+export default defineConfig({
+  base: "./", // the relay may be served under a path prefix
+  logLevel: "warn",
+  plugins: [precompress],
+  build: {
+    outDir: "../gateway/internal/webapp/dist/app",
+    emptyOutDir: true,
+    assetsInlineLimit: 0,
+    chunkSizeWarningLimit: 800,
+    rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
+    license: { fileName: "assets/licenses.txt" },
+  },
+});
