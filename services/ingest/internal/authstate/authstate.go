@@ -114,7 +114,11 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		q.queueTombstones(b, st)
 		q.queueCommands(b, st)
 	}
-	b.Queue(sqlResetPlanner)
+	// An import keeps generic plans until it commits. It runs many statements against many partitions,
+	// and would spend most of its time planning them.
+	if len(q.all) == 0 || q.all[0].Import == nil {
+		b.Queue(sqlResetPlanner)
+	}
 	// The remaining tables have several indexes, and a plan cached while they are empty could pick the
 	// wrong one.
 	q.queueChannels(b, st)

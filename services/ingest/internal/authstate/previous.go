@@ -27,7 +27,7 @@ var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != ki
 func (q *query) queueReferences(b *pgx.Batch, st *policy.State) {
 	var refs orderedSet[policy.ReferenceKey]
 	for _, c := range q.all {
-		if !c.IsChannelContent() {
+		if !c.IsChannelContent() || c.Import != nil {
 			continue
 		}
 		list, _ := c.References()

@@ -20,9 +20,13 @@ const (
 SELECT q.n, e.community_id,
     CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
-JOIN ingest.event_ids i ON i.community_id = q.community_id AND i.id = q.id
-JOIN ingest.events e
-    ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+CROSS JOIN LATERAL (
+    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
+) AS i
+CROSS JOIN LATERAL (
+    SELECT e.* FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+) AS e
 WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey OR (e.kind = 1059 AND EXISTS (
     SELECT FROM ingest.event_tags p
     WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = ingest.tag_key(q.pubkey)

@@ -39,17 +39,18 @@ WHERE t.community_id = q.community_id AND t.name = q.name AND t.value = q.value
     AND t.created_at = q.created_at AND t.id = q.id`
 
 	// Expires the events of kinds $3 that refer to the given events. That hides them immediately, and
-	// SweepExpired erases them in pages, however many there are.
+	// SweepExpired erases them in pages, however many there are. The whole key comes from d, or the
+	// planner could join q first and scan all of the community's events.
 	// Indexes: event_tags_value, events_time.
 	sqlExpireDependents = `
 UPDATE ingest.events e SET expires_at = 1
 FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, value)
 CROSS JOIN LATERAL (
-    SELECT t.created_at, t.id FROM ingest.event_tags t
+    SELECT t.community_id, t.created_at, t.id FROM ingest.event_tags t
     WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.value AND t.kind = ANY ($3::integer[])
     OFFSET 0
 ) AS d
-WHERE e.community_id = q.community_id AND e.created_at = d.created_at AND e.id = d.id`
+WHERE e.community_id = d.community_id AND e.created_at = d.created_at AND e.id = d.id`
 
 	// Keeps addresses that now point to another version. Index: addresses_pkey.
 	sqlEraseAddresses = `
