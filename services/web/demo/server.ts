@@ -6,6 +6,11 @@ import { join } from "node:path";
 
 export const repositoryRoot = join(import.meta.dirname, "../../..");
 
+/** Relay settings are dropped, so that sample data never reaches the user's own database or bucket. */
+const inherited = Object.entries(process.env).filter(
+  ([name]) => name === "APIARY_GATEWAY_STATIC_DIR" || !/^(APIARY_|DATABASE_URL)/.test(name),
+);
+
 /** Runs a relay on a temporary data directory, and waits until its output matches ready. */
 export async function startServer(program: string, args: string[], ready: RegExp, env = {}) {
   const parent = mkdtempSync(join(tmpdir(), "apiary-"));
@@ -13,15 +18,7 @@ export async function startServer(program: string, args: string[], ready: RegExp
   const data = join(parent, "data");
   const child = spawn(program, [...args, "--data", data], {
     cwd: repositoryRoot,
-    // Sample data must never end up in the user's own database.
-    env: {
-      ...process.env,
-      DATABASE_URL: undefined,
-      APIARY_POSTGRES_URL: undefined,
-      APIARY_POSTGRES_URL_FILE: undefined,
-      APIARY_CONFIG: undefined,
-      ...env,
-    },
+    env: { ...Object.fromEntries(inherited), ...env },
     stdio: ["ignore", "pipe", "inherit"],
   });
   const exited = once(child, "exit").finally(() => rmSync(parent, { recursive: true, force: true }));

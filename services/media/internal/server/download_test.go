@@ -55,6 +55,7 @@ func TestDownload_RedirectsAfterAuthorizing(t *testing.T) {
 	alice.put("data").is(200)
 	f.user(closedHost, "").get("data").is(401)
 	require.Contains(t, alice.get("data").is(307).header.Get("Location"), hash)
+	alice.get("data", "Sec-Fetch-Site", "same-origin").is(200) // the web app cannot follow the redirect
 
 	c := client.NewHTTP(client.Config{
 		URL: "http://" + closedHost, Addr: f.gateway.Listener.Addr().String(), Key: nostrtest.Key("bob"),
