@@ -1,5 +1,5 @@
-// Package search serves all reads: queries, counts, full-text search, threads, host lookups, access
-// checks and moderation lists.
+// Package search serves all reads: queries, counts, full-text search, graphs, threads, host
+// lookups, access checks and moderation lists.
 //
 // It has read-only access to ingest's tables and owns the full-text index in the search schema. It
 // keeps no state between requests, so any request can be retried on any replica.
