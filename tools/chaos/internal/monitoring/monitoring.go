@@ -58,7 +58,7 @@ func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
 		return err
 	}
 	t := &test{bin: cfg.Bin, disk: filepath.Join(cfg.Data, "postgres-1"), out: out}
-	text, err := output(ctx, "mount", "-t", "tmpfs", "-o", "size=256m,mode=0700,X-mount.mkdir", "tmpfs", t.disk)
+	text, err := output(ctx, "mount", "-t", "tmpfs", "-o", "size=256m,mode=0711,X-mount.mkdir", "tmpfs", t.disk)
 	if err != nil {
 		return fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
 	}
