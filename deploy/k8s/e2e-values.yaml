@@ -1,7 +1,6 @@
 # Applied by e2e.sh on top of the evaluation values.
 fanout:
-  # The request lies between the idle and the busy CPU usage.
-  resources: {requests: {cpu: 10m}}
+  resources: {requests: {cpu: 100m}}
   autoscaling:
     enabled: true
     minReplicas: 1
