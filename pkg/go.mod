@@ -10,6 +10,7 @@ require (
 	github.com/cenkalti/backoff/v5 v5.0.3
 	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/coder/websocket v1.8.15
+	github.com/consensys/gnark-crypto v0.21.0
 	github.com/exaring/otelpgx v0.13.0
 	github.com/gabriel-vasile/mimetype v1.4.16
 	github.com/hashicorp/golang-lru/v2 v2.0.7
@@ -36,10 +37,7 @@ require (
 	pgregory.net/rapid v1.3.0
 )
 
-require (
-	github.com/bits-and-blooms/bitset v1.24.6 // indirect
-	github.com/consensys/gnark-crypto v0.21.0 // indirect
-)
+require github.com/bits-and-blooms/bitset v1.24.6 // indirect
 
 require (
 	cel.dev/expr v0.25.3 // indirect

@@ -71,6 +71,7 @@ func Scans(tb testing.TB, session Session, statement string) []Scan {
 
 // samples holds a placeholder value for each parameter type.
 var samples = map[string]string{
+	"jsonb":  "{}",
 	"bigint": "1", "integer": "1", "smallint": "1", "double precision": "1", "numeric": "1", "xid8": "1",
 	"boolean": "true", "text": "a",
 	"bytea": `\x01`, "uuid": "00000000-0000-0000-0000-000000000000", "cidr": "10.0.0.0/8", "inet": "10.0.0.1",

@@ -21,16 +21,18 @@ import (
 const maxStateBytes = 64 << 10
 
 const (
-	sqlLocate = `
+	// Index: repositories_pkey.
+	sqlOne = `
 SELECT r.community_id, r.name, ch.h FROM media.repositories r
 JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
-JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL`
-
-	// Index: repositories_pkey.
-	sqlOne = sqlLocate + ` WHERE r.community_id = $1 AND r.name = $2`
+JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
+WHERE r.community_id = $1 AND r.name = $2`
 
 	// Includes state that was signed before a key rotation. Index: repositories_state.
-	sqlOutdated = sqlLocate + `
+	sqlOutdated = `
+SELECT r.community_id, r.name, ch.h FROM media.repositories r
+JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
+JOIN ingest.communities c ON c.id = r.community_id AND c.deleting_at IS NULL
 WHERE r.state_key IS NULL
     OR r.state_key = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys WHERE state <> 'current' AND pubkey <> $1))
 LIMIT $2`
