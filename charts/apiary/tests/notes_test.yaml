@@ -20,7 +20,16 @@ tests:
       relayKey.existingSecret: key
       auditKey.existingSecret: key
       communities: [{host: a.example, access: open}, {host: b.example, access: open}]
+      gateway.config: {gateway.trusted-proxies: [10.0.0.0/8]}
       httpRoute: {enabled: true, parentRefs: [{name: public}]}
     asserts:
       - matchRegexRaw: {pattern: "^Verify the installation[^\n]*\n\n  helm test chat -n team\n\nCommunities: a.example, b.example\\."}
       - matchRegexRaw: {pattern: "on port 80 through your HTTPRoute\\.\n*$"}
+  - it: warns about an Ingress without trusted proxies
+    set: {ingress: {enabled: true, hosts: [a.example]}}
+    asserts:
+      - matchRegexRaw: {pattern: "WARNING: gateway.trusted-proxies is not set"}
+  - it: warns about an HTTPRoute without trusted proxies
+    set: {httpRoute: {enabled: true, parentRefs: [{name: public}]}}
+    asserts:
+      - matchRegexRaw: {pattern: "WARNING: gateway.trusted-proxies is not set"}
