@@ -14,6 +14,9 @@ import (
 // proxyMistakeTTL is how long a mistake is reported after the latest request that showed it.
 const proxyMistakeTTL = time.Minute
 
+// sharedAddressSpace (RFC 6598) is a common pod network that netip.Addr.IsPrivate does not cover.
+var sharedAddressSpace = netip.MustParsePrefix("100.64.0.0/10")
+
 // proxyMistakes lists the reverse proxy mistakes that a request can show. trusted reports whether
 // the TCP peer is a trusted proxy, and trustHost is Router.TrustForwardedHost.
 var proxyMistakes = [...]struct {
@@ -65,7 +68,7 @@ type proxyRequest struct {
 func (rt *Router) inspectProxy(r *http.Request) {
 	peer := clientAddr(r, nil)
 	trusted := within(peer, rt.TrustedProxies)
-	if !trusted && !peer.IsPrivate() && !peer.IsLoopback() {
+	if !trusted && !peer.IsPrivate() && !peer.IsLoopback() && !sharedAddressSpace.Contains(peer) {
 		return
 	}
 	var problems []string

@@ -10,10 +10,12 @@ import (
 )
 
 func TestInspectProxy_WarnsOnceAboutUntrustedProxy(t *testing.T) {
-	var out strings.Builder
-	rt := &Router{Log: slog.New(slog.NewTextHandler(&out, nil))}
-	for range 2 {
-		rt.inspectProxy(&http.Request{RemoteAddr: "10.0.0.1:1", Header: http.Header{"X-Forwarded-For": {"192.0.2.1"}}})
+	for peer, want := range map[string]int{"10.0.0.1:1": 1, "100.96.0.1:1": 1, "198.51.100.1:1": 0} {
+		var out strings.Builder
+		rt := &Router{Log: slog.New(slog.NewTextHandler(&out, nil))}
+		for range 2 {
+			rt.inspectProxy(&http.Request{RemoteAddr: peer, Header: http.Header{"X-Forwarded-For": {"192.0.2.1"}}})
+		}
+		require.Equal(t, want, strings.Count(out.String(), "--gateway.trusted-proxies"), peer)
 	}
-	require.Equal(t, 1, strings.Count(out.String(), "--gateway.trusted-proxies"))
 }
