@@ -63,6 +63,11 @@ var allowedSeqScans = map[string]string{
 	// There are few relay keys, and communities are scanned only during a rotation.
 	"relaykey.sqlFinish": "Seq Scan relay_keys",
 	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
+	"repos.sqlOutdated":  "Seq Scan relay_keys",
+	// The periodic sweep checks every repository.
+	"repos.sqlMarkOrphans": "Seq Scan repositories",
+	// pg_stat_activity joins this small catalog.
+	"diagnose.sqlSettings": "Seq Scan pg_database",
 	// There is one consumer per service.
 	"outbox.sqlAppend": "Seq Scan consumers",
 }

@@ -30,17 +30,15 @@ import (
 const MaxPerIssuer = 50
 
 const (
-	columns = ` id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch') `
-
 	// Index: api_tokens_issuer.
 	sqlInsert = `
 INSERT INTO ingest.api_tokens (community_id, issuer, id, secret_hash, name, scopes, channels, expires_at)
 SELECT $1, $2, $3, $4, $5, $6, coalesce($7::text[], '{}'), now() + make_interval(secs => $8)
 WHERE (SELECT count(*) FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now()) < $9
-RETURNING` + columns
+RETURNING id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')`
 
 	// Index: api_tokens_issuer.
-	sqlList = `SELECT` + columns + `
+	sqlList = `SELECT id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')
 FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now() ORDER BY created_at, id`
 
 	// Index: api_tokens_pkey.
@@ -52,7 +50,7 @@ WITH touched AS (
     UPDATE ingest.api_tokens SET last_used_at = now()
     WHERE community_id = $1 AND id = $2 AND secret_hash = $3
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
-SELECT` + columns + `
+SELECT id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')
 FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND secret_hash = $3 AND expires_at > now()`
 
 	// Indexes: api_tokens_expiry, api_tokens_pkey.
