@@ -37,8 +37,9 @@ SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
     AND (i.role = 'owner' OR EXISTS (SELECT FROM ingest.community_members c
-        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin')))
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0)`
+        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin'))
+        AND NOT EXISTS (SELECT FROM ingest.effective_bans b
+            WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0))`
 
 	// Scans at most MaxInvites rows. Index: invites_pkey.
 	sqlDeleteInvitesBy = `DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`

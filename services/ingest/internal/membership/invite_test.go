@@ -228,6 +228,17 @@ func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 	}
 }
 
+func TestInviteOwner_IgnoresBanOfZeroKey(t *testing.T) {
+	f := storetest.New(t)
+	f.Moderate(moderation.BanPubKey(nostr.PubKey{})) // stored as the creator of owner invites
+	code, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	require.NoError(t, err)
+	role, err := f.Members.ClaimInvite(t.Context(),
+		membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("alice"), Code: code})
+	require.NoError(t, err)
+	require.Equal(t, policy.RoleOwner, role)
+}
+
 func TestInviteOwner_WorksOnce(t *testing.T) {
 	f := storetest.New(t)
 	f.PutMember(f.Community, "alice", policy.RoleMember)
