@@ -67,3 +67,12 @@ test("the operator view rejects a community's owner", async ({ owner, operator, 
   const page = await openAs(await newPage(), new Client(operator.origin, owner.secret));
   await expect(page.getByText("Operators only")).toBeVisible();
 });
+
+test("a second tab follows a sign-in, so it cannot overwrite the key", async ({ owner, newPage }) => {
+  const user = await owner.addMember("Carol");
+  const first = await newPage();
+  await first.goto(user.origin);
+  await expect(button(first, "Create account")).toBeVisible();
+  await openAs(await first.context().newPage(), user);
+  await expect(first.getByTitle("Account")).toContainText("Carol");
+});

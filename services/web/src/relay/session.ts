@@ -3,7 +3,7 @@ import { type EventTemplate, finalizeEvent, generateSecretKey, getPublicKey } fr
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
-import { type Event, isHex32, now } from "./events";
+import { type Event, isHex32, now, parseObject } from "./events";
 
 interface Signer {
   getPublicKey(): Promise<string>;
@@ -83,8 +83,11 @@ export function signOut() {
   location.reload();
 }
 
-// Other tabs sign out too. A null key means that storage was cleared.
-addEventListener("storage", ({ key }) => key === null && location.reload());
+// Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
+addEventListener("storage", () => {
+  const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
+  if ((state?.pubkey ?? "") !== me()) location.reload();
+});
 
 export async function sign(kind: number, tags: string[][], content = "", createdAt = now()): Promise<Event> {
   const { credentials } = useSession.getState();
