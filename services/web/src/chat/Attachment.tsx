@@ -11,8 +11,8 @@ const previewHeight = 220;
 
 /** Removes the lines that only link to an attachment, which NIP-92 requires in the text. */
 export function withoutAttachmentLinks(text: string, files: Attachment[]): string {
-  const isLink = (line: string) =>
-    files.some(({ url }) => url === line.replace(/^!?\[[^\]]*\]\((.*)\)$/, "$1"));
+  const urls = new Set(files.map(({ url }) => url));
+  const isLink = (line: string) => urls.has(line.replace(/^!?\[[^\]]*\]\((.*)\)$/, "$1"));
   return text
     .split("\n")
     .filter((line) => !isLink(line))
