@@ -39,6 +39,11 @@ install_packages() {
     fi
 }
 
+# Debian 12 and Ubuntu 24.04 package Node.js 18, which cannot build the app.
+packaged_node_is_old() {
+    LC_ALL=C apt-cache policy nodejs 2>/dev/null | grep -q 'Candidate: 1[0-9]\.'
+}
+
 give_up() {
     echo "web.sh: $1" >&2
     exit 1
@@ -46,7 +51,7 @@ give_up() {
 
 case "${1-}" in
 node)
-    command -v npm >/dev/null || install_packages node nodejs npm >&2 || true
+    command -v npm >/dev/null || packaged_node_is_old || install_packages node nodejs npm >&2 || true
     find_node || give_up 'install Node.js 20.19, 22.12 or newer with npm, see https://nodejs.org/en/download'
     ;;
 chromium)
