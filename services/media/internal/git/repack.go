@@ -73,7 +73,7 @@ func (s *Server) packSince(
 		return nil, nil, err
 	}
 	defer dir.Close()
-	if err := dir.Pack(ctx, snapshot.Refs, packed, snapshot.Size()); err != nil {
+	if err := dir.Pack(ctx, snapshot.Refs, packed); err != nil {
 		return nil, nil, err
 	}
 	packs, err := dir.StorePacks(ctx, id.Community)

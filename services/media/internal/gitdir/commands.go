@@ -18,6 +18,9 @@ import (
 const (
 	// MaxObjectSize limits the uncompressed size of a pushed object, in bytes.
 	MaxObjectSize = 128 << 20
+	// baseMemory plus the size of the repository limits the heap of each git process, in bytes. Git
+	// keeps parsed objects in memory, and a small pack can expand to any number of large ones.
+	baseMemory = 1 << 30
 	// maxStderr is the number of bytes of git's diagnostics that are kept.
 	maxStderr = 4 << 10
 )
@@ -67,8 +70,7 @@ func (d *Dir) IsAncestor(ctx context.Context, ancestor, id string) (bool, error)
 }
 
 // Pack creates a pack of the objects, if any, that are reachable from refs but not from except.
-// size is the total size of the existing packs.
-func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs, size int64) error {
+func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	var revisions bytes.Buffer
 	for _, id := range refs {
 		fmt.Fprintln(&revisions, id)
@@ -78,7 +80,7 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs, size int64) e
 	}
 	_, err := d.run(ctx, command{
 		args:  []string{"pack-objects", "--revs", "--non-empty", "--delta-base-offset", "--quiet", d.packPath("pack")},
-		stdin: &revisions, maxFileSize: ScratchSize(size),
+		stdin: &revisions, maxFileSize: ScratchSize(d.size),
 	})
 	return err
 }
@@ -93,18 +95,19 @@ type command struct {
 
 // run runs git without the service's environment, which holds secrets, and returns its diagnostics.
 func (d *Dir) run(ctx context.Context, c command) (string, error) {
-	argv := append([]string{"git"}, c.args...)
+	// Go cannot set the resource limits of a child process. The units are KiB for -d and 512 bytes for
+	// -f. Setting -d can fail on macOS, or if the limit is already lower.
+	script := fmt.Sprintf(`ulimit -d %d 2>/dev/null; `, (baseMemory+d.size)>>10)
 	if c.maxFileSize > 0 {
 		if err := d.cache.reserve(c.maxFileSize); err != nil {
 			return "", err
 		}
 		d.reserved += c.maxFileSize
-		// Go cannot set the resource limits of a child process. The unit is 512 bytes.
-		script := fmt.Sprintf(`trap "" XFSZ; ulimit -f %d && exec "$@"`, c.maxFileSize/512)
-		argv = append([]string{"sh", "-c", script, "sh"}, argv...)
+		script += fmt.Sprintf(`trap "" XFSZ; ulimit -f %d && `, c.maxFileSize/512)
 	}
+	args := append([]string{"-c", script + `exec git "$@"`, "sh"}, c.args...)
 	var stderr truncatingBuffer
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // clients supply only validated object IDs
+	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = d.path, c.stdin, c.stdout, &stderr
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...)
 	// Cancellation must also stop git's children.

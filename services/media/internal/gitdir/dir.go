@@ -27,6 +27,7 @@ const config = `
 [core]
 	bare = true
 	hooksPath = /dev/null
+	bigFileThreshold = 32m # delta compression of larger files takes too much memory
 	fsync = none           # only the object store is durable
 	useReplaceRefs = false # they could disguise a force push
 [pack]
@@ -51,6 +52,7 @@ const config = `
 type Dir struct {
 	cache    *Cache
 	path     string
+	size     int64    // of the snapshot's packs, in bytes
 	pinned   []*entry // may hold nils after a failure
 	reserved int64
 }
@@ -62,7 +64,7 @@ func (c *Cache) Open(ctx context.Context, s catalog.Snapshot) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{cache: c, path: path, pinned: make([]*entry, len(s.Packs))}
+	d := &Dir{cache: c, path: path, size: s.Size(), pinned: make([]*entry, len(s.Packs))}
 	if err := d.populate(ctx, s); err != nil {
 		d.Close()
 		return nil, err
