@@ -70,6 +70,9 @@ func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.Pu
 	if err != nil {
 		return nostr.PubKey{}, fault.New(fault.AuthRequired, err.Error()+`; see "apiary git setup --help"`)
 	}
+	// The signature does not cover this header. An attacker could add it to a leaked token and become
+	// the permanent owner of the signer and its repositories.
+	r.Header.Del("X-Auth-Tag")
 	_, err = s.Members.Check(r, token)
 	return token.PubKey, err
 }

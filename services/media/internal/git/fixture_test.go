@@ -47,6 +47,7 @@ type fixture struct {
 	db      *pgxpool.Pool // superuser
 	catalog *catalog.Catalog
 	store   hookedStore
+	agents  agentRecorder
 	cfg     git.Config
 	dir     string
 	s3      objstore.Config
@@ -88,7 +89,7 @@ func (f *fixture) start() replica {
 	require.NoError(f, err)
 	f.Cleanup(func() { require.NoError(f, cache.Close()) })
 	server, err := git.New(f.cfg, git.Deps{
-		Catalog: f.catalog, Cache: cache, Members: members.New(f.catalog, nil), Relay: downIngest{},
+		Catalog: f.catalog, Cache: cache, Members: members.New(f.catalog, &f.agents), Relay: downIngest{},
 		Log: log, Meter: noop.Meter{},
 	})
 	require.NoError(f, err)
