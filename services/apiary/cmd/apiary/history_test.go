@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
@@ -41,6 +44,7 @@ func TestHistory(t *testing.T) {
 	for name, test := range map[string]func(*historyTest){
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
+		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})
@@ -178,6 +182,7 @@ func testRoundTrip(h *historyTest) {
 	key := h.run("export", "old.test", "out.zst")["source_key"].(string)
 	h.fails("signed by "+key, "import", "new.test", "out.zst")
 	h.fails("--widen-access", "import", "wide.test", "out.zst", "--source-key", key)
+	h.fails("--widen-access", "import", "wide.test", "out.zst", "--source-key", key, "--public-source")
 	result := h.run("import", "new.test", "out.zst", "--source-key", key, "--members")
 	require.Subset(h, result, map[string]any{"channels": 3.0, "members": 4.0, "rejected": 1.0, "obsolete": 1.0})
 	h.requireVisible("new.test", "eve", "hello")
@@ -276,6 +281,57 @@ func testPrivateContent(h *historyTest) {
 	h.requireVisible("private.test", "eve", "merged")
 }
 
+func testVanishScope(h *historyTest) {
+	h.create("vanish.test", "open")
+	h.load("vanish.test", h.event("alice", 1, "local"), h.event("bob", 1, "erased"))
+	h.load("vanish.test", h.event("alice", 1, "before"), h.event("eve", 1059, "wrap", "p "+hexKey("alice")),
+		h.event("alice", 62, "", "relay wss://source.test"), h.event("alice", 1, "after"),
+		h.event("bob", 62, "", "relay ALL_RELAYS"))
+	h.requireVisible("vanish.test", "alice", "local after")
+}
+
+func testChannelCollision(h *historyTest) {
+	h.create("collision.test", "open")
+	message := h.event("alice", 9, "ours", "h c")
+	h.load("collision.test", message, h.event("source", 39000, "", "d c", "private"),
+		h.event("source", 39002, "", "d c", "p "+hexKey("alice")))
+	h.load("collision.test", h.event("source", 39000, "", "d c"), h.event("eve", 9, "injected", "h c"),
+		h.event("eve", 9005, "", "h c", eTag(message)))
+	h.requireVisible("collision.test", "alice", "ours")
+}
+
+func testSyncHidesIDs(h *historyTest) {
+	h.create("ids.test", "open")
+	note, secret := h.event("alice", 1, "note"), h.event("alice", 9, "secret", "h c")
+	dm := h.event("alice", 4, "dm", "p "+hexKey("bob"))
+	h.load("ids.test", note, secret, dm, h.event("source", 39000, "", "d c", "private"))
+	opened := make(chan string, 1)
+	remote := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer close(opened)
+		conn, err := websocket.Accept(w, r, nil)
+		if err != nil {
+			return
+		}
+		defer func() { _ = conn.CloseNow() }()
+		for err == nil {
+			var data []byte
+			_, data, err = conn.Read(r.Context())
+			var frame []any
+			if json.Unmarshal(data, &frame) != nil || frame[0] == "NEG-OPEN" {
+				opened <- string(data)
+				return
+			}
+			err = conn.Write(r.Context(), websocket.MessageText, fmt.Appendf(nil, `["EOSE",%q]`, frame[1]))
+		}
+	}))
+	defer remote.Close()
+	h.fails("compare events", "sync", "ids.test", "ws://"+remote.Listener.Addr().String())
+	frame := <-opened
+	require.Contains(h, frame, note.ID.String())
+	require.NotContains(h, frame, secret.ID.String())
+	require.NotContains(h, frame, dm.ID.String())
+}
+
 func testResume(h *historyTest) {
 	h.create("resume.test", "open")
 	state, root := h.event("source", 39000, "", "d c"), h.event("alice", 9, "root", "h c")
@@ -310,6 +366,8 @@ func testSync(h *historyTest) {
 	h.requireVisible("here.test", "bob", "shared local remote chat dm")
 	h.requireVisible("there.test", "bob", "shared local remote chat")
 	require.Equal(h, map[string]any{"local_only": 0.0, "remote_only": 0.0}, h.run(notes...))
+	require.Equal(h, map[string]any{"local_only": 1.0, "remote_only": 0.0},
+		h.run(append(args, "--dry-run", "--filter", `{"kinds":[9]}`)...))
 }
 
 func testSyncLimits(h *historyTest) {

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
@@ -116,7 +117,9 @@ type importer struct {
 func (f *importFlags) load(
 	ctx context.Context, env command.Env, to *community, input io.Reader, reading io.Closer,
 ) (result importResult, err error) {
-	im := &importer{importFlags: f, env: env, to: to, state: sourceState{newest: map[coordinate]version{}}}
+	im := &importer{importFlags: f, env: env, to: to, state: sourceState{
+		newest: map[coordinate]version{}, vanished: map[nostr.PubKey]int64{},
+	}}
 	for _, text := range f.SourceKey {
 		key, err := command.ParsePubKey(text)
 		if err != nil {
@@ -212,11 +215,15 @@ type rejection struct {
 func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsRequest) error {
 	var records []record
 	req.Events, req.Final = nil, im.Final
-	size := 0
+	size, vanished := 0, int64(0)
 	for rec, err := range readRecords(im.spool.queue, im.Next, min(im.Next+batchEvents, im.PassEnd)) {
 		text, textErr := im.spool.read(rec)
 		if err := cmp.Or(err, textErr); err != nil {
 			return fmt.Errorf("read %s: %w", im.spool.dir, err)
+		}
+		if im.state.isVanished(text) {
+			vanished++
+			continue
 		}
 		records, req.Events = append(records, rec), append(req.Events, text)
 		if size += len(text); size >= batchBytes {
@@ -249,7 +256,8 @@ func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsReq
 			}
 		}
 	}
-	im.Next += int64(len(records))
+	im.Result.Obsolete += vanished
+	im.Next += int64(len(records)) + vanished
 	return im.save(deferred.Bytes(), report.Bytes())
 }
 

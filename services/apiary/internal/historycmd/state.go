@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
@@ -43,6 +44,7 @@ type sourceState struct {
 	members     *nostr.Event // the newest community member list
 	otherSigner nostr.PubKey // of state that is not signed by one of keys
 	hasChannels bool
+	vanished    map[nostr.PubKey]int64 // created_at of each user's newest vanish request
 }
 
 // take records ev and returns true if it is state that a source key signed.
@@ -50,6 +52,9 @@ func (s *sourceState) take(ev *nostr.Event, rec record) bool {
 	rules := kind.Of(ev.Kind)
 	_, tagged := ev.Channel()
 	s.hasChannels = s.hasChannels || tagged || rules.Scope == kind.State
+	if ev.Kind == nostr.KindVanish && len(s.keys) > 0 && ev.Verify() == nil {
+		s.vanished[ev.PubKey] = max(s.vanished[ev.PubKey], ev.CreatedAt)
+	}
 	if rules.Sender != kind.Relay || rules.Class == kind.Regular || ev.Verify() != nil {
 		return false
 	}
@@ -68,12 +73,28 @@ func (s *sourceState) take(ev *nostr.Event, rec record) bool {
 	return true
 }
 
+// isVanished reports whether a vanish request in the input covers the event in line (NIP-62). A
+// request that names only the source applies to the input, but not to events that are already here.
+func (s *sourceState) isVanished(line []byte) bool {
+	if len(s.vanished) == 0 {
+		return false
+	}
+	ev, err := wire.DecodeEvent(line, wire.Limits{})
+	if err != nil || ev.Kind == nostr.KindVanish {
+		return false
+	}
+	covered := func(key nostr.PubKey) bool {
+		until, ok := s.vanished[key]
+		return ok && ev.CreatedAt <= until
+	}
+	value, _ := ev.Tags.First("p")
+	recipient, err := nostr.ParsePubKey(value)
+	return covered(ev.PubKey) || ev.Kind == nostr.KindGiftWrap && err == nil && covered(recipient)
+}
+
 // checkSource fails if the operator must make a decision before anything is imported.
 func (im *importer) checkSource() error {
-	if im.PublicSource {
-		return nil
-	}
-	if len(im.state.newest) == 0 && !im.state.otherSigner.IsZero() {
+	if !im.PublicSource && len(im.state.newest) == 0 && !im.state.otherSigner.IsZero() {
 		return command.Usagef("the input has workspace state signed by %s; if that is the source relay's key, pass it as "+
 			"--source-key, or pass --public-source if the source is a public relay", im.state.otherSigner)
 	}

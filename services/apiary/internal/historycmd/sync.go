@@ -158,18 +158,43 @@ func (s *syncer) scan(ctx context.Context, visit func(ev *nostr.Event, channel s
 	})
 }
 
+// withholds reports whether the remote relay must not learn about ev, which is in channel.
+func (s *syncer) withholds(ev *nostr.Event, channel string) bool {
+	rules := kind.Of(ev.Kind)
+	_, scoped := s.filter.Tag('h')
+	return s.local.access == "closed" && !s.WidenAccess ||
+		rules.Sender == kind.Relay || kind.IsCommand(ev) || ev.Tags.Count("-") > 0 ||
+		channel != "" && !scoped || rules.Readers != kind.Public && len(s.filter.Kinds) == 0
+}
+
+// compare finds the differences. NIP-77 reveals IDs and timestamps, which are enough to confirm a
+// guess of an event's content, so withheld events are compared locally.
 func (s *syncer) compare(ctx context.Context) (*negentropy.Diff, error) {
 	bar := progress.Count(s.env.Progress(), "comparing", "events", 0)
 	defer bar.Close()
 	var items []negentropy.Item
-	if err := s.scan(ctx, func(ev *nostr.Event, _ string) error {
-		items = append(items, negentropy.Item{CreatedAt: ev.CreatedAt, ID: ev.ID})
+	var withheld []nostr.ID
+	if err := s.scan(ctx, func(ev *nostr.Event, channel string) error {
+		if s.withholds(ev, channel) {
+			withheld = append(withheld, ev.ID)
+		} else {
+			items = append(items, negentropy.Item{CreatedAt: ev.CreatedAt, ID: ev.ID})
+		}
 		return bar.Add(1)
 	}); err != nil {
 		return nil, err
 	}
 	diff := negentropy.NewDiff()
-	return diff, s.reconcile(ctx, s.filter, negentropy.NewSet(items), diff)
+	if err := s.reconcile(ctx, s.filter, negentropy.NewSet(items), diff); err != nil {
+		return nil, err
+	}
+	for _, id := range withheld {
+		if !diff.Need[id] {
+			diff.Have[id] = true
+		}
+		delete(diff.Need, id)
+	}
+	return diff, nil
 }
 
 // reconcile runs NIP-77. If the relay finds the query too large, it halves the time range.
@@ -262,15 +287,12 @@ func (s *syncer) push(ctx context.Context, have map[nostr.ID]bool) (*pushResult,
 	bar := progress.Count(s.env.Progress(), "pushing", "events", int64(len(have)))
 	defer bar.Close()
 	result := &pushResult{}
-	_, scoped := s.filter.Tag('h')
 	return result, s.scan(ctx, func(ev *nostr.Event, channel string) error {
 		if !have[ev.ID] {
 			return nil
 		}
 		_ = bar.Add(1)
-		rules := kind.Of(ev.Kind)
-		if rules.Sender == kind.Relay || kind.IsCommand(ev) || ev.Tags.Count("-") > 0 ||
-			channel != "" && !scoped || rules.Readers != kind.Public && len(s.filter.Kinds) == 0 {
+		if s.withholds(ev, channel) {
 			result.Withheld++
 			return nil
 		}

@@ -89,8 +89,8 @@ func (s *Source) role(list nostr.Kind, labels []string) Role {
 }
 
 // Import creates the channel unless it exists, and returns its database key. It returns a
-// *txn.RejectedError if an existing channel has readers that the source did not have. It requires
-// the exclusive community lock.
+// *txn.RejectedError if an existing channel has readers that the source did not have, or is private
+// only here. It requires the exclusive community lock.
 func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
 	keys, roles := [][]byte{}, []string{}
 	for key, role := range s.members {
@@ -99,6 +99,9 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	ch, err := Read(ctx, tx.Reader, s.h)
 	if err != nil {
 		return 0, false, err
+	}
+	if ch.Exists && ch.Private && !s.spec.Private {
+		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the channel is private here but not at the source")}
 	}
 	if ch.Exists {
 		var others bool

@@ -15,7 +15,7 @@ import (
 // their authors' current permissions do not matter, and commands are stored without being executed.
 type Import struct {
 	// SourceKeys are the signing keys of the source relay. If there are any, the source is trusted to
-	// have authorized the commands and vanish requests that it stored.
+	// have authorized the commands that it stored.
 	SourceKeys []nostr.PubKey
 	// Channels holds the sorted database keys of the channels that may receive events.
 	Channels []int64
@@ -78,8 +78,6 @@ func (im *Import) Allows(channel int64) bool {
 func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 	_, reacts := ReactionOf(c.Event)
 	switch {
-	case c.Vanish != nil && len(c.Import.SourceKeys) > 0:
-		return checkNotRemoved(c, st) // the request names the source's host
 	case c.Vanish != nil:
 		return authorizeVanish(c, st)
 	case st.Stored[c.Key()]:
