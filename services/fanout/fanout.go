@@ -99,6 +99,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	shared := partition.Deps{
 		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
 		Journal: deps.Search, Metrics: m, ReplaySlots: make(chan struct{}, cfg.MaxReplays),
+		ClientReplaySlots: make(chan struct{}, cfg.MaxReplays),
 	}
 	s := &Service{
 		cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining,

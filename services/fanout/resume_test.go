@@ -1,11 +1,13 @@
 package fanout
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
@@ -109,6 +111,52 @@ func TestWatermark_WaitsForReplay(t *testing.T) {
 		require.NotNil(t, item.GetDelivery())
 		got++
 	}
+}
+
+// oldReplayGate blocks only the replays that start at or before a sequence.
+type oldReplayGate struct {
+	*gatedBus
+	sequence uint64
+}
+
+func (b oldReplayGate) Replay(
+	ctx context.Context, stream, subject string, from, to uint64, handle func(context.Context, bus.Msg) error,
+	opts ...bus.OrderedOption,
+) error {
+	if from <= b.sequence {
+		return b.gatedBus.Replay(ctx, stream, subject, from, to, handle, opts...)
+	}
+	return b.Bus.Replay(ctx, stream, subject, from, to, handle, opts...)
+}
+
+func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	events := []*event{c.event("hive"), c.event("hive"), c.event("hive"), c.event("hive")}
+	for _, e := range events {
+		c.publish(e)
+	}
+	gated := oldReplayGate{&gatedBus{Bus: c.bus, gate: make(chan struct{})}, events[1].at.Sequence}
+	g := c.startNode(func(cfg *Config, d *Deps) { cfg.MaxReplays, d.Bus = 1, gated }).attach()
+	client := subscribe(1, "hive", chats, resume(c.cursorAfter(events[0])))
+	client.GetSubscribe().GetResumeAfter().Ephemeral = nil
+	g.send(client)
+	g.requireAttached(1)
+	<-gated.replaying()
+
+	g.send(subscribe(2, "hive", chats, resume(c.cursorAfter(events[2]))))
+	g.requireAttached(2)
+	g.requireDelivery(events[3], 2)
+	live := c.event("hive")
+	c.publish(live)
+	g.requireDelivery(live, 2)
+
+	close(gated.gate)
+	for _, e := range events[1:] {
+		g.requireDelivery(e, 1)
+	}
+	g.requireDelivery(live, 1)
+	g.requireQuiet()
 }
 
 func TestResume_AheadOfNode(t *testing.T) {

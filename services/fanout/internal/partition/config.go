@@ -54,6 +54,7 @@ type Deps struct {
 	Journal Journal
 	// Metrics are shared by the partitions of a node.
 	Metrics *Metrics
-	// ReplaySlots is a semaphore that limits concurrent replays across the node.
-	ReplaySlots chan struct{}
+	// ReplaySlots and ClientReplaySlots are semaphores that limit the node's concurrent replays for
+	// failovers and for clients' cursors, respectively.
+	ReplaySlots, ClientReplaySlots chan struct{}
 }

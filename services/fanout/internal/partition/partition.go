@@ -205,7 +205,7 @@ func (p *Partition) tick(ctx context.Context, now time.Time) {
 	maps.Copy(p.access.stale, p.access.deferred)
 	clear(p.access.deferred)
 	for _, gw := range p.peers {
-		if gw.cursor != p.cursor && gw.replay == nil && gw.queued == nil && len(gw.subs) > 0 && p.isOpen() {
+		if gw.cursor != p.cursor && gw.failovers.idle() && gw.clients.idle() && len(gw.subs) > 0 && p.isOpen() {
 			if gw.link.Watermark(p.number, p.cursor) {
 				gw.cursor = p.cursor
 			}

@@ -20,6 +20,7 @@ import (
 // deliveries are buffered until it has read up to that point.
 type replay struct {
 	peer   *peer
+	queue  *replayQueue
 	ctx    context.Context // canceled when the replay ends or has no subscriptions
 	cancel context.CancelFunc
 	// bounds passes the range to read from Run to the worker.
@@ -33,6 +34,15 @@ type replay struct {
 	bytes    int
 }
 
+// replayQueue runs one class of a gateway's replays, one at a time.
+type replayQueue struct {
+	slots chan struct{} // node-wide semaphore
+	// Subscriptions that resume after running has begun join queued.
+	running, queued *replay
+}
+
+func (q *replayQueue) idle() bool { return q.running == nil && q.queued == nil }
+
 // bounds is the range (from, upto] that a replay reads from each stream.
 type bounds struct{ from, upto position.Cursor }
 
@@ -44,25 +54,29 @@ type bufferedDelivery struct {
 
 // queueReplay adds s to its gateway's queued replay, creating one if necessary.
 func (p *Partition) queueReplay(ctx context.Context, s *subscription) {
-	gw := s.peer
-	if gw.queued == nil {
+	q := &s.peer.failovers
+	if s.ResumeAfter.GetEphemeral() == nil { // a client's cursor covers only committed events
+		q = &s.peer.clients
+	}
+	if q.queued == nil {
 		r := &replay{
-			peer:   gw,
+			peer:   s.peer,
+			queue:  q,
 			bounds: make(chan bounds, 1),
 			subs:   make(map[*subscription]*index.Entry[*subscription]),
 			topics: make(map[topicKey]*index.Index[*subscription]),
 		}
 		r.ctx, r.cancel = context.WithCancel(ctx)
-		gw.queued = r
-		p.launchQueued(gw)
+		q.queued = r
+		p.launchQueued(q)
 	}
-	gw.queued.subs[s] = nil
-	s.replay = gw.queued
+	q.queued.subs[s] = nil
+	s.replay = q.queued
 }
 
-// launchQueued starts the worker for a gateway's queued replay, unless another replay is running.
-func (p *Partition) launchQueued(gw *peer) {
-	if r := gw.queued; r != nil && gw.replay == nil {
+// launchQueued starts the worker for q's queued replay, unless another replay is running.
+func (p *Partition) launchQueued(q *replayQueue) {
+	if r := q.queued; r != nil && q.running == nil {
 		p.workers.Go(func() { p.runReplay(r) })
 	}
 }
@@ -73,8 +87,8 @@ func (p *Partition) runReplay(r *replay) {
 	// The deadline includes the wait for a slot so that failing replays do not pile up.
 	deadline := time.Now().Add(p.cfg.ReplayTimeout)
 	select {
-	case p.deps.ReplaySlots <- struct{}{}:
-		defer func() { <-p.deps.ReplaySlots }()
+	case r.queue.slots <- struct{}{}:
+		defer func() { <-r.queue.slots }()
 	case <-r.ctx.Done():
 		return
 	}
@@ -173,7 +187,7 @@ func (p *Partition) handleReplayInput(ctx context.Context, in input) {
 // beginReplay indexes r's subscriptions at the current position and sends the worker its bounds.
 func (p *Partition) beginReplay(r *replay) {
 	r.begun = true
-	r.peer.queued, r.peer.replay = nil, r
+	r.queue.queued, r.queue.running = nil, r
 	r.upto = p.matchCursor()
 	from := r.upto
 	for s := range r.subs {
@@ -241,17 +255,17 @@ func (p *Partition) leaveReplay(s *subscription) {
 	}
 }
 
-// closeReplay releases r and starts the gateway's queued replay, if any.
+// closeReplay releases r and starts the next replay in its queue, if any.
 func (p *Partition) closeReplay(r *replay) {
 	r.cancel()
 	clear(r.subs)
 	r.buffered = nil
 	switch r {
-	case r.peer.queued:
-		r.peer.queued = nil
-	case r.peer.replay:
-		r.peer.replay = nil
-		p.launchQueued(r.peer)
+	case r.queue.queued:
+		r.queue.queued = nil
+	case r.queue.running:
+		r.queue.running = nil
+		p.launchQueued(r.queue)
 	}
 }
 

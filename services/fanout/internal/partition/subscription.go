@@ -47,10 +47,10 @@ type peer struct {
 	subs map[*deliver.Handle]*subscription
 	// cursor is the last watermark sent.
 	cursor position.Cursor
-	// replay is the running replay. Subscriptions that resume after it has begun join queued.
-	replay *replay
-	queued *replay
-	batch  batch
+	// Any client can request a long replay with an old cursor. Those replays have their own queue, so
+	// that failovers do not wait for them.
+	failovers, clients replayQueue
+	batch              batch
 }
 
 func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
@@ -58,6 +58,7 @@ func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	gw := p.peers[link]
 	if gw == nil {
 		gw = &peer{link: link, subs: make(map[*deliver.Handle]*subscription)}
+		gw.failovers.slots, gw.clients.slots = p.deps.ReplaySlots, p.deps.ClientReplaySlots
 		p.peers[link] = gw
 	}
 	s := &subscription{Subscribe: *c, peer: gw, createdAt: time.Now()}

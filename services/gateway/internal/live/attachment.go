@@ -200,6 +200,9 @@ func (b *binding) syncPosition() bool {
 	}
 	a.last.raise(done)
 	b.synced = true
+	if a.member != nil {
+		a.member.caughtUp = true
+	}
 	return true
 }
 

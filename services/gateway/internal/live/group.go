@@ -30,9 +30,10 @@ type member struct {
 	resumed bool // the first binding starts from a checkpoint
 
 	// Guarded by Attachment.mu.
-	paused  bool     // the sink refused an event, and the loop has not removed the bindings yet
-	bound   *binding // most recently confirmed; nil after a pause
-	boundAt time.Time
+	paused   bool     // the sink refused an event, and the loop has not removed the bindings yet
+	bound    *binding // most recently confirmed; nil after a pause
+	boundAt  time.Time
+	caughtUp bool // a binding has finished its replay
 }
 
 // A checkpoint is the epoch and sequence of a Group's oldest position, followed by a sequence

@@ -54,11 +54,15 @@ func TestGroup_CheckpointNeverPassesRefusedEvent(t *testing.T) {
 	lv.onPause(t.Context(), a)
 	deliverTwo(old, 6) // was in flight when the loop handled it
 	b := bind()
+	isFailover := func() bool { return l.queue[len(l.queue)-1].GetSubscribe().GetResumeAfter().GetEphemeral() != nil }
+	require.False(t, isFailover(), "still replaying from the checkpoint")
 	expect(2, false)
 	require.True(t, b.replayOverdue(-time.Second))
 	l.advance(0, cursor{events: at(9)}, l.count())
 	expect(9, true)
 	require.False(t, b.replayOverdue(-time.Second))
+	bind()
+	require.True(t, isFailover())
 }
 
 func TestCheckpoint_RoundsDownPositionsThatDoNotFit(t *testing.T) {

@@ -107,10 +107,11 @@ func (lv *Live) subscribe(a *Attachment, l *link) *binding {
 	if b.resumed {
 		a.mu.Lock()
 		cmd.ResumeAfter = a.last.proto()
-		a.mu.Unlock()
-		if !a.everAttached {
-			cmd.ResumeAfter.Ephemeral = nil // a checkpoint covers only committed events
+		if m := a.member; m != nil && m.resumed && !m.caughtUp {
+			// A checkpoint covers only committed events. Fanout queues such replays apart from failovers.
+			cmd.ResumeAfter.Ephemeral = nil
 		}
+		a.mu.Unlock()
 	}
 	b.handle = lv.bindings.Add(b)
 	cmd.Handle = b.handle
