@@ -174,6 +174,10 @@ linters:
       - path: tools/
         linters: [forbidigo]
         text: fmt\.Print
+      # Examples are complete programs for users to copy.
+      - path: (example_test\.go|tools/echobot/)
+        linters: [forbidigo]
+        text: log\.
       # SQL statements that mention tokens or secrets are not credentials.
       - source: '\bsql[A-Z]'
         text: G101

@@ -106,7 +106,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Run processes purges and runs maintenance jobs until ctx is done. It implements
 // lifecycle.Service.
 func (s *Service) Run(ctx context.Context, ready func()) error {
-	defer s.git.Cache.Close()
+	defer func() { _ = s.git.Cache.Close() }()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.runJob(ctx, "garbage", s.collect) })

@@ -5,7 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"net/http/cgi" //nolint:gosec // serves only this test
+	"net/http/cgi"
 	"net/http/httptest"
 	"os"
 	"os/exec"

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -84,7 +85,7 @@ func newGraphModel(t *testing.T, c *e2e.Cluster, rng *rand.Rand, name string) *g
 		}
 	}
 	for i := range 40 {
-		author, opts := rng.IntN(graphUsers), []nostrtest.Option{nostrtest.Content(fmt.Sprint(i))}
+		author, opts := rng.IntN(graphUsers), []nostrtest.Option{nostrtest.Content(strconv.Itoa(i))}
 		if i < graphUsers {
 			author, opts = i, append(opts, nostrtest.Kind(nostr.KindContacts))
 		} else if author < graphMembers && rng.IntN(3) > 0 {

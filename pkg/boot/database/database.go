@@ -52,6 +52,8 @@ func Pool(env *boot.Env) *pgxpool.Pool {
 
 // OpenStandby returns a pool like the service's own for the standby at url, or nil if url is not
 // set. It is closed together with the service's pool. Call it at most once.
+//
+//nolint:contextcheck // the pool connects lazily and outlives its caller
 func OpenStandby(env *boot.Env, url config.Secret) (standby *pgxpool.Pool, err error) {
 	if pool, ok := env.DB.(*checkedPool); ok && url.IsSet() {
 		cfg := pool.cfg

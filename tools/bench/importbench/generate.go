@@ -105,7 +105,7 @@ func (g *generator) next(n int, createdAt int64) (*nostr.Event, *nostr.SecretKey
 
 // write writes total events and the channels' state to path.
 func (g *generator) write(ctx context.Context, path string, total int) error {
-	f, err := os.Create(path)
+	f, err := os.Create(path) //nolint:gosec // a temporary file
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (g *generator) write(ctx context.Context, path string, total int) error {
 
 // mismatches counts the missing, altered, repeated and unexpected events in an export.
 func (g *generator) mismatches(path string) (n int, err error) {
-	f, err := os.Open(path)
+	f, err := os.Open(path) //nolint:gosec // a temporary file
 	if err != nil {
 		return 0, err
 	}

@@ -101,7 +101,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 }
 
 func (b *bench) command(ctx context.Context, name string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, b.binary,
+	cmd := exec.CommandContext(ctx, b.binary, //nolint:gosec // the user picks the binary
 		append([]string{name, "--data", b.server.DataDir(), "localhost"}, args...)...)
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
 	return cmd
@@ -157,7 +157,7 @@ func (b *bench) report(ctx context.Context, mismatched int, importTime, exportTi
 	if err != nil {
 		return err
 	}
-	defer db.Close(ctx)
+	defer func() { _ = db.Close(ctx) }()
 	var unpartitioned int
 	if err := db.QueryRow(ctx, `SELECT count(*) FROM ingest.events_default`).Scan(&unpartitioned); err != nil {
 		return err

@@ -68,9 +68,11 @@ func (h *historyTest) event(author string, k nostr.Kind, content string, tags ..
 func eTag(ev *nostr.Event) string { return "e " + ev.ID.String() }
 
 func jsonLines(events ...*nostr.Event) (text string) {
+	var textSb67 strings.Builder
 	for _, ev := range events {
-		text += string(nostrtest.Raw(ev)) + "\n"
+		textSb67.WriteString(string(nostrtest.Raw(ev)) + "\n")
 	}
+	text += textSb67.String()
 	return text
 }
 

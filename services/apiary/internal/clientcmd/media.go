@@ -57,7 +57,7 @@ func upload(
 		return d, fmt.Errorf("%s is not a regular file", name)
 	}
 	bar := progress.Bytes(env.Progress(), command.Printable(filepath.Base(name)), info.Size())
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	err = flags.With(ctx, env, "upload "+name, func(ctx context.Context, relay *sdk.Client) (err error) {
 		d, err = relay.Upload(ctx, f, info.Size(), sdk.UploadOptions{Original: original, Progress: bar})
 		return err
@@ -140,7 +140,7 @@ func (c *downloadCmd) download(ctx context.Context, env command.Env, name string
 		}
 		defer body.Close()
 		bar := progress.Bytes(env.Progress(), "downloading", size)
-		defer bar.Close()
+		defer func() { _ = bar.Close() }()
 		_, err = io.Copy(io.MultiWriter(w, bar), body)
 		return err
 	})

@@ -69,17 +69,17 @@ func startAgent(ctx context.Context, cfg AgentConfig, log *slog.Logger) (*agent,
 	a.conn.SetLogger(slog.New(slog.DiscardHandler))
 	go func() {
 		messageWriter.CloseWithError(a.session.readUpdates(output, messageWriter))
-		output.Close()
+		_ = output.Close()
 	}()
 	go func() {
 		<-a.conn.Done()
-		messages.Close()
+		_ = messages.Close()
 	}()
 	go func() {
 		_ = cmd.Wait() // the status is in cmd.ProcessState
 		a.kill()
 		close(a.exited)
-		outputWriter.Close()
+		_ = outputWriter.Close()
 	}()
 	if err := a.openSession(ctx, cfg.MCPCommand); err != nil {
 		a.stop()

@@ -65,7 +65,7 @@ func Run(ctx context.Context, relay *sdk.Client, cfg Config) error {
 	if err != nil {
 		return fmt.Errorf("open agent state: %w", err)
 	}
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 	q, inbox, err := openQueue(dir.Path("queue.json"))
 	if err != nil {
 		return err
@@ -76,7 +76,7 @@ func Run(ctx context.Context, relay *sdk.Client, cfg Config) error {
 	}
 	defer h.agents.close()
 	if err = h.serve(ctx, inbox); ctx.Err() != nil || errors.Is(err, errShutdown) {
-		return nil //nolint:nilerr // these are the normal ways to stop
+		return nil
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (c *Export) Run(ctx context.Context, env command.Env) error {
 		var result exportResult
 		write := func(w io.Writer) error {
 			bar := progress.Count(env.Progress(), "exporting", "events", 0)
-			defer bar.Close()
+			defer func() { _ = bar.Close() }()
 			buffered := bufio.NewWriterSize(w, bufferBytes)
 			return errors.Join(c.write(ctx, from, buffered, bar, &result), buffered.Flush())
 		}
@@ -90,7 +90,7 @@ func writeFile(path string, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name())
+	defer func() { _ = os.Remove(f.Name()) }()
 	switch filepath.Ext(path) {
 	case ".gz":
 		w := gzip.NewWriter(f)

@@ -189,7 +189,7 @@ func (im *importer) send(ctx context.Context) (err error) {
 		return err
 	}
 	bar := progress.Count(im.env.Progress(), "importing", "events", im.End-im.Next)
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	for start := im.done(); im.Next < im.End; {
 		if im.Next == im.PassEnd {
 			im.Passes++

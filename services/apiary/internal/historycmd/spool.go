@@ -71,7 +71,7 @@ func openSpool(dir string) (s *spool, err error) {
 		return nil, fmt.Errorf("%w; set --work-dir to a writable directory", err)
 	}
 	open := func(name string) *os.File {
-		f, openErr := os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600)
+		f, openErr := os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600) //nolint:gosec // the user names the input
 		err = cmp.Or(err, openErr)
 		return f
 	}

@@ -123,7 +123,7 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 	}
 	slices.Sort(names)
 	bar := progress.Count(im.env.Progress(), "creating channels", "channels", int64(len(names)))
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	for _, h := range names {
 		req := &ingestv1.ImportChannelRequest{Community: im.to.id}
 		for _, k := range stateKinds[:3] {

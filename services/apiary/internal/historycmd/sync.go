@@ -171,7 +171,7 @@ func (s *syncer) withholds(ev *nostr.Event, channel string) bool {
 // guess of an event's content, so withheld events are compared locally.
 func (s *syncer) compare(ctx context.Context) (*negentropy.Diff, error) {
 	bar := progress.Count(s.env.Progress(), "comparing", "events", 0)
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	var items []negentropy.Item
 	var withheld []nostr.ID
 	if err := s.scan(ctx, func(ev *nostr.Event, channel string) error {
@@ -223,7 +223,7 @@ func (s *syncer) pull(ctx context.Context, need map[nostr.ID]bool) (*importResul
 	defer download.Wait()
 	bar := progress.Count(s.env.Progress(), "downloading", "events", int64(len(need)))
 	r, w := io.Pipe()
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	download.Go(func() { w.CloseWithError(s.download(ctx, need, w, bar)) })
 	result, err := s.load(ctx, s.env, s.local, r, bar)
 	return &result, err
@@ -285,7 +285,7 @@ func (s *syncer) fetch(ctx context.Context, need map[nostr.ID]bool, found func(c
 // push publishes events one at a time, oldest first, so that targets precede their replies.
 func (s *syncer) push(ctx context.Context, have map[nostr.ID]bool) (*pushResult, error) {
 	bar := progress.Count(s.env.Progress(), "pushing", "events", int64(len(have)))
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	result := &pushResult{}
 	return result, s.scan(ctx, func(ev *nostr.Event, channel string) error {
 		if !have[ev.ID] {

@@ -45,7 +45,7 @@ func (c *ReindexCmd) rebuild(ctx context.Context, client searchv1.IndexServiceCl
 	}
 	total := started.GetEvents()
 	bar := progress.Count(env.Progress(), "reindexing", "events", total)
-	defer bar.Close()
+	defer func() { _ = bar.Close() }()
 	for {
 		lifecycle.Sleep(ctx, reindexPollInterval)
 		state, err := client.GetReindex(ctx, &searchv1.GetReindexRequest{Host: c.Host})

@@ -64,7 +64,7 @@ func (r *relay) start() {
 	r.host.Metrics, r.host.RPC = tel.Registry, rpc.Deps{
 		Log: slog.New(slog.DiscardHandler), MeterProvider: tel.MeterProvider, TracerProvider: tel.TracerProvider,
 	}
-	dir, err := os.MkdirTemp("", "apiary") //nolint:usetesting // TempDir can be too long for a socket
+	dir, err := os.MkdirTemp("", "apiary")
 	require.NoError(r, err)
 	r.doctor.Ingest = "unix://" + filepath.Join(dir, "socket")
 	services, err := apiary.New(r.Context(), r.cfg, r.host, map[string]string{"ingest": r.doctor.Ingest})

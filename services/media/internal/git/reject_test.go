@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,7 +37,7 @@ func (f *fixture) post(r replica, body io.Reader) string {
 	req, err := http.NewRequestWithContext(f.Context(), http.MethodPost, r.url+"/git-receive-pack", body)
 	require.NoError(f, err)
 	req.Header.Set("Content-Type", "application/x-git-receive-pack-request")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
 	require.NoError(f, err)
 	defer resp.Body.Close()
 	response, err := io.ReadAll(resp.Body)

@@ -71,7 +71,7 @@ func NewCache(root string, size int64, source *catalog.Catalog) (*Cache, error) 
 		if err := os.MkdirAll(c.path, 0o700); err != nil {
 			return nil, errors.Join(err, lock.Close())
 		}
-		c.ctx, c.cancel = context.WithCancel(context.Background())
+		c.ctx, c.cancel = context.WithCancel(context.Background()) //nolint:fatcontext,forbidigo // canceled by Close
 		return c, nil
 	}
 }

@@ -109,7 +109,7 @@ func (d *Dir) run(ctx context.Context, c command) (string, error) {
 	var stderr truncatingBuffer
 	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = d.path, c.stdin, c.stdout, &stderr
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...)
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...) //nolint:forbidigo // git needs the PATH
 	// Cancellation must also stop git's children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -83,7 +83,7 @@ func (r *replicated) checkSnapshots(t *testing.T) {
 	t.Helper()
 	slow, err := r.primary.Begin(t.Context())
 	require.NoError(t, err)
-	defer slow.Rollback(t.Context()) //nolint:errcheck // committed unless the test fails
+	defer slow.Rollback(t.Context())
 	_, err = r.insert(t.Context(), slow)
 	require.NoError(t, err)
 	var writers errgroup.Group

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -120,7 +121,7 @@ func (r *relay) query(
 	rate, cpu, err = r.measure(ctx, n, clients, func(ctx context.Context, client int) error {
 		conn, err := r.dial(ctx, d.keys[client])
 		for i := client; err == nil && i < n; i += clients {
-			id := fmt.Sprint(i)
+			id := strconv.Itoa(i)
 			req, start := wire.AppendReq(nil, id, filter(i)), time.Now()
 			if err := request(conn, req); err != nil {
 				return err

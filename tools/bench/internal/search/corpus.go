@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -99,7 +100,7 @@ func (c *corpus) createChannels(ctx context.Context, db *pgx.Conn, start time.Ti
 	for i := range channels {
 		b.Queue(`INSERT INTO ingest.channels (community_id, h, visibility, created_by, snapshot_due)
 			SELECT id, $1, CASE WHEN $2 THEN 'private' ELSE 'open' END, sha256(''), false FROM ingest.communities
-			RETURNING community_id, id`, fmt.Sprint(i), isHidden(i),
+			RETURNING community_id, id`, strconv.Itoa(i), isHidden(i),
 		).QueryRow(func(row pgx.Row) error { return row.Scan(&c.community, &c.channels[i]) })
 	}
 	return db.SendBatch(ctx, b).Close()
@@ -116,7 +117,7 @@ func (c *corpus) addMessage(zipf *rand.Zipf, at int64) {
 	}
 	e := &nostr.Event{
 		Kind: nostr.KindChat, PubKey: c.randomUser(), CreatedAt: at, Content: strings.Join(words, " "),
-		Tags: nostr.Tags{{"h", fmt.Sprint(channel)}},
+		Tags: nostr.Tags{{"h", strconv.Itoa(channel)}},
 	}
 	if c.rng.IntN(10) == 0 {
 		e.Tags = append(e.Tags, nostr.Tag{"p", c.randomUser().String()})
@@ -140,7 +141,8 @@ func (c *corpus) flush(ctx context.Context, db *pgx.Conn) error {
 		name, columns string
 		rows          [][]any
 	}{
-		{"event_ids", "", c.ids}, {"events", "kind pubkey channel_id raw", c.events},
+		{"event_ids", "", c.ids},
+		{"events", "kind pubkey channel_id raw", c.events},
 		{"event_tags", "kind name value", c.tags},
 	} {
 		columns := strings.Fields("community_id created_at id " + t.columns)

@@ -52,7 +52,7 @@ func Run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	defer db.Close(ctx)
+	defer func() { _ = db.Close(ctx) }()
 
 	fmt.Fprintf(os.Stderr, "bench: loading %d messages\n", *messages)
 	c := newCorpus()

@@ -45,7 +45,7 @@ func startPrometheus(ctx context.Context, dir, rules string, plan *topology.Plan
 		return nil, err
 	}
 	if err := errors.Join(listener.Close(),
-		os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rules), 0o600),
+		os.WriteFile(filepath.Join(dir, "rules.yaml"), []byte(rules), 0o600), //nolint:gosec // a temporary directory
 		os.WriteFile(filepath.Join(dir, "prometheus.yaml"), []byte(config), 0o600),
 	); err != nil {
 		return nil, err
