@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,7 +28,7 @@ const (
 	maxQueued = 1000
 	// replyTag marks a harness's replies. Harnesses ignore them, so two agents cannot loop.
 	replyTag = "agent-reply"
-	// noticeTimeout limits the publication of an event that may be dropped.
+	// noticeTimeout limits the publication of an event that may be dropped, and a name lookup.
 	noticeTimeout = 3 * time.Second
 )
 
@@ -108,27 +109,55 @@ func (h *harness) serve(ctx context.Context, inbox *sdk.Inbox) error {
 				return err
 			}
 		}
-		return nil
+		return h.queue.skip(inbox) // covers the messages ignored since the last save
 	})
 	return h.workers.Wait()
 }
 
 // controlPattern matches a command, optionally preceded by a mention.
-var controlPattern = regexp.MustCompile(`^\s*(?:(?:@|nostr:)[^\n!]*\s)?(!cancel|!shutdown)\s*$`)
+var controlPattern = regexp.MustCompile(`^\s*(?:(?:@([^\n!]+?)|nostr:\S+)\s+)?(!cancel|!shutdown)\s*$`)
 
-// receive queues, obeys or ignores a message, and saves the position after it.
+// command returns the command that content consists of, or "" if it is a prompt.
+func (h *harness) command(ctx context.Context, content string) string {
+	match := controlPattern.FindStringSubmatch(content)
+	if match == nil {
+		return ""
+	}
+	// Several words are a mention only if they are the agent's name.
+	if name := match[1]; len(strings.Fields(name)) > 1 {
+		ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+		defer cancel()
+		names, err := h.relay.Names(ctx, h.relay.PubKey())
+		if err != nil {
+			h.Log.WarnContext(ctx, "name lookup failed", slog.Any("error", err))
+		}
+		if !strings.EqualFold(name, names[h.relay.PubKey()]) {
+			return ""
+		}
+	}
+	return match[2]
+}
+
+// receive queues or obeys a message and saves the position after it. Ignoring a message saves
+// nothing, because any user can send one and it is harmless to receive it again.
 func (h *harness) receive(ctx context.Context, message sdk.Event, inbox *sdk.Inbox) error {
 	fromOwner := message.PubKey == h.Owner
-	control := controlPattern.FindStringSubmatch(message.Content)
+	allowed := message.Tags.Count(replyTag) == 0 && (fromOwner || h.RespondsTo(message.PubKey))
+	var command string
+	if allowed {
+		command = h.command(ctx, message.Content)
+	}
 	switch {
-	case message.Tags.Count(replyTag) > 0, !fromOwner && (control != nil || !h.RespondsTo(message.PubKey)):
+	case !allowed, !fromOwner && command != "":
 		h.Log.InfoContext(ctx, "message ignored", slog.Any("message", message.Event))
-	case control != nil && control[1] == "!shutdown":
+		return nil
+	case command == "!shutdown":
 		return cmp.Or(h.queue.skip(inbox), errShutdown)
-	case control != nil:
+	case command != "":
 		return h.queue.cancel(channelOf(message), inbox)
 	case !fromOwner && h.queue.len() >= maxQueued:
 		h.notify(ctx, markReply(sdk.Reply(message.Event, "I have too many requests. Please ask again later."), message))
+		return h.queue.skip(inbox)
 	default:
 		j := &job{Message: message}
 		first, err := h.queue.push(j, inbox)
@@ -137,7 +166,6 @@ func (h *harness) receive(ctx context.Context, message sdk.Event, inbox *sdk.Inb
 		}
 		return err
 	}
-	return h.queue.skip(inbox)
 }
 
 // startWorker answers a channel's jobs in order, starting with j, until there are none left.

@@ -105,3 +105,41 @@ func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
 	close(canceled)
 	require.Nil(t, s.decide(t.Context(), request).Selected)
 }
+
+func TestCommand_AllowsOnlyMentionAsPrefix(t *testing.T) {
+	t.Parallel()
+	profile := nostrtest.Event(t, "bot", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Code Helper"}`))
+	relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: relaytest.Start(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		for frame := r.Read(); frame.Label != wire.LabelUnknown; frame = r.Read() {
+			if frame.Label == wire.LabelReq {
+				r.SendEvents(frame.SubID, profile)
+				r.Send(wire.AppendEOSE(nil, frame.SubID))
+			}
+		}
+	})})
+	t.Cleanup(relay.Close)
+	h := &harness{Config: Config{Log: discard}, relay: relay}
+	for _, tt := range []struct{ content, want string }{
+		{"!shutdown", "!shutdown"},
+		{" @Helper  !cancel\n", "!cancel"},
+		{"nostr:npub1x !cancel", "!cancel"},
+		{"@Helper please explain !shutdown", ""},
+		{"@Code Helper explain !shutdown", ""},
+		{"nostr:npub1x explain !shutdown", ""},
+		{"@Helper !shutdown means what?", ""},
+		{"@Code Helper !shutdown", "!shutdown"},
+	} {
+		require.Equal(t, tt.want, h.command(t.Context(), tt.content), tt.content)
+	}
+}
+
+func TestReceive_DoesNotSaveForIgnoredMessage(t *testing.T) {
+	t.Parallel()
+	h := &harness{
+		Config: Config{Log: discard, RespondsTo: func(nostr.PubKey) bool { return false }},
+		queue:  &queue{path: filepath.Join(t.TempDir(), "queue.json")},
+	}
+	require.NoError(t, h.receive(t.Context(), sdk.Event{Event: nostrtest.Event(t, "alice")}, &sdk.Inbox{}))
+	require.NoFileExists(t, h.queue.path)
+}
