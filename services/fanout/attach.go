@@ -180,7 +180,7 @@ func parseSubscribe(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
 	}
 	c := &partition.Subscribe{
 		Community: m.GetCommunity(), Channel: m.GetChannel(), ResumeAfter: m.GetResumeAfter(),
-		Keys: make([]nostr.PubKey, 0, len(keys)),
+		ClientReplay: m.GetClientReplay(), Keys: make([]nostr.PubKey, 0, len(keys)),
 	}
 	filters, values := make([]nostr.Filter, 0, len(m.GetFilters())), 0
 	for _, f := range m.GetFilters() {

@@ -20,8 +20,7 @@
 //   - A node never silently skips a committed event. It ends the subscription with Lost instead.
 //     Lost is always the last item for a handle.
 //   - Events arrive in stream order for each handle. A resumed handle's replay may interleave with
-//     live events for other handles. The partition's first Watermark after Attached marks the end
-//     of the replay.
+//     live events for other handles. A Watermark that lists the handle marks the end of its replay.
 //   - A node reports when NATS becomes unavailable and when it recovers. Subscriptions stay
 //     registered in between and catch up afterward.
 //   - A position with index math.MaxUint32 refers to the end of its message.

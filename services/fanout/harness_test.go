@@ -243,6 +243,24 @@ func (g *gateway) requireQuiet() {
 	}
 }
 
+// requireCaughtUp asserts that only watermarks arrive until one lists exactly the given handle.
+func (g *gateway) requireCaughtUp(handle uint64) {
+	g.t.Helper()
+	timeout := time.After(waitTimeout)
+	for {
+		select {
+		case item := <-g.items:
+			require.NotNil(g.t, item.GetWatermark(), "unexpected %v", item)
+			if got := item.GetWatermark().GetCaughtUp(); len(got) > 0 {
+				require.Equal(g.t, []uint64{handle}, got)
+				return
+			}
+		case <-timeout:
+			require.FailNow(g.t, "timed out waiting for a watermark")
+		}
+	}
+}
+
 // requireAttached asserts that the next item acknowledges handle and returns its starting cursor.
 func (g *gateway) requireAttached(handle uint64) position.Cursor {
 	g.t.Helper()

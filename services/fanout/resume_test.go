@@ -86,7 +86,7 @@ func TestResume_BehindLiveSubscriptions(t *testing.T) {
 	observer.requireQuiet()
 }
 
-func TestWatermark_WaitsForReplay(t *testing.T) {
+func TestWatermark_ListsHandleAfterReplay(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.MaxReplays, cfg.WatermarkInterval = 1, time.Millisecond })
@@ -104,7 +104,10 @@ func TestWatermark_WaitsForReplay(t *testing.T) {
 	got := 0
 	for {
 		item := <-g.items
-		if item.GetWatermark() != nil {
+		if w := item.GetWatermark(); w != nil {
+			if len(w.GetCaughtUp()) == 0 {
+				continue
+			}
 			require.Equal(t, 200, got)
 			return
 		}
@@ -139,7 +142,7 @@ func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
 	gated := oldReplayGate{&gatedBus{Bus: c.bus, gate: make(chan struct{})}, events[1].at.Sequence}
 	g := c.startNode(func(cfg *Config, d *Deps) { cfg.MaxReplays, d.Bus = 1, gated }).attach()
 	client := subscribe(1, "hive", chats, resume(c.cursorAfter(events[0])))
-	client.GetSubscribe().GetResumeAfter().Ephemeral = nil
+	client.GetSubscribe().ClientReplay = true
 	g.send(client)
 	g.requireAttached(1)
 	<-gated.replaying()
@@ -147,6 +150,7 @@ func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
 	g.send(subscribe(2, "hive", chats, resume(c.cursorAfter(events[2]))))
 	g.requireAttached(2)
 	g.requireDelivery(events[3], 2)
+	g.requireCaughtUp(2)
 	live := c.event("hive")
 	c.publish(live)
 	g.requireDelivery(live, 2)
@@ -156,7 +160,17 @@ func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
 		g.requireDelivery(e, 1)
 	}
 	g.requireDelivery(live, 1)
+	g.requireCaughtUp(1)
 	g.requireQuiet()
+}
+
+func TestWatermark_ListsHandleWithNothingToReplay(t *testing.T) {
+	t.Parallel()
+	g := newCluster(t).startNode().attach()
+	g.send(subscribe(1, "hive", chats))
+	g.send(subscribe(2, "hive", chats, resume(g.requireAttached(1))))
+	g.requireAttached(2)
+	g.requireCaughtUp(2)
 }
 
 func TestResume_AheadOfNode(t *testing.T) {

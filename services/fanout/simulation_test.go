@@ -121,7 +121,7 @@ type registration struct {
 	resumed  bool
 	after    position.Cursor // the next delivery must come after this
 	attached bool
-	caughtUp bool // a watermark came after Attached
+	caughtUp bool // a watermark has listed the handle
 }
 
 // simLink is a gateway's stream to a node.
@@ -168,8 +168,10 @@ func (l *simLink) receive() {
 			l.advance(d.GetPartition(), to)
 		case *fanoutv1.Item_Watermark:
 			l.advance(it.Watermark.GetPartition(), position.CursorFromProto(it.Watermark.GetCursor(), position.Cursor{}))
-			for _, s := range l.registrations {
-				s.mark(it.Watermark.GetPartition())
+			for _, h := range it.Watermark.GetCaughtUp() {
+				if s := l.registrations[h]; s != nil {
+					s.mark(it.Watermark.GetPartition())
+				}
 			}
 		case *fanoutv1.Item_Lost:
 			for _, h := range it.Lost.GetHandles() {

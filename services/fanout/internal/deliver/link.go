@@ -22,6 +22,9 @@ const (
 	maxLostHandles = 2048
 )
 
+// MaxCaughtUp is the maximum number of handles in one watermark.
+const MaxCaughtUp = 2048
+
 // Estimated encoding overhead per item and per handle, in bytes.
 const (
 	itemBytes   = 64
@@ -86,7 +89,8 @@ type element struct {
 
 // handlesSize returns the size of the element's handles in bytes.
 func (e *element) handlesSize() int {
-	return handleBytes * (len(e.item.GetDelivery().GetHandles()) + len(e.item.GetLost().GetHandles()))
+	return handleBytes * (len(e.item.GetDelivery().GetHandles()) + len(e.item.GetLost().GetHandles()) +
+		len(e.item.GetWatermark().GetCaughtUp()))
 }
 
 // NewLink returns an open link without handles.
@@ -206,17 +210,23 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	return len(ids), true
 }
 
-// Watermark queues a partition's progress. It returns false if the queue is full or closed.
-// Skipping a watermark is harmless because the next one supersedes it.
-func (l *Link) Watermark(partition uint32, cursor position.Cursor) bool {
+// Watermark queues a partition's progress and up to MaxCaughtUp handles that have finished their
+// replays. It omits unregistered handles, and returns false if the queue is full or closed.
+func (l *Link) Watermark(partition uint32, cursor position.Cursor, caughtUp ...*Handle) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed || l.counted >= l.limits.Items {
 		return false
 	}
+	var ids []uint64
+	for _, h := range caughtUp {
+		if h.alive {
+			ids = append(ids, h.id)
+		}
+	}
 	l.pushLocked(element{size: itemBytes, counted: true, item: &fanoutv1.Item{
 		Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
-			Partition: partition, Cursor: cursor.Proto(),
+			Partition: partition, Cursor: cursor.Proto(), CaughtUp: ids,
 		}},
 	}})
 	return true

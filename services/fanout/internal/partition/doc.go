@@ -23,7 +23,8 @@
 //     Config.AccessRetryTimeout, subscriptions that still have no verdict are dropped with Lost.
 //   - A subscription that resumes from an earlier position joins the index when its replay begins.
 //     Its live deliveries are buffered until the replay reaches that point.
-//   - A gateway receives no watermarks while it has a replay queued or running.
+//   - A watermark lists a resumed subscription as caught up after all of its replayed and buffered
+//     deliveries. Other replays do not delay it.
 //
 // # Gaps
 //

@@ -42,6 +42,8 @@ type Subscribe struct {
 	Keys []nostr.PubKey
 	// ResumeAfter is the cursor to replay from, or nil to start at the current position.
 	ResumeAfter *commonv1.Cursor
+	// ClientReplay selects the replay queue for clients instead of the one for failovers.
+	ClientReplay bool
 }
 
 // Stats is a snapshot of a partition's state.
@@ -200,15 +202,26 @@ func (p *Partition) execute(ctx context.Context, commands []Command) {
 	}
 }
 
+// sendWatermarks reports the cursor and the finished replays to gw. If its queue is full, the next
+// tick continues.
+func (p *Partition) sendWatermarks(gw *peer) {
+	for gw.cursor != p.cursor || len(gw.caughtUp) > 0 {
+		n := min(len(gw.caughtUp), deliver.MaxCaughtUp)
+		if !gw.link.Watermark(p.number, p.cursor, gw.caughtUp[:n]...) {
+			return
+		}
+		gw.cursor, gw.caughtUp = p.cursor, gw.caughtUp[n:]
+	}
+	gw.caughtUp = nil
+}
+
 // tick sends watermarks, expires waiting subscriptions and closes the feed if it is idle.
 func (p *Partition) tick(ctx context.Context, now time.Time) {
 	maps.Copy(p.access.stale, p.access.deferred)
 	clear(p.access.deferred)
 	for _, gw := range p.peers {
-		if gw.cursor != p.cursor && gw.failovers.idle() && gw.clients.idle() && len(gw.subs) > 0 && p.isOpen() {
-			if gw.link.Watermark(p.number, p.cursor) {
-				gw.cursor = p.cursor
-			}
+		if p.isOpen() {
+			p.sendWatermarks(gw)
 		}
 	}
 	p.expireWaiting(ctx, now)

@@ -41,8 +41,6 @@ type replayQueue struct {
 	running, queued *replay
 }
 
-func (q *replayQueue) idle() bool { return q.running == nil && q.queued == nil }
-
 // bounds is the range (from, upto] that a replay reads from each stream.
 type bounds struct{ from, upto position.Cursor }
 
@@ -55,7 +53,7 @@ type bufferedDelivery struct {
 // queueReplay adds s to its gateway's queued replay, creating one if necessary.
 func (p *Partition) queueReplay(ctx context.Context, s *subscription) {
 	q := &s.peer.failovers
-	if s.ResumeAfter.GetEphemeral() == nil { // a client's cursor covers only committed events
+	if s.ClientReplay {
 		q = &s.peer.clients
 	}
 	if q.queued == nil {
@@ -215,6 +213,7 @@ func (p *Partition) endReplay(ctx context.Context, r *replay) {
 	}
 	for s := range r.subs {
 		s.replay = nil
+		r.peer.caughtUp = append(r.peer.caughtUp, s.Handle)
 	}
 	p.closeReplay(r)
 }

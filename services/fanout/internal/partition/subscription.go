@@ -47,6 +47,8 @@ type peer struct {
 	subs map[*deliver.Handle]*subscription
 	// cursor is the last watermark sent.
 	cursor position.Cursor
+	// caughtUp holds the resumed handles that the next watermark must list.
+	caughtUp []*deliver.Handle
 	// Any client can request a long replay with an old cursor. Those replays have their own queue, so
 	// that failovers do not wait for them.
 	failovers, clients replayQueue
@@ -87,8 +89,6 @@ func (p *Partition) attach(ctx context.Context, s *subscription) {
 		return
 	}
 	s.peer.link.Attached(s.Handle, s.from)
-	// Force a new watermark. The gateway needs one after Attached to know that s has caught up.
-	s.peer.cursor = position.Cursor{}
 	for stream := range current {
 		if current[stream].IsAfter(s.from[stream]) {
 			p.queueReplay(ctx, s)
@@ -96,6 +96,9 @@ func (p *Partition) attach(ctx context.Context, s *subscription) {
 		}
 	}
 	p.addToIndex(s)
+	if s.ResumeAfter != nil {
+		s.peer.caughtUp = append(s.peer.caughtUp, s.Handle)
+	}
 }
 
 // addToIndex adds s to its topic's index and acquires its grants.

@@ -194,10 +194,11 @@ func (l *Link) sendBusState(down bool) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
 }
 
-// SendWatermark reports that the topic's partition has advanced to sequence.
-func (l *Link) SendWatermark(topic *fanoutv1.Subscribe, sequence uint64) {
+// SendWatermark reports that the topic's partition has advanced to sequence, and that the given
+// handles have finished their replays.
+func (l *Link) SendWatermark(topic *fanoutv1.Subscribe, sequence uint64, caughtUp ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
-		Partition: Partition(topic.GetCommunity(), topic.GetChannel()), Cursor: Cursor(sequence),
+		Partition: Partition(topic.GetCommunity(), topic.GetChannel()), Cursor: Cursor(sequence), CaughtUp: caughtUp,
 	}}})
 }
 

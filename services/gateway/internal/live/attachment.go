@@ -98,10 +98,10 @@ type binding struct {
 	resumed bool // Subscribe had resume_after
 
 	// Guarded by att.mu.
-	attached    bool   // the node has confirmed the binding and still serves it
-	synced      bool   // syncPosition has succeeded
-	unbound     bool   // the loop has removed the binding
-	confirmedAt uint64 // the link's item count at the confirmation
+	attached   bool   // the node has confirmed the binding and still serves it
+	synced     bool   // syncPosition has succeeded
+	unbound    bool   // the loop has removed the binding
+	caughtUpAt uint64 // item number of the watermark that ended the replay, or 0
 }
 
 // activeLocked reports whether b may move its attachment's position. After one event is skipped,
@@ -173,11 +173,11 @@ func (a *Attachment) receivedLocked(p position) bool {
 }
 
 // confirm records the node's Attached response.
-func (b *binding) confirm(from cursor, items uint64) {
+func (b *binding) confirm(from cursor) {
 	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	b.attached, b.confirmedAt = true, items
+	b.attached = true
 	if !b.resumed {
 		a.last.raise(from) // a resumed binding must replay up to there first
 	} else if a.member != nil && a.last[ephemeral] == (position{}) {
@@ -192,7 +192,7 @@ func (b *binding) syncPosition() bool {
 	a := b.att
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !b.attached || !b.activeLocked() || b.resumed && watermark <= b.confirmedAt {
+	if !b.attached || !b.activeLocked() || b.resumed && (b.caughtUpAt == 0 || watermark < b.caughtUpAt) {
 		return false
 	}
 	if !a.enterEpochLocked(done[events].epoch, false) {
@@ -201,7 +201,7 @@ func (b *binding) syncPosition() bool {
 	a.last.raise(done)
 	b.synced = true
 	if a.member != nil {
-		a.member.caughtUp = true
+		a.member.behind = false
 	}
 	return true
 }

@@ -106,7 +106,7 @@ func TestDeliver_ExactlyOnceAcrossLostStreams(t *testing.T) {
 func confirmedBinding(lv *Live, l *link, from cursor) *binding {
 	s := &binding{att: &Attachment{}, link: l}
 	s.handle = lv.bindings.Add(s)
-	l.onAttached(lv, &fanoutv1.Attached{Handle: s.handle, From: from.proto()}, l.count())
+	l.onAttached(lv, &fanoutv1.Attached{Handle: s.handle, From: from.proto()})
 	return s
 }
 

@@ -34,7 +34,7 @@
 //
 // A link records its node's progress in each partition, from all deliveries and watermarks. An idle
 // attachment resumes from there rather than from its own last event. The exception is a binding
-// that is still replaying, which lasts until the first watermark after Attached.
+// that is still replaying, which lasts until a watermark lists it as caught up.
 //
 // # Groups
 //

@@ -77,7 +77,7 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 		}
 		switch rand.N(200) {
 		case 0:
-			l.SendWatermark(&fanoutv1.Subscribe{Community: gatewaytest.OpenCommunity}, n)
+			l.SendWatermark(&fanoutv1.Subscribe{Community: gatewaytest.OpenCommunity}, n, handles...)
 		case 1: // shed one subscription
 			last := len(handles) - 1
 			l.SendLost(fault.Overloaded, handles[last])

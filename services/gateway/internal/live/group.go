@@ -30,10 +30,10 @@ type member struct {
 	resumed bool // the first binding starts from a checkpoint
 
 	// Guarded by Attachment.mu.
-	paused   bool     // the sink refused an event, and the loop has not removed the bindings yet
-	bound    *binding // most recently confirmed; nil after a pause
-	boundAt  time.Time
-	caughtUp bool // a binding has finished its replay
+	paused  bool     // the sink refused an event, and the loop has not removed the bindings yet
+	bound   *binding // most recently confirmed; nil after a pause
+	boundAt time.Time
+	behind  bool // no replay has finished since the checkpoint or the last pause
 }
 
 // A checkpoint is the epoch and sequence of a Group's oldest position, followed by a sequence
@@ -52,7 +52,7 @@ func (lv *Live) AttachGroup(specs []Spec, sink Sink, checkpoint []byte) (Group, 
 	start := make(map[uint32]position)
 	for i, spec := range specs {
 		g[i] = lv.newAttachment(spec)
-		g[i].member = &member{sink: sink, resumed: checkpoint != nil}
+		g[i].member = &member{sink: sink, resumed: checkpoint != nil, behind: checkpoint != nil}
 		start[g[i].partition] = position{}
 	}
 	if checkpoint != nil && !decodeCheckpoint(checkpoint, start) {
@@ -128,7 +128,7 @@ func (lv *Live) onPause(ctx context.Context, a *Attachment) {
 	}
 	lv.unbindAll(a)
 	a.mu.Lock()
-	a.member.paused, a.member.bound = false, nil
+	a.member.paused, a.member.bound, a.member.behind = false, nil, true
 	a.mu.Unlock()
 	lv.markWaiting(a)
 	lv.metrics.Resumed(ctx, metrics.OutcomeQueueFull, 1)

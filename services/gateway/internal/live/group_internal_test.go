@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
@@ -30,14 +31,17 @@ func TestGroup_CheckpointNeverPassesRefusedEvent(t *testing.T) {
 	a.registered = true
 	bind := func() *binding {
 		a.cur = lv.subscribe(a, l)
-		a.cur.confirm(a.last, l.count())
+		a.cur.confirm(a.last)
 		lv.onAttached(a.cur)
 		return a.cur
+	}
+	watermark := func(sequence uint64, caughtUp ...uint64) {
+		l.onWatermark(lv, &fanoutv1.Watermark{Cursor: cursor{events: at(sequence)}.proto(), CaughtUp: caughtUp}, l.count())
 	}
 	deliverTwo := func(b *binding, first uint64) {
 		b.deliver(&pendingBatch{positions: []position{at(first), at(first + 1)}, at: at(first + 1)},
 			hub.NewBatch(&hub.Event{}, &hub.Event{}))
-		l.advance(0, cursor{events: at(first + 1)}, l.count())
+		watermark(first+1, b.handle)
 	}
 	expect := func(sequence uint64, wantCaughtUp bool) {
 		t.Helper()
@@ -46,7 +50,10 @@ func TestGroup_CheckpointNeverPassesRefusedEvent(t *testing.T) {
 		require.Equal(t, wantCaughtUp, caughtUp)
 	}
 
+	isFailover := func() bool { return !l.queue[len(l.queue)-1].GetSubscribe().GetClientReplay() }
+
 	old := bind()
+	require.False(t, isFailover(), "starts from a checkpoint")
 	expect(1, false)
 	deliverTwo(old, 2)
 	deliverTwo(old, 4) // before the loop handles the pause
@@ -54,15 +61,19 @@ func TestGroup_CheckpointNeverPassesRefusedEvent(t *testing.T) {
 	lv.onPause(t.Context(), a)
 	deliverTwo(old, 6) // was in flight when the loop handled it
 	b := bind()
-	isFailover := func() bool { return l.queue[len(l.queue)-1].GetSubscribe().GetResumeAfter().GetEphemeral() != nil }
 	require.False(t, isFailover(), "still replaying from the checkpoint")
+	watermark(8, old.handle) // does not apply to b
 	expect(2, false)
 	require.True(t, b.replayOverdue(-time.Second))
-	l.advance(0, cursor{events: at(9)}, l.count())
+	watermark(9, b.handle)
 	expect(9, true)
 	require.False(t, b.replayOverdue(-time.Second))
-	bind()
+	b = bind()
 	require.True(t, isFailover())
+	deliverTwo(b, 10)
+	lv.onPause(t.Context(), a)
+	bind()
+	require.False(t, isFailover(), "fell behind after catching up")
 }
 
 func TestCheckpoint_RoundsDownPositionsThatDoNotFit(t *testing.T) {

@@ -206,9 +206,9 @@ func (l *link) receive(lv *Live) error {
 			l.flush(lv) // earlier deliveries must take effect first
 			switch it := item.GetItem().(type) {
 			case *fanoutv1.Item_Attached:
-				l.onAttached(lv, it.Attached, n)
+				l.onAttached(lv, it.Attached)
 			case *fanoutv1.Item_Watermark:
-				l.advance(it.Watermark.GetPartition(), cursorOf(it.Watermark.GetCursor()), n)
+				l.onWatermark(lv, it.Watermark, n)
 			case *fanoutv1.Item_Lost:
 				l.onLost(lv, it.Lost)
 			case *fanoutv1.Item_Bus:
@@ -219,7 +219,7 @@ func (l *link) receive(lv *Live) error {
 	}
 }
 
-func (l *link) onAttached(lv *Live, a *fanoutv1.Attached, item uint64) {
+func (l *link) onAttached(lv *Live, a *fanoutv1.Attached) {
 	b, ok := lv.bindings.Get(a.GetHandle())
 	if !ok || b.link != l {
 		return
@@ -233,8 +233,19 @@ func (l *link) onAttached(lv *Live, a *fanoutv1.Attached, item uint64) {
 	if !b.resumed {
 		l.rewind(a.GetPartition(), from)
 	}
-	b.confirm(from, item)
+	b.confirm(from)
 	lv.post(op{kind: opAttached, binding: b})
+}
+
+func (l *link) onWatermark(lv *Live, w *fanoutv1.Watermark, item uint64) {
+	l.advance(w.GetPartition(), cursorOf(w.GetCursor()), item)
+	for _, handle := range w.GetCaughtUp() {
+		if b, ok := lv.bindings.Get(handle); ok && b.link == l {
+			b.att.mu.Lock()
+			b.caughtUpAt = item
+			b.att.mu.Unlock()
+		}
+	}
 }
 
 // onHeartbeat handles a heartbeat, which carries the state of the node's bus connection.

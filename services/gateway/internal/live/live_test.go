@@ -108,6 +108,7 @@ func TestLive_InterruptedReplayResumesFromLastDelivery(t *testing.T) {
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendAttached(s, 50)
 		l.Deliver(50, gatewaytest.NumberedEnvelope(t, 50), 999_999) // another subscription is far ahead
+		l.SendWatermark(s, 50, 999_999)
 		l.Deliver(11, gatewaytest.NumberedEnvelope(t, 11), s.GetHandle())
 		return true
 	})
@@ -116,7 +117,7 @@ func TestLive_InterruptedReplayResumesFromLastDelivery(t *testing.T) {
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		l.SendAttached(s, 50)
 		l.Deliver(12, gatewaytest.NumberedEnvelope(t, 12), s.GetHandle())
-		l.SendWatermark(s, 60)
+		l.SendWatermark(s, 60, s.GetHandle())
 		l.Deliver(61, gatewaytest.NumberedEnvelope(t, 61), s.GetHandle())
 		return true
 	})

@@ -107,11 +107,11 @@ func (lv *Live) subscribe(a *Attachment, l *link) *binding {
 	if b.resumed {
 		a.mu.Lock()
 		cmd.ResumeAfter = a.last.proto()
-		if m := a.member; m != nil && m.resumed && !m.caughtUp {
-			// A checkpoint covers only committed events. Fanout queues such replays apart from failovers.
-			cmd.ResumeAfter.Ephemeral = nil
-		}
+		cmd.ClientReplay = a.member != nil && a.member.behind
 		a.mu.Unlock()
+		if !a.everAttached {
+			cmd.ResumeAfter.Ephemeral = nil // a checkpoint covers only committed events
+		}
 	}
 	b.handle = lv.bindings.Add(b)
 	cmd.Handle = b.handle

@@ -172,7 +172,10 @@ type Subscribe struct {
 	Principal *v1.Principal `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
 	// resume_after replays all events after this cursor. If it is unset, delivery starts at the
 	// current end of the streams.
-	ResumeAfter   *v1.Cursor `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
+	ResumeAfter *v1.Cursor `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
+	// client_replay is true if the client caused the replay, by presenting a cursor or by reading
+	// slowly. Such replays have their own queue, so failovers do not wait for them.
+	ClientReplay  bool `protobuf:"varint,7,opt,name=client_replay,json=clientReplay,proto3" json:"client_replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +250,13 @@ func (x *Subscribe) GetResumeAfter() *v1.Cursor {
 		return x.ResumeAfter
 	}
 	return nil
+}
+
+func (x *Subscribe) GetClientReplay() bool {
+	if x != nil {
+		return x.ClientReplay
+	}
+	return false
 }
 
 // Unsubscribe removes a subscription. In-flight deliveries may still arrive.
@@ -637,12 +647,15 @@ func (x *Delivery) GetRecovered() bool {
 }
 
 // Watermark reports that all of a partition's events up to a cursor have been sent to the gateway.
+// It applies to a handle with resume_after only once caught_up has listed that handle.
 type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// partition is the partition number.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// cursor is the last processed position.
-	Cursor        *v1.Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor *v1.Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// caught_up lists resumed handles that have nothing left to replay. Each is listed once.
+	CaughtUp      []uint64 `protobuf:"varint,3,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -687,6 +700,13 @@ func (x *Watermark) GetPartition() uint32 {
 func (x *Watermark) GetCursor() *v1.Cursor {
 	if x != nil {
 		return x.Cursor
+	}
+	return nil
+}
+
+func (x *Watermark) GetCaughtUp() []uint64 {
+	if x != nil {
+		return x.CaughtUp
 	}
 	return nil
 }
@@ -819,14 +839,15 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\aCommand\x12;\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1b.apiary.fanout.v1.SubscribeH\x00R\tsubscribe\x12A\n" +
 	"\vunsubscribe\x18\x02 \x01(\v2\x1d.apiary.fanout.v1.UnsubscribeH\x00R\vunsubscribeB\t\n" +
-	"\acommand\"\x87\x02\n" +
+	"\acommand\"\xac\x02\n" +
 	"\tSubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\tR\achannel\x122\n" +
 	"\afilters\x18\x04 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x129\n" +
 	"\tprincipal\x18\x05 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12;\n" +
-	"\fresume_after\x18\x06 \x01(\v2\x18.apiary.common.v1.CursorR\vresumeAfter\"%\n" +
+	"\fresume_after\x18\x06 \x01(\v2\x18.apiary.common.v1.CursorR\vresumeAfter\x12#\n" +
+	"\rclient_replay\x18\a \x01(\bR\fclientReplay\"%\n" +
 	"\vUnsubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\">\n" +
 	"\x0eAttachResponse\x12,\n" +
@@ -848,10 +869,11 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\bposition\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x18\n" +
 	"\ahandles\x18\x04 \x03(\x04R\ahandles\x126\n" +
 	"\benvelope\x18\x05 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x1c\n" +
-	"\trecovered\x18\x06 \x01(\bR\trecovered\"[\n" +
+	"\trecovered\x18\x06 \x01(\bR\trecovered\"x\n" +
 	"\tWatermark\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x120\n" +
-	"\x06cursor\x18\x02 \x01(\v2\x18.apiary.common.v1.CursorR\x06cursor\"l\n" +
+	"\x06cursor\x18\x02 \x01(\v2\x18.apiary.common.v1.CursorR\x06cursor\x12\x1b\n" +
+	"\tcaught_up\x18\x03 \x03(\x04R\bcaughtUp\"l\n" +
 	"\x04Lost\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
