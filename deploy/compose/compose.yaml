@@ -34,6 +34,7 @@ services:
   postgres:
     image: postgres:17-bookworm
     restart: unless-stopped
+    command: [-c, max_locks_per_transaction=512]
     environment: {POSTGRES_USER: apiary, POSTGRES_PASSWORD: trial, POSTGRES_DB: apiary}
     volumes: ["postgres:/var/lib/postgresql/data"]
     healthcheck: {test: [CMD, pg_isready, -q, -h, 127.0.0.1, -U, apiary], interval: 2s, timeout: 3s, retries: 30}

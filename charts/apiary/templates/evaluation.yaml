@@ -72,7 +72,7 @@ spec:
         - name: postgres
           image: {{ $e.postgres.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [-c, max_connections=200]
+          args: [-c, max_connections=200, -c, max_locks_per_transaction=512]
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           env:

@@ -2252,7 +2252,7 @@ spec:
         - name: postgres
           image: postgres:17-bookworm
           imagePullPolicy: IfNotPresent
-          args: [-c, max_connections=200]
+          args: [-c, max_connections=200, -c, max_locks_per_transaction=512]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
