@@ -245,7 +245,7 @@ func testBadInput(h *historyTest) {
 	input := "\uFEFF" + jsonLines(h.event("alice", 1, "first")) + "\r\n{\xff\x00\n" + strings.Repeat("x", 9<<20) + "\n" +
 		jsonLines(forged, h.event("alice", 20001, "ephemeral"), h.event("eve", 9000, "command", "h c"),
 			h.event("eve", 8000, "relay-only")) + string(wire.AppendEvent(nil, "s", nostrtest.Raw(h.event("alice", 1, "last"))))
-	result := h.run("import", "bad.test", h.file(input))
+	result := h.run("import", "bad.test", h.file(input), "--public-source")
 	h.requireVisible("bad.test", "eve", "first last")
 	report, err := os.ReadFile(filepath.Join(h.dir, result["report"].(string)))
 	require.NoError(h, err)
@@ -279,7 +279,11 @@ func testPrivateContent(h *historyTest) {
 	h.requireVisible("private.test", "eve", "")
 	h.requireVisible("private.test", "alice", "new like-new")
 
-	h.run("import", "private.test", h.file(jsonLines(h.event("alice", 9, "merged", "h open"))), "--merge")
+	truncated := h.file(jsonLines(h.event("alice", 1, "internal"), h.event("alice", 9, "chat", "h new")))
+	h.fails("--widen-access", "import", "private.test", truncated)
+
+	h.run("import", "private.test", h.file(jsonLines(h.event("alice", 9, "merged", "h open"))),
+		"--merge", "--widen-access")
 	h.requireVisible("private.test", "eve", "merged")
 }
 

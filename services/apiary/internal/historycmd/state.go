@@ -98,7 +98,9 @@ func (im *importer) checkSource() error {
 		return command.Usagef("the input has workspace state signed by %s; if that is the source relay's key, pass it as "+
 			"--source-key, or pass --public-source if the source is a public relay", im.state.otherSigner)
 	}
-	if len(im.state.keys) == 0 || im.WidenAccess {
+	// An export ends with its state, so only the channel events identify a truncated one.
+	workspace := len(im.state.keys) > 0 || im.state.hasChannels && !im.PublicSource
+	if !workspace || im.WidenAccess {
 		return nil
 	}
 	level := 0
