@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -43,8 +44,8 @@ const (
 	readTimeout = 10 * time.Second
 	// clockMargin extends a used token's retention to allow for clock skew with the database.
 	clockMargin = time.Minute
-	// attestationHeader carries a NIP-OA tag, as a JSON array, for tokens that have none. It needs no
-	// signature of its own because the tag is valid only for the key that signed the token.
+	// attestationHeader carries a NIP-OA tag, as a JSON array, for tokens that have none. The token's
+	// signature does not cover it, so an attacker can add it to a leaked token.
 	attestationHeader = "X-Auth-Tag"
 )
 
@@ -77,6 +78,8 @@ type Request struct {
 	Attestation *auth.Attestation
 	// Body is the complete request body.
 	Body []byte
+	// Consume runs the replay check, once. A policy must call it before it records Attestation.
+	Consume func() error
 }
 
 // Authenticator verifies requests and limits their concurrency. It is safe for concurrent use.
@@ -161,15 +164,19 @@ func (a *Authenticator) Do(
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(preemptGrace)) // fn may be writing
 	}
 	return withSlot(a.slots, req.Caller, abort, func() error {
+		req.Consume = sync.OnceValue(func() error {
+			if !signed {
+				return nil
+			}
+			return a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet)
+		})
 		if p.Authorize != nil {
 			if err := p.Authorize(ctx, req); err != nil {
 				return err
 			}
 		}
-		if signed {
-			if err := a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet); err != nil {
-				return err
-			}
+		if err := req.Consume(); err != nil {
+			return err
 		}
 		return fn(ctx, req)
 	})

@@ -2,8 +2,10 @@ package e2e_test
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -92,6 +94,44 @@ func TestMedia(t *testing.T) {
 		_, err := newMediaClient(t, c, "bot", e2e.Attestation(t, "mallory", "bot", "")).upload("log")
 		require.ErrorContains(t, err, "member")
 		newMediaClient(t, c, "bot", e2e.Attestation(t, "bob", "bot", "")).mustUpload("log")
+	})
+
+	t.Run("unsigned attestations", func(t *testing.T) {
+		c.PutMember(t, mediaHost, "victim")
+		send := func(name, token, method, path, body string) int {
+			tag := e2e.AttestationHeader(t, e2e.Attestation(t, "bob", name, ""))
+			header := http.Header{"Authorization": {token}, "X-Auth-Tag": {tag}}
+			status, _ := e2e.HTTP(t, method, c.Gateway(0), mediaHost, path, header, body)
+			return status
+		}
+		hasOwner := func(name string) (found bool) {
+			key := nostrtest.PubKey(name)
+			row := db.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM ingest.agents WHERE pubkey = $1)", key[:])
+			require.NoError(t, row.Scan(&found))
+			return found
+		}
+		hash, now := newMediaClient(t, c, "bob").mustUpload("log").SHA256.String(), time.Now().Unix()
+		for name, registered := range map[string]bool{"victim": false, "header-bot": true} {
+			ev := nostrtest.Event(t, name, nostrtest.Kind(24242), nostrtest.CreatedAt(now), nostrtest.Content("Get"),
+				nostrtest.Tag("t", "get"), nostrtest.Tag("x", hash), nostrtest.Tag("expiration", strconv.FormatInt(now+300, 10)))
+			token := "Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(ev))
+			require.Equal(t, http.StatusOK, send(name, token, http.MethodGet, "/"+hash, ""), name)
+			require.Equal(t, registered, hasOwner(name), name)
+		}
+
+		const filters = `[{"kinds":[1]}]`
+		note := nostrtest.Event(t, "victim", nostrtest.CreatedAt(now))
+		for path, body := range map[string]string{"/query": filters, "/events": string(nostrtest.Raw(note))} {
+			token := e2e.Token(t, mediaHost, "victim", path, body)
+			status, text := e2e.HTTP(t, http.MethodPost, c.Gateway(0), mediaHost, path,
+				http.Header{"Authorization": {token}}, body)
+			require.Equal(t, http.StatusOK, status, text)
+			require.Equal(t, http.StatusUnauthorized, send("victim", token, http.MethodPost, path, body), path)
+			require.False(t, hasOwner("victim"), "replayed NIP-98 token for %s", path)
+		}
+		unused := e2e.Token(t, mediaHost, "victim", "/query", filters)
+		require.Equal(t, http.StatusOK, send("victim", unused, http.MethodPost, "/query", filters))
+		require.True(t, hasOwner("victim"))
 	})
 
 	t.Run("reports", func(t *testing.T) {

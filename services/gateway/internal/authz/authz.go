@@ -86,8 +86,12 @@ func New(timeout time.Duration, deps Deps) *Authorizer {
 // attestation is the verified NIP-OA attestation that the key presented, or nil. A new attestation
 // is registered with ingest and may grant access. If that fails, the key keeps the access it
 // already had, unless the owner is banned.
+//
+// consume, if not nil, is the request's replay check. It must pass before a registration, so that a
+// used token cannot give its signer an owner.
 func (a *Authorizer) Authorize(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey, attestation *auth.Attestation,
+	consume func() error,
 ) (owner nostr.PubKey, err error) {
 	owner, accessErr := a.checkAccess(ctx, c, key, a.Revocations.Version(c.ID))
 	switch {
@@ -96,7 +100,7 @@ func (a *Authorizer) Authorize(
 	case accessErr == nil && owner == attestation.Owner:
 		return owner, nil // already registered
 	}
-	version, err := a.registerAgent(ctx, c, client, attestation)
+	version, err := a.registerAgent(ctx, c, client, attestation, consume)
 	switch {
 	case err == nil:
 		// In an open community, registration does not bump the ACL version, so search may not know the
@@ -116,9 +120,9 @@ func (a *Authorizer) Authorize(
 // event itself.
 func (a *Authorizer) AuthorizePublish(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey,
-	attestation *auth.Attestation, ev *nostr.Event,
+	attestation *auth.Attestation, consume func() error, ev *nostr.Event,
 ) error {
-	owner, err := a.Authorize(ctx, c, client, key, attestation)
+	owner, err := a.Authorize(ctx, c, client, key, attestation, consume)
 	if err != nil {
 		if attestation == nil && c.MayRequestJoin(err) && ev.Kind == nostr.KindRelayJoinRequest && ev.PubKey == key {
 			return client.CheckJoin(key, time.Now())
@@ -168,10 +172,15 @@ func (a *Authorizer) checkAccess(
 
 // registerAgent stores an attestation and returns the ACL version at which it takes effect.
 func (a *Authorizer) registerAgent(
-	ctx context.Context, c Community, client *ratelimit.Client, attestation *auth.Attestation,
+	ctx context.Context, c Community, client *ratelimit.Client, attestation *auth.Attestation, consume func() error,
 ) (uint64, error) {
 	if !client.AllowAttestation(time.Now()) {
 		return 0, ratelimit.ErrAttestations
+	}
+	if consume != nil {
+		if err := consume(); err != nil {
+			return 0, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()

@@ -131,7 +131,7 @@ func (a *API) members(maxBody int) httpauth.Policy {
 		if err := a.Limiter.CheckHTTPRequest(req.limitKey(), time.Now()); err != nil {
 			return err
 		}
-		req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, req.Attestation)
+		req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, req.Attestation, req.Consume)
 		if err == nil && !req.Owner.IsZero() {
 			agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
 			err = a.Limiter.CheckAgentRequest(agent, time.Now())

@@ -30,7 +30,8 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		if err := req.checkTokenWrite(ev); err != nil {
 			return withPrefix(err)
 		}
-		if err := a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, ev); err != nil {
+		err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, req.Consume, ev)
+		if err != nil {
 			return withPrefix(err)
 		}
 		return withPrefix(a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now()))

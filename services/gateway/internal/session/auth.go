@@ -189,7 +189,7 @@ func (s *Session) authorize(key nostr.PubKey, attestation *auth.Attestation) (ow
 	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(s.ctx), s.srv.cfg.RPCTimeout,
 		fault.New(fault.Overloaded, ""))
 	defer cancel()
-	return s.srv.Authz.Authorize(ctx, *s.community, s.client, key, attestation)
+	return s.srv.Authz.Authorize(ctx, *s.community, s.client, key, attestation, nil)
 }
 
 // RevalidateIfChanged schedules a new access check if the community may have had a revocation after

@@ -42,11 +42,15 @@ func New(c *catalog.Catalog, agents ingestv1.AgentServiceClient) *Checker {
 //
 // It first records any NIP-OA attestation in the request. If that fails, a member keeps its access,
 // unless the owner is banned.
+//
+// The X-Auth-Tag header counts only for a key that has no access without it. Tokens are reusable,
+// so an attacker could otherwise add it to a member's leaked token and become the permanent owner.
 func (c *Checker) Check(r *http.Request, token *nostr.Event) (catalog.Access, error) {
 	ctx := r.Context()
 	user := catalog.User{Community: httpauth.CallerFrom(ctx).Community, PubKey: token.PubKey}
 	access, err := c.catalog.Access(ctx, user)
-	if err == nil && (!access.Member || !access.Agent) {
+	signed := token.Tags.Count(auth.AttestationTag) > 0
+	if err == nil && (!access.Member || signed && !access.Agent) {
 		if attestation := httpauth.Attestation(r, token); attestation != nil {
 			switch err = c.register(ctx, attestation); {
 			case err == nil:
