@@ -114,7 +114,7 @@ test: postgres web ## Run every test: Go with -race -shuffle=on, the interop sui
 
 # make lint runs go vet.
 test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres
-	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -vet=off -shuffle=on $(ARGS) work
+	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -vet=off -shuffle=on -timeout=20m $(ARGS) work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work

@@ -67,13 +67,12 @@ func (h *historyTest) event(author string, k nostr.Kind, content string, tags ..
 
 func eTag(ev *nostr.Event) string { return "e " + ev.ID.String() }
 
-func jsonLines(events ...*nostr.Event) (text string) {
-	var textSb67 strings.Builder
+func jsonLines(events ...*nostr.Event) string {
+	var text strings.Builder
 	for _, ev := range events {
-		textSb67.WriteString(string(nostrtest.Raw(ev)) + "\n")
+		text.WriteString(string(nostrtest.Raw(ev)) + "\n")
 	}
-	text += textSb67.String()
-	return text
+	return text.String()
 }
 
 func (h *historyTest) run(args ...string) (result map[string]any) {
