@@ -319,10 +319,9 @@ func testSyncHidesIDs(h *historyTest) {
 		}
 		defer func() { _ = conn.CloseNow() }()
 		for err == nil {
-			var data []byte
-			_, data, err = conn.Read(r.Context())
+			_, data, readErr := conn.Read(r.Context())
 			var frame []any
-			if json.Unmarshal(data, &frame) != nil || frame[0] == "NEG-OPEN" {
+			if readErr != nil || json.Unmarshal(data, &frame) != nil || frame[0] == "NEG-OPEN" {
 				opened <- string(data)
 				return
 			}

@@ -102,7 +102,7 @@ func TestServer_LimitsGitMemory(t *testing.T) {
 exec %q "$@"
 `, program)
 	require.NoError(t, os.WriteFile(bin+"/git", []byte(script), 0o700))
-	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH")) //nolint:forbidigo // extends the real PATH
 
 	f := newFixture(t, objstore.Config{})
 	r := f.start()
