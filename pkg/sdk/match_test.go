@@ -65,3 +65,14 @@ func TestMatches_UsesPTagAsAuthorOnlyForPresence(t *testing.T) {
 	filter.MatchesNothing = true
 	require.False(t, matches(&filter, event))
 }
+
+func TestMatches_ChannelEventsWithoutChannelTag(t *testing.T) {
+	t.Parallel()
+	filter := Tagged('h', []string{"den"})
+	require.True(t, matches(&filter, &nostr.Event{Kind: 39002, Tags: nostr.Tags{{"d", "den"}}}))
+	require.True(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction}))
+	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction, Tags: nostr.Tags{{"h", "other"}}}))
+	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindChat}))
+	filter.Kinds = []nostr.Kind{nostr.KindChat}
+	require.False(t, matches(&filter, &nostr.Event{Kind: nostr.KindReaction}), "other conditions still apply")
+}

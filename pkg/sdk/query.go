@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
 // pageSize is the number of events requested per page, and of values sent in one filter.
@@ -135,6 +136,11 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 	if f.Match(e) {
 		return true
 	}
+	if hasImplicitChannel(e) {
+		rest := *f
+		rest.Tags = slices.DeleteFunc(slices.Clone(f.Tags), func(c nostr.TagCondition) bool { return c.Name == 'h' })
+		return rest.Match(e)
+	}
 	if e.Kind != nostr.KindPresence {
 		return false
 	}
@@ -150,4 +156,12 @@ func matches(f *nostr.Filter, e *nostr.Event) bool {
 	}
 	asUser.Kind = nostr.KindPresenceSnapshot
 	return f.Match(&asUser)
+}
+
+// hasImplicitChannel reports whether the relay can match e by channel although it has no h tag.
+// Reactions and deletions belong to their target's channel, and channel state to the one it
+// describes.
+func hasImplicitChannel(e *nostr.Event) bool {
+	return e.Tags.Count("h") == 0 &&
+		(e.Kind == nostr.KindReaction || e.Kind == nostr.KindDeletion || kind.Of(e.Kind).Scope == kind.State)
 }
