@@ -1,7 +1,7 @@
 // Tests NDK against a running relay.
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import NDK, { NDKEvent, NDKKind, NDKPrivateKeySigner, NDKRelayAuthPolicies, NDKRelaySet } from '@nostr-dev-kit/ndk'
+import NDK, { NDKEvent, NDKKind, NDKPrivateKeySigner, NDKRelayAuthPolicies, NDKRelaySet, NDKRelayStatus } from '@nostr-dev-kit/ndk'
 import WebSocket from 'ws'
 import { now, within } from './client.mjs'
 import { readURL, writeURL } from './relays.mjs'
@@ -11,8 +11,15 @@ globalThis.WebSocket ??= WebSocket
 function client(url) {
   const signer = NDKPrivateKeySigner.generate()
   const ndk = new NDK({ explicitRelayUrls: [url], signer, enableOutboxModel: false })
-  ndk.relayAuthDefaultPolicy = NDKRelayAuthPolicies.signIn({ ndk, signer })
-  const authenticated = new Promise((resolve) => ndk.pool.on('relay:authed', resolve))
+  const signIn = NDKRelayAuthPolicies.signIn({ ndk, signer })
+  // NDK loses its relay:authed event if an EOSE arrives together with the OK, so poll its status.
+  const authenticated = new Promise((resolve) => {
+    ndk.relayAuthDefaultPolicy = (relay, challenge) => {
+      const poll = () => relay.status === NDKRelayStatus.CONNECTED ? resolve() : setTimeout(poll, 10)
+      poll()
+      return signIn(relay, challenge)
+    }
+  })
   return { ndk, signer, authenticated }
 }
 
