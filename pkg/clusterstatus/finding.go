@@ -49,7 +49,7 @@ func Skew(before, remote, after time.Time) time.Duration {
 	return max(remote.Sub(after), 0) + min(remote.Sub(before), 0)
 }
 
-// CheckSkew returns a finding if the clock of remote differs too much from that of local.
+// CheckSkew returns a finding if the remote and local clocks differ too much.
 func CheckSkew(remote, local string, skew time.Duration) []*Finding {
 	if skew.Abs() < warnSkew {
 		return nil

@@ -52,7 +52,7 @@ type Stats map[string]string
 // concurrent use. An error means that the probe could not finish.
 type Probe func(ctx context.Context) ([]*Finding, error)
 
-// Reporter reports the state of one replica and collects that of the others. Its fields must not
+// Reporter reports the state of one replica and queries the other replicas. Its fields must not
 // change after Run is called.
 type Reporter struct {
 	statusv1.UnimplementedStatusServiceServer

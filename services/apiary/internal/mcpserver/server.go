@@ -43,7 +43,7 @@ func New(relay *sdk.Client, opts Options) *mcp.Server {
 	return s.mcp
 }
 
-// effect is what a tool does to the workspace.
+// effect classifies how a tool changes the workspace.
 type effect int
 
 const (
