@@ -35,6 +35,8 @@ require (
 require github.com/lanrat/extsort v1.5.0
 
 require (
+	filippo.io/age v1.3.2
+	filippo.io/hpke v0.4.0 // indirect
 	github.com/bits-and-blooms/bitset v1.24.6 // indirect
 	github.com/consensys/gnark-crypto v0.21.0 // indirect
 	github.com/segmentio/asm v1.2.1 // indirect

@@ -49,7 +49,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			},
 			serviceauth.Operator: {
 				ingestv1.DirectoryService_ServiceDesc.ServiceName, statusv1.StatusService_ServiceDesc.ServiceName,
-				ingestv1.HistoryService_ServiceDesc.ServiceName,
+				ingestv1.HistoryService_ServiceDesc.ServiceName, ingestv1.RetentionService_ServiceDesc.ServiceName,
 			},
 		},
 		NATS: bus.Permissions{

@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -95,6 +96,7 @@ type Service struct {
 	directory   *directory.Store
 	relayKeys   *relaykey.Store
 	repos       *repos.Store
+	expiry      *expiry.Server
 	verifier    *verify.Pool
 	commits     *commit.Queue
 	ephemerals  *commit.Queue
@@ -177,6 +179,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)
+		ingestv1.RegisterRetentionServiceServer(r, s.expiry)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,

@@ -29,6 +29,8 @@ type job struct {
 	step     step
 	// retry overrides jobRetry.
 	retry time.Duration
+	// timeout overrides jobTimeout.
+	timeout time.Duration
 	// wake, if set, is called before each step. Its channel starts the next run early.
 	wake func() <-chan struct{}
 }
@@ -40,7 +42,7 @@ func (j job) run(ctx context.Context, log *slog.Logger) {
 		if j.wake != nil {
 			wake = j.wake()
 		}
-		stepCtx, cancel := context.WithTimeout(ctx, jobTimeout)
+		stepCtx, cancel := context.WithTimeout(ctx, cmp.Or(j.timeout, jobTimeout))
 		var more bool
 		err := panics.Catch(ctx, log, func() (err error) {
 			more, err = j.step(stepCtx)

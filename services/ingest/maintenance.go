@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 )
@@ -43,7 +44,8 @@ func (s *Service) jobs() []job {
 		{name: "streams", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureStreams},
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
-		{name: "partitions", interval: 24 * time.Hour, step: s.ensurePartitions},
+		{name: "partitions", interval: time.Hour, step: s.ensurePartitions},
+		{name: "retention", interval: time.Minute, timeout: expiry.Lease, step: s.applyRetention},
 		{
 			name: "expired-events", interval: s.cfg.ExpiryInterval,
 			step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
@@ -152,6 +154,10 @@ func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
 // ensurePartitions creates the monthly table partitions. It includes the previous month, for events
 // signed just before midnight.
 func (s *Service) ensurePartitions(ctx context.Context) (more bool, err error) {
+	// A new partition would wait for a backup's table locks, and all queries would wait behind it.
+	if running, err := s.store.BackupRunning(ctx); err != nil || running {
+		return false, err
+	}
 	year, month, _ := s.now().UTC().Date()
 	from := time.Date(year, month-1, 1, 0, 0, 0, 0, time.UTC)
 	created, err := s.store.EnsurePartitions(ctx, from, s.cfg.PartitionMonths+1)
@@ -179,6 +185,13 @@ func (s *Service) expireEvents(ctx context.Context, now time.Time, limit int) (i
 	deleted, err := s.store.SweepExpired(ctx, now, limit)
 	s.metrics.expired.Add(ctx, int64(deleted))
 	return deleted, err
+}
+
+func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {
+	deleted, more, err := s.expiry.Sweep(ctx)
+	s.metrics.oldEvents.Add(ctx, deleted.Events)
+	s.metrics.oldFiles.Add(ctx, deleted.Files)
+	return more, err
 }
 
 func (s *Service) publishReminders(ctx context.Context, now time.Time, limit int) (int, error) {

@@ -66,6 +66,8 @@ type metrics struct {
 	expired   metric.Int64Counter
 	reminders metric.Int64Counter
 	purged    metric.Int64Counter
+	oldEvents metric.Int64Counter
+	oldFiles  metric.Int64Counter
 	dropped   metric.Int64Counter
 	streams   metric.Int64UpDownCounter
 
@@ -99,6 +101,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		expired:   counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
 		purged:    counter("purged_rows", "Rows purged from deleted communities."),
+		oldEvents: counter("retention_events", "Events deleted by retention policies."),
+		oldFiles:  counter("retention_files", "Files deleted by retention policies."),
 		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 	}
 	var err error

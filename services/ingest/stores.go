@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -42,6 +43,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.tokens = &tokens.Server{DB: s.store}
 	s.moderation = moderation.New(s.store)
 	s.directory = directory.New(s.store, s.cfg.CommunitiesPerOwner)
+	s.expiry = &expiry.Server{DB: s.store, Directory: s.directory}
 
 	s.channels.Register(commands)
 	s.members.Register(commands)

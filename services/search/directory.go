@@ -29,6 +29,7 @@ func (s *Service) ResolveCommunity(
 		Community: int64(c.ID), Name: c.Name, Description: c.Description, Icon: c.Icon,
 		Closed: c.Closed, Public: c.Public, Hosts: c.Hosts, AclVersion: c.Version,
 		MinPow: c.MinPoW, BlockedNetworks: c.BlockedNetworks, Owner: c.Owner, Uuid: c.UUID, Quotas: c.Quotas,
+		RetentionDays: c.RetentionDays,
 	}, nil
 }
 

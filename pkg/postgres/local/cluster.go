@@ -337,6 +337,16 @@ func socketURL(socketDir, database string) string {
 	return u.String()
 }
 
+// RunningURL returns the URL of the default database of a server that another process has started
+// in dataDir.
+func RunningURL(dataDir string) (string, error) {
+	socketDir, err := filepath.EvalSymlinks(filepath.Join(dataDir, "run"))
+	if err != nil {
+		return "", fmt.Errorf("find the Postgres socket: %w", err)
+	}
+	return socketURL(socketDir, defaultDatabase), nil
+}
+
 // URL returns a superuser connection URL. Only the current OS user and root can use it.
 func (c *Cluster) URL() string { return c.url }
 

@@ -38,6 +38,7 @@ type Commands struct {
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`
 		Set          communitySetCmd     `cmd:"" help:"Change a community's name, description or policies."`
 		Quota        communityQuotaCmd   `cmd:"" help:"Show or change a community's quotas."`
+		Retention    retentionCmd        `cmd:"" help:"Show or change how long a community keeps messages and files."`
 		Alias        aliasCmd            `cmd:"" help:"Add or remove a hostname."`
 		Transfer     transferCmd         `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
 		Archive      archiveCmd          `cmd:"" help:"Take a community offline and keep its data."`

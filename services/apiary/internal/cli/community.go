@@ -158,3 +158,17 @@ func (c *memberRemoveCmd) Run(ctx context.Context, env command.Env) error {
 		return d.RemoveMember(ctx, c.Host, c.Pubkey)
 	})
 }
+
+type retentionCmd struct {
+	directoryFlags `embed:""`
+	Host           string `arg:"" help:"Hostname of the community."`
+	Period         string `arg:"" optional:"" help:"New period: a number of days such as 90d, forever, or default."`
+	Channel        string `help:"Set the period of this channel instead of the community." env:"-" placeholder:"ID"`
+	DryRun         bool   `help:"Count what the resulting policy would delete, and change nothing." env:"-"`
+}
+
+func (c *retentionCmd) Run(ctx context.Context, env command.Env) error {
+	return c.with(env, func(d *operator.Directory) error {
+		return d.Retention(ctx, c.Host, c.Channel, c.Period, c.DryRun)
+	})
+}

@@ -41,6 +41,8 @@ type Community struct {
 	Name, Description, Icon, Owner string
 	// MinPow is the minimum proof of work of an event in bits (NIP-13).
 	MinPow int
+	// RetentionDays is how long history is kept. 0 is forever.
+	RetentionDays int64
 	// Blocked lists the networks whose clients are rejected.
 	Blocked []netip.Prefix
 }
@@ -169,7 +171,7 @@ func (d *Directory) load(ctx context.Context, host string, known *Community) (*C
 			ID: r.GetCommunity(), UUID: r.GetUuid(), Host: host, Hosts: hosts, Closed: r.GetClosed(), Public: r.GetPublic(),
 		},
 		Name: r.GetName(), Description: r.GetDescription(), Icon: r.GetIcon(), Owner: hex.EncodeToString(r.GetOwner()),
-		MinPow: int(r.GetMinPow()), Blocked: blocked,
+		MinPow: int(r.GetMinPow()), Blocked: blocked, RetentionDays: int64(r.GetRetentionDays()),
 	}, nil
 }
 

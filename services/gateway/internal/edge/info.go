@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/retention"
 )
 
 // infoMediaType is the media type of the NIP-11 document.
@@ -42,19 +43,25 @@ type Info struct {
 	CreatedAtWindow time.Duration
 }
 
-// document is the NIP-11 relay information document. It has no retention field because events are
-// kept indefinitely.
+// document is the NIP-11 relay information document.
 type document struct {
-	Name          string     `json:"name"`
-	Description   string     `json:"description"`
-	Icon          string     `json:"icon,omitempty"`
-	PubKey        string     `json:"pubkey,omitempty"`
-	Self          string     `json:"self,omitempty"`
-	SupportedNIPs []int      `json:"supported_nips"`
-	Extensions    []string   `json:"supported_extensions"`
-	Software      string     `json:"software"`
-	Version       string     `json:"version"`
-	Limitation    limitation `json:"limitation"`
+	Name          string          `json:"name"`
+	Description   string          `json:"description"`
+	Icon          string          `json:"icon,omitempty"`
+	PubKey        string          `json:"pubkey,omitempty"`
+	Self          string          `json:"self,omitempty"`
+	SupportedNIPs []int           `json:"supported_nips"`
+	Extensions    []string        `json:"supported_extensions"`
+	Software      string          `json:"software"`
+	Version       string          `json:"version"`
+	Limitation    limitation      `json:"limitation"`
+	Retention     []retentionRule `json:"retention,omitempty"`
+}
+
+// retentionRule gives the lifetime of some kinds, or of all others, in seconds. null is forever.
+type retentionRule struct {
+	Kinds [][2]int `json:"kinds,omitempty"`
+	Time  *int64   `json:"time"`
 }
 
 type limitation struct {
@@ -96,6 +103,10 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	if i.Self != "" { // the cursor key is derived from the relay key
 		extensions = append(slices.Clip(extensions), wire.ResumeExtension)
 	}
+	var rules []retentionRule
+	if c.RetentionDays != retention.Forever {
+		rules = []retentionRule{{Kinds: retention.KeptRanges()}, {Time: new(c.RetentionDays * retention.Day)}}
+	}
 	return json.Marshal(document{
 		Name:          c.Name,
 		Description:   c.Description,
@@ -106,6 +117,7 @@ func (i *Info) render(c *Community) ([]byte, error) {
 		Extensions:    extensions,
 		Software:      i.Software,
 		Version:       i.Version,
+		Retention:     rules,
 		Limitation: limitation{
 			MaxMessageLength:      i.Wire.Frame,
 			MaxSubscriptions:      i.MaxSubs,

@@ -48,6 +48,7 @@ const (
 	EventBanned  Action = "event.banned" // also deletes the event
 	EventAllowed Action = "event.allowed"
 
+	HistoryExpired  Action = "history.expired" // one retention sweep
 	HistoryExported Action = "history.exported"
 	HistoryImported Action = "history.imported" // one batch of events
 
@@ -75,6 +76,8 @@ const (
 	ReportResolved Action = "report.resolved"
 
 	RepositorySaved Action = "repository.saved"
+
+	RetentionUpdated Action = "retention.updated"
 
 	TokenCreated Action = "token.created"
 	TokenRevoked Action = "token.revoked"

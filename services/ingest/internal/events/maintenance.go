@@ -47,6 +47,14 @@ func (s *Store) EnsurePartitions(ctx context.Context, from time.Time, months int
 	return created, nil
 }
 
+// BackupRunning reports whether a backup or restore is in progress.
+func (s *Store) BackupRunning(ctx context.Context) (running bool, err error) {
+	if err := s.Pool.QueryRow(ctx, `SELECT ingest.backup_running()`).Scan(&running); err != nil {
+		return false, fmt.Errorf("check for a running backup: %w", err)
+	}
+	return running, nil
+}
+
 // UnsafeSettings returns the Postgres settings that could lose committed data.
 func (s *Store) UnsafeSettings(ctx context.Context) ([]string, error) {
 	return postgres.UnsafeSettings(ctx, s.Pool)

@@ -18,10 +18,10 @@ const (
 	// collectLease is how long a batch waits for a retry after its collector fails or crashes.
 	collectLease = 5 * time.Minute
 
-	// Index: garbage_due.
+	// A backup still needs the objects that were deleted after its snapshot. Index: garbage_due.
 	sqlLeaseGarbage = `
 UPDATE media.garbage SET collecting = true, due_at = now() + $1::interval
-WHERE object_key = ANY (ARRAY(
+WHERE NOT (SELECT ingest.backup_running()) AND object_key = ANY (ARRAY(
     SELECT object_key FROM media.garbage WHERE due_at <= now() ORDER BY due_at LIMIT $2 FOR UPDATE SKIP LOCKED))
 RETURNING object_key`
 

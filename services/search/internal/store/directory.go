@@ -32,6 +32,8 @@ type Community struct {
 	MinPoW uint32
 	// Quotas holds the overrides of the default quotas.
 	Quotas map[string]int64
+	// RetentionDays is how long history is kept. 0 is forever.
+	RetentionDays int32
 	// BlockedNetworks lists up to 1,024 blocked CIDR prefixes, most recent first.
 	BlockedNetworks []string
 	// Owner is the key of the owner who joined first, if any.
@@ -54,7 +56,7 @@ const maxBlockedNetworks = 1024
 const communityByHost = `
 SELECT c.id, c.name, c.description, c.icon, c.access = 'closed', c.access = 'public', c.acl_version,
     ARRAY(SELECT a.host FROM ingest.community_hosts a WHERE a.community_id = c.id ORDER BY a.is_primary DESC, a.host),
-    c.min_pow, c.quotas,
+    c.min_pow, c.quotas, c.retention_days,
     ARRAY(SELECT b.network::text FROM ingest.blocked_networks b WHERE b.community_id = c.id
         ORDER BY b.decided_at DESC, b.network LIMIT $2),
     (SELECT m.pubkey FROM ingest.community_members m WHERE m.community_id = c.id AND m.role = 'owner'
@@ -76,7 +78,7 @@ func (s *Store) CommunityByHost(ctx context.Context, hosts []string) (Community,
 		c = Community{}
 		err := conn.QueryRow(ctx, communityByHost, hosts, maxBlockedNetworks).
 			Scan(&c.ID, &c.Name, &c.Description, &c.Icon, &c.Closed, &c.Public, &c.Version, &c.Hosts, &c.MinPoW,
-				&c.Quotas, &c.BlockedNetworks, &c.Owner,
+				&c.Quotas, &c.RetentionDays, &c.BlockedNetworks, &c.Owner,
 				&c.UUID, &c.Archived, &c.Standby)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return nil

@@ -1024,7 +1024,9 @@ type ResolveCommunityResponse struct {
 	// public is true when public data needs no authentication.
 	Public bool `protobuf:"varint,12,opt,name=public,proto3" json:"public,omitempty"`
 	// quotas holds the community's overrides of the default quotas, by name. 0 is unlimited.
-	Quotas        map[string]int64 `protobuf:"bytes,13,rep,name=quotas,proto3" json:"quotas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Quotas map[string]int64 `protobuf:"bytes,13,rep,name=quotas,proto3" json:"quotas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// retention_days is how long the community keeps its history. 0 is forever.
+	RetentionDays int32 `protobuf:"varint,14,opt,name=retention_days,json=retentionDays,proto3" json:"retention_days,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1148,6 +1150,13 @@ func (x *ResolveCommunityResponse) GetQuotas() map[string]int64 {
 		return x.Quotas
 	}
 	return nil
+}
+
+func (x *ResolveCommunityResponse) GetRetentionDays() int32 {
+	if x != nil {
+		return x.RetentionDays
+	}
+	return 0
 }
 
 // ResolveNameRequest holds a NIP-05 identifier.
@@ -1761,7 +1770,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x17ResolveCommunityRequest\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12&\n" +
-	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\xe2\x03\n" +
+	"\x0fmin_acl_version\x18\x03 \x01(\x04R\rminAclVersion\"\x89\x04\n" +
 	"\x18ResolveCommunityResponse\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
@@ -1777,7 +1786,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	" \x01(\fR\x05owner\x12\x12\n" +
 	"\x04uuid\x18\v \x01(\tR\x04uuid\x12\x16\n" +
 	"\x06public\x18\f \x01(\bR\x06public\x12N\n" +
-	"\x06quotas\x18\r \x03(\v26.apiary.search.v1.ResolveCommunityResponse.QuotasEntryR\x06quotas\x1a9\n" +
+	"\x06quotas\x18\r \x03(\v26.apiary.search.v1.ResolveCommunityResponse.QuotasEntryR\x06quotas\x12%\n" +
+	"\x0eretention_days\x18\x0e \x01(\x05R\rretentionDays\x1a9\n" +
 	"\vQuotasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"Z\n" +
