@@ -119,6 +119,11 @@ test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work
 
+.PHONY: test-backup
+test-backup: postgres ## Back up a busy community, restore it and compare the two (EVENTS)
+	@go run ./tools/pgtmp -- go test -count=1 -timeout 30m -v ./services/apiary/cmd/apiary -run '^TestBackup' -backup-events $(or $(EVENTS),200000) | \
+		awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
+
 .PHONY: test-git
 test-git: postgres versitygw ## Test Git hosting and its guide, and compare its speed with git http-backend (COMMITS)
 	@$(MAKE) -s bin/apiary

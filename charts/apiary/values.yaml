@@ -243,7 +243,27 @@ migrations:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 256Mi}
 
-# Pod settings for the migration Job, the community Job and helm test.
+backup:
+  # -- Run apiary backup in a CronJob. It connects to Postgres like the migration Job.
+  enabled: false
+  # -- Cron schedule.
+  schedule: "17 3 * * *"
+  # -- Public keys to encrypt to, from age-keygen.
+  recipients: []
+  # -- PersistentVolumeClaim to write the archives to.
+  existingClaim: ""
+  # -- Number of archives to keep. 0 keeps all.
+  keep: 7
+  # -- Existing service account, for access to the media bucket through an IAM role.
+  serviceAccountName: ""
+  # -- Job deadline, in seconds.
+  activeDeadlineSeconds: 21600
+  # -- Resource requests and limits.
+  resources:
+    requests: {cpu: 250m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+# Pod settings for the migration, community and backup Jobs and helm test.
 jobs:
   # -- Additional pod labels.
   podLabels: {}

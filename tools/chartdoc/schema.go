@@ -91,6 +91,9 @@ var overrides = map[string]object{
 	"prometheusRule.objectives": mapOf(typed("number", object{"exclusiveMinimum": 0, "exclusiveMaximum": 1})),
 	"dashboards.labels":         stringMap, "dashboards.annotations": stringMap,
 
+	"backup.recipients": listOf(typed("string", object{"pattern": "^age1"})), "backup.resources": resources,
+	"backup.activeDeadlineSeconds": count,
+
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
 	"networkPolicy.workflowEgress": objectList,
 

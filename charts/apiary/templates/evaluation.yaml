@@ -208,6 +208,9 @@ spec:
         {{- end }}
         {{- end }}
         - {{- include "apiary.podSelector" (dict "root" . "name" "migrate") | nindent 10 }}
+        {{- if .Values.backup.enabled }}
+        - {{- include "apiary.podSelector" (dict "root" . "name" "backup") | nindent 10 }}
+        {{- end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

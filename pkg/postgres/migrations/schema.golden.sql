@@ -89,6 +89,47 @@ CREATE FUNCTION commitlog.requeue_dead_letters(consumer_name text) RETURNS bigin
     SELECT count(*) FROM requeued
 $$;
 
+CREATE FUNCTION ingest.backup_running() RETURNS boolean
+    LANGUAGE sql
+    AS $$
+    SELECT pg_advisory_xact_lock(hashtext('ingest.backup'), 1);
+    SELECT NOT pg_try_advisory_xact_lock(hashtext('ingest.backup'), 0);
+$$;
+
+CREATE FUNCTION ingest.begin_backup() RETURNS void
+    LANGUAGE sql
+    AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;
+
+CREATE FUNCTION ingest.drop_empty_partition(before timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET lock_timeout TO '200ms'
+    AS $_$
+DECLARE
+    events regclass;
+    tags regclass;
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtext('ingest.ensure_event_partitions'));
+    SELECT c.oid, t INTO events, tags
+    FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid, to_regclass('ingest.event_tags' || right(c.relname, 9)) t
+    WHERE i.inhparent = 'ingest.events'::regclass AND c.relname ~ '^events_y\d{4}m\d\d$'
+        AND c.relname < to_char(before AT TIME ZONE 'UTC', '"events_y"YYYY"m"MM')
+        AND pg_relation_size(c.oid) + pg_relation_size(t) = 0
+    ORDER BY c.relname LIMIT 1;
+    IF NOT FOUND OR ingest.backup_running() THEN
+        RETURN false;
+    END IF;
+    EXECUTE format('LOCK ONLY ingest.events, ONLY ingest.event_tags, %s, %s', events, tags);
+    IF pg_relation_size(events) + pg_relation_size(tags) > 0 THEN
+        RETURN false;
+    END IF;
+    EXECUTE format('DROP TABLE %s, %s', events, tags);
+    RETURN true;
+EXCEPTION WHEN lock_not_available THEN
+    RETURN false; -- waiting longer would stall all queries
+END
+$_$;
+
 CREATE FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) RETURNS integer
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -162,6 +203,19 @@ CREATE FUNCTION media.block_blob(community bigint, hash bytea) RETURNS void
     SELECT media.lock_community(community);
     INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
     DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash;
+$$;
+
+CREATE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND last_upload >= (SELECT a.signed_at FROM media.blob_ages a
+            WHERE a.community_id = community AND a.sha256 = hash);
+    RETURN FOUND;
+END
 $$;
 
 CREATE FUNCTION media.lock_community(community bigint) RETURNS void
@@ -314,10 +368,13 @@ CREATE TABLE ingest.communities (
     agents text DEFAULT 'admit'::text NOT NULL,
     members_due_at timestamp with time zone,
     quotas jsonb DEFAULT '{}'::jsonb NOT NULL,
+    retention_days integer DEFAULT 0 NOT NULL,
+    retention_due_at timestamp with time zone,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
     CONSTRAINT communities_min_pow_check CHECK (((min_pow >= 0) AND (min_pow <= 64))),
+    CONSTRAINT communities_retention_days_check CHECK ((retention_days >= 0)),
     CONSTRAINT communities_unknown_kinds_check CHECK ((unknown_kinds = ANY (ARRAY['allow'::text, 'registry-only'::text])))
 );
 
@@ -556,11 +613,13 @@ CREATE TABLE ingest.channels (
     snapshot_due boolean DEFAULT true NOT NULL,
     participants bytea,
     members_due_at timestamp with time zone,
+    retention_days integer,
     CONSTRAINT channels_check CHECK (((ttl_deadline IS NULL) = (ttl_seconds IS NULL))),
     CONSTRAINT channels_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT channels_dm_check CHECK (((participants IS NOT NULL) = (type = 'dm'::text))),
     CONSTRAINT channels_h_check CHECK ((h ~ '^[A-Za-z0-9_-]{1,64}$'::text)),
     CONSTRAINT channels_participants_check CHECK ((octet_length(participants) = 32)),
+    CONSTRAINT channels_retention_days_check CHECK ((retention_days >= 0)),
     CONSTRAINT channels_ttl_seconds_check CHECK ((ttl_seconds > 0)),
     CONSTRAINT channels_type_check CHECK ((type = ANY (ARRAY['stream'::text, 'forum'::text, 'dm'::text, 'workflow'::text]))),
     CONSTRAINT channels_visibility_check CHECK ((visibility = ANY (ARRAY['open'::text, 'private'::text])))
@@ -916,6 +975,25 @@ CREATE TABLE media.blobs (
     CONSTRAINT blobs_sha256_check CHECK ((octet_length(sha256) = 32))
 );
 
+CREATE TABLE media.uploads (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    quota_bytes bigint NOT NULL,
+    signed_at bigint NOT NULL,
+    uploaded_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT uploads_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW media.blob_ages AS
+ SELECT b.community_id,
+    b.sha256,
+    b.size,
+    ( SELECT max(GREATEST(u.signed_at, (EXTRACT(epoch FROM u.uploaded_at))::bigint)) AS max
+           FROM media.uploads u
+          WHERE ((u.community_id = b.community_id) AND (u.sha256 = b.sha256))) AS signed_at
+   FROM media.blobs b;
+
 CREATE TABLE media.blocked (
     community_id bigint NOT NULL,
     sha256 bytea NOT NULL,
@@ -943,16 +1021,6 @@ CREATE TABLE media.key_usage (
     pubkey bytea NOT NULL,
     blobs bigint NOT NULL,
     bytes bigint NOT NULL
-);
-
-CREATE TABLE media.uploads (
-    community_id bigint NOT NULL,
-    sha256 bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    quota_bytes bigint NOT NULL,
-    signed_at bigint NOT NULL,
-    uploaded_at timestamp with time zone DEFAULT now() NOT NULL,
-    CONSTRAINT uploads_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE VIEW media.live_uploads AS
@@ -1636,11 +1704,11 @@ ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_
 
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 9, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
-CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW EXECUTE FUNCTION media.blob_changed();
+CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 
-CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW EXECUTE FUNCTION media.pack_changed();
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.pack_changed();
 
-CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW EXECUTE FUNCTION media.upload_changed();
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.upload_changed();
 
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id);
@@ -1793,6 +1861,15 @@ GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_media;
 
 REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION ingest.backup_running() FROM PUBLIC;
+GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_ingest;
+GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_media;
+
+REVOKE ALL ON FUNCTION ingest.begin_backup() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION ingest.drop_empty_partition(before timestamp with time zone) FROM PUBLIC;
+GRANT ALL ON FUNCTION ingest.drop_empty_partition(before timestamp with time zone) TO apiary_ingest;
+
 REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
 GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
 
@@ -1801,6 +1878,9 @@ REVOKE ALL ON FUNCTION media.blob_changed() FROM PUBLIC;
 REVOKE ALL ON FUNCTION media.block_blob(community bigint, hash bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.block_blob(community bigint, hash bytea) TO apiary_media;
 GRANT ALL ON FUNCTION media.block_blob(community bigint, hash bytea) TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION media.lock_community(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
@@ -1999,6 +2079,10 @@ GRANT SELECT ON TABLE ingest.vanished TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blobs TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.uploads TO apiary_media;
+
+GRANT SELECT ON TABLE media.blob_ages TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blocked TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.communities TO apiary_media;
@@ -2007,8 +2091,6 @@ GRANT SELECT ON TABLE media.communities TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.garbage TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.key_usage TO apiary_media;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.uploads TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_uploads TO apiary_media;
 

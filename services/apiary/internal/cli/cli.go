@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agentcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/backupcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
@@ -54,6 +55,8 @@ type Commands struct {
 	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`
 
+	Backup  backupcmd.Backup    `cmd:"" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
+	Restore backupcmd.Restore   `cmd:"" help:"Verify a backup and add its communities to a relay."`
 	Reindex operator.ReindexCmd `cmd:"" help:"Rebuild a community's search index while it stays online."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/klauspost/compress/zstd"
@@ -80,29 +79,17 @@ func (c *Export) write(ctx context.Context, from *community, w io.Writer, bar *p
 	return operator.Explain("export channel state", "ingest", err)
 }
 
-// writeFile atomically replaces path with a file that only the current user can read. The suffix of
-// path selects the compression.
+// writeFile is command.WriteFile with the compression that the suffix of path selects.
 func writeFile(path string, write func(io.Writer) error) error {
-	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
-		return command.Usagef("%s is not a regular file; use - and redirect the output", path)
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	switch filepath.Ext(path) {
-	case ".gz":
-		w := gzip.NewWriter(f)
-		err = errors.Join(write(w), w.Close())
-	case ".zst":
-		w, _ := zstd.NewWriter(f) // fails only for invalid options
-		err = errors.Join(write(w), w.Close())
-	default:
-		err = write(f)
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return command.WriteFile(path, func(f io.Writer) error {
+		switch filepath.Ext(path) {
+		case ".gz":
+			w := gzip.NewWriter(f)
+			return errors.Join(write(w), w.Close())
+		case ".zst":
+			w, _ := zstd.NewWriter(f) // fails only for invalid options
+			return errors.Join(write(w), w.Close())
+		}
+		return write(f)
+	})
 }

@@ -65,7 +65,10 @@ func (s *Store) appendBatch(ctx context.Context, community tenant.ID, records []
 			conflictAt = l.Size
 			continue
 		}
-		if err == nil && len(entries) > 0 && s.OnAppend != nil {
+		if err == nil && len(entries) == 0 {
+			return postgres.AwaitReplication(ctx, s.DB, l.history)
+		}
+		if err == nil && s.OnAppend != nil {
 			s.OnAppend(ctx, entries)
 		}
 		return err
@@ -88,7 +91,7 @@ func (l *Log) extend(ctx context.Context, records []Record) ([]auditlog.Entry, e
 		records = slices.Insert(records, 0, NewRecord(auditlog.LogResigned, map[string]string{"key": l.Key}))
 	}
 	if len(records) == 0 {
-		return nil, postgres.AwaitReplication(ctx, l.db, l.history)
+		return nil, nil
 	}
 	entries := make([]auditlog.Entry, len(records))
 	nodes := make([]byte, 0, 2*len(records)*tlog.HashSize)

@@ -6,7 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/mod/sumdb/note"
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -37,6 +41,25 @@ func (s *Store) Verify(ctx context.Context, community tenant.ID, cutoff time.Tim
 		return s.Verify(ctx, community, cutoff)
 	}
 	return nil, err
+}
+
+// VerifyIn is like Verify, but reads from tx and appends nothing. If secret did not sign the latest
+// checkpoint, signed is false and the entries are still checked against the checkpoint's root.
+func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID) (signed bool, err error) {
+	l, err := loadLog(ctx, tx, secret, community)
+	if err != nil {
+		return false, err
+	}
+	_, err = l.Open()
+	if signed = err == nil; !signed {
+		text, _, _ := strings.Cut(l.Note, "\n\n")
+		resigned, err := note.Sign(&note.Note{Text: text + "\n"}, l.signer)
+		if err != nil {
+			return false, err
+		}
+		l.Note = string(resigned)
+	}
+	return signed, l.verify(ctx, time.Time{})
 }
 
 func (l *Log) verify(ctx context.Context, cutoff time.Time) error {

@@ -15,6 +15,7 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
@@ -49,13 +50,20 @@ type Store struct {
 	OnAppend func(context.Context, []auditlog.Entry)
 }
 
+// database is a pool or a transaction.
+type database interface {
+	postgres.Querier
+	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
+}
+
 // Log is one community's log as of its latest checkpoint.
 type Log struct {
 	auditlog.Status
 	Name string
 	Size int64
 
-	db        *pgxpool.Pool
+	db        database
 	community tenant.ID
 	signer    note.Signer
 	history   int64 // postgres.HistoryID at load time
@@ -77,9 +85,13 @@ WHERE c.id = $1`
 
 // load reads a log's latest checkpoint without verifying it. It creates the log on first use.
 func (s *Store) load(ctx context.Context, community tenant.ID) (*Log, error) {
-	l := &Log{db: s.DB, community: community}
+	return loadLog(ctx, s.DB, s.Secret, community)
+}
+
+func loadLog(ctx context.Context, db database, secret []byte, community tenant.ID) (*Log, error) {
+	l := &Log{db: db, community: community}
 	var salt []byte
-	err := s.DB.QueryRow(ctx, sqlLoad, replan, community).
+	err := db.QueryRow(ctx, sqlLoad, replan, community).
 		Scan(&l.Name, &salt, &l.Size, &l.Note, &l.First, &l.unsigned, &l.history)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
@@ -88,12 +100,12 @@ func (s *Store) load(ctx context.Context, community tenant.ID) (*Log, error) {
 		return nil, fmt.Errorf("read checkpoint: %w", err)
 	case salt == nil:
 		const sql = `INSERT INTO audit.logs SELECT id, $2 FROM audit.communities WHERE id = $1 ON CONFLICT DO NOTHING`
-		if _, err := s.DB.Exec(ctx, sql, community, []byte(rand.Text())); err != nil {
+		if _, err := db.Exec(ctx, sql, community, []byte(rand.Text())); err != nil {
 			return nil, fmt.Errorf("create log: %w", err)
 		}
-		return s.load(ctx, community)
+		return loadLog(ctx, db, secret, community)
 	}
-	if l.signer, l.Key, err = deriveKey(s.Secret, salt, l.Name); err != nil {
+	if l.signer, l.Key, err = deriveKey(secret, salt, l.Name); err != nil {
 		return nil, fmt.Errorf("derive signing key: %w", err)
 	}
 	if l.Size == 0 {

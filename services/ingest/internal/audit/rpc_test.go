@@ -17,6 +17,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -162,6 +163,11 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			call(hist.ExportEvents, &ingestv1.ExportEventsRequest{Community: f.Community}),
 			"operator", `history.exported community`,
+		},
+		{
+			call((&expiry.Server{DB: f.Events, Directory: f.Directory}).UpdateRetention,
+				&ingestv1.UpdateRetentionRequest{Host: "one.example", Days: new(int32(90))}),
+			"operator", `retention.updated community days=90`,
 		},
 		{
 			call(dir.PutHost, &ingestv1.PutHostRequest{Community: ref, Alias: "alias.example"}),

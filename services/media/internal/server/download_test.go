@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
@@ -176,6 +177,20 @@ func TestPurge_CommunityLeavesNoRowsOrObjects(t *testing.T) {
 		require.NoError(t, f.db.QueryRow(t.Context(), "SELECT count(*) FROM media."+table).Scan(&rows))
 		require.Zero(t, rows, table)
 	}
+}
+
+func TestCollect_PausesDuringBackup(t *testing.T) {
+	alice := newFixture(t).user(openHost, "alice")
+	alice.put("data").is(200)
+	backup, err := pgtest.New(t).Begin(t.Context())
+	require.NoError(t, err)
+	defer func() { _ = backup.Rollback(t.Context()) }()
+	_, err = backup.Exec(t.Context(), `SELECT ingest.begin_backup()`)
+	require.NoError(t, err)
+	alice.exec(`DELETE FROM media.uploads`)
+	require.Len(t, alice.collect(), 1)
+	require.NoError(t, backup.Commit(t.Context()))
+	require.Empty(t, alice.collect())
 }
 
 func TestCollect_DoesNotRaceWithUploads(t *testing.T) {

@@ -1,0 +1,164 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"filippo.io/age"
+	"github.com/jackc/pgx/v5"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+)
+
+const (
+	sqlRelay = `
+SELECT now(), (SELECT json_object_agg(encode(pubkey, 'hex'), state) FROM ingest.relay_keys),
+    ARRAY(SELECT host FROM ingest.community_hosts h LEFT JOIN ingest.communities c ON c.id = h.community_id
+        WHERE $1 AND (c.id IS NULL OR c.deleting_at IS NOT NULL)),
+    (SELECT json_object_agg(name, pg_sequence_last_value(name)) FROM unnest($2::text[]) name)`
+
+	// Returns the fields of Community.
+	sqlCommunities = `
+SELECT c.id, c.uuid::text,
+    ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host), e.count,
+    (SELECT count(*) FROM media.blobs WHERE community_id = c.id),
+    (SELECT count(*) FROM media.repositories WHERE community_id = c.id), e.months
+FROM ingest.communities c, LATERAL (
+    SELECT coalesce(sum(n), 0)::bigint AS count,
+        array_remove(array_agg(regexp_replace(part::regclass::text, '\D', '', 'g')), '') AS months
+    FROM (SELECT tableoid AS part, count(*) AS n FROM ingest.events WHERE community_id = c.id GROUP BY 1) p
+) e
+WHERE c.deleting_at IS NULL AND ($1 = '' OR c.id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1))
+ORDER BY c.id`
+
+	sqlAudited = `SELECT EXISTS (SELECT FROM audit.entries WHERE idempotency_key = $1 AND community_id = $2)`
+)
+
+// pendingMessage holds the encoded fields of a commitlog.Message. Exactly one is set.
+type pendingMessage struct {
+	Envelope []byte `json:"envelope,omitempty"`
+	Audit    []byte `json:"audit,omitempty"`
+}
+
+// Backup writes a snapshot of the community with the given normalized hostname, or of all
+// communities if host is empty. keys becomes Manifest.Keys.
+func (r *Relay) Backup(
+	ctx context.Context, out io.Writer, to []age.Recipient, host string, keys map[string]string,
+) (_ *Manifest, err error) {
+	m := &Manifest{Keys: keys, Full: host == "", Columns: map[string][]string{}}
+	if m.Schema, err = r.schema(ctx); err != nil {
+		return nil, err
+	}
+	return m, r.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+		if err := m.describe(ctx, tx, host); err != nil {
+			return err
+		}
+		// A database with a full disk must still be able to be backed up.
+		if err := r.recordBackup(ctx, m); err != nil {
+			r.Warnf("the backup is not recorded in the audit log: %v", err)
+		}
+		communities := m.Communities
+		if m.Full {
+			communities = append(slices.Clip(communities), relayLog)
+		}
+		return writeArchive(out, to, m, func(w *writer) error {
+			for _, c := range communities {
+				if err := r.writeCommunity(ctx, tx, w, m, c); err != nil {
+					return fmt.Errorf("back up %s: %w", c.Hosts[0], err)
+				}
+			}
+			return writePending(ctx, tx, w, communities)
+		})
+	})
+}
+
+func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err error) {
+	err = tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RelayKeys, &m.RetiredHosts, &m.Sequences)
+	if err != nil {
+		return fmt.Errorf("read relay state: %w", err)
+	}
+	rows, _ := tx.Query(ctx, sqlCommunities, host) // CollectRows reports the error
+	if m.Communities, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Community]); err != nil {
+		return fmt.Errorf("list communities: %w", err)
+	}
+	if len(m.Communities) == 0 && !m.Full {
+		return fault.New(fault.NotFound, "no community has the host "+host)
+	}
+	for _, t := range tables {
+		if m.Columns[t.name], err = t.columns(ctx, tx); err != nil {
+			return fmt.Errorf("list columns of %s: %w", t.name, err)
+		}
+	}
+	return nil
+}
+
+func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
+	return postgres.InTx(ctx, r.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		for _, c := range m.Communities {
+			if err := commitlog.AppendAudit(ctx, tx, auditRecord(c, "backup.started", m.Time)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Manifest, c Community) error {
+	for _, t := range tables {
+		rows := &rowWriter{archive: w, dir: path.Join(c.UUID, rowsDir, t.name)}
+		if err := t.dump(ctx, tx, c, m.Columns[t.name], rows); err != nil {
+			return err
+		}
+		if err := rows.flush(); err != nil {
+			return err
+		}
+	}
+	return r.readObjects(ctx, tx, c, func(key string, size int64, content io.Reader) error {
+		name, ok := strings.CutPrefix(key, c.objectPrefix())
+		if !ok {
+			return fmt.Errorf("object %s is outside of %s", key, c.objectPrefix())
+		}
+		return w.add(path.Join(c.UUID, objectsDir, name), size, content)
+	})
+}
+
+// writePending archives the consumers' backlog. Without it, the last events before the snapshot
+// would get no audit entries and trigger no workflows.
+func writePending(ctx context.Context, tx pgx.Tx, w *writer, communities []Community) error {
+	uuids := map[int64]string{}
+	for _, c := range communities {
+		uuids[c.ID] = c.UUID
+	}
+	n := 0
+	for _, consumer := range consumers {
+		if err := commitlog.Pending(ctx, tx, consumer, func(m *commitlog.Message) error {
+			id := max(m.Audit.GetCommunity(), m.Envelope.GetHeader().GetCommunity())
+			if uuids[id] == "" {
+				return nil
+			}
+			if consumer == "audit" { // it deduplicates by Key, which a restore changes
+				var done bool
+				if err := tx.QueryRow(ctx, sqlAudited, m.Key, id).Scan(&done); err != nil || done {
+					return err
+				}
+			}
+			envelope, envelopeErr := proto.Marshal(m.Envelope)
+			record, recordErr := proto.Marshal(m.Audit)
+			n++
+			return errors.Join(envelopeErr, recordErr,
+				w.addJSON(path.Join(uuids[id], pendingDir, consumer, strconv.Itoa(n)), pendingMessage{envelope, record}))
+		}); err != nil {
+			return fmt.Errorf("back up the backlog of %s: %w", consumer, err)
+		}
+	}
+	return nil
+}

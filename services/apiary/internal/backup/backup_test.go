@@ -1,0 +1,247 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/audit"
+)
+
+// excluded lists the tables whose rows are not copied, by reason.
+var excluded = map[string]string{
+	"stored in the manifest":       "ingest.community_hosts ingest.relay_keys",
+	"stored as pending messages":   "commitlog.batches commitlog.messages commitlog.deliveries",
+	"rebuilt from the events":      "search.documents search.deletions search.rebuilds",
+	"written by migrations":        "public.apiary_migrations workflow.river_migration commitlog.consumers",
+	"only serves live delivery":    "ingest.outbox ingest.journal ingest.journal_state",
+	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
+	"refers to deleted data":       "ingest.community_deletions media.garbage",
+	"cannot be processed":          "commitlog.dead_letters",
+	"expires within minutes":       "ingest.operator_tokens",
+}
+
+func TestTables_CoverSchema(t *testing.T) {
+	var known, actual []string
+	for _, names := range excluded {
+		known = append(known, strings.Fields(names)...)
+	}
+	for _, table := range tables {
+		known = append(known, table.name)
+	}
+	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
+SELECT array_agg(nspname || '.' || relname) FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^(pg_|information_schema)'`).Scan(&actual))
+	require.ElementsMatch(t, actual, known, "add each new table to either tables or excluded")
+
+	latest, err := migrations.Latest()
+	require.NoError(t, err)
+	require.EqualValues(t, 21, latest,
+		"if the new migration rewrites rows, or drops or renames an archived column, raise oldestSchema; then "+
+			"update this number")
+}
+
+type testRelay struct {
+	*Relay
+
+	t *testing.T
+}
+
+func newRelay(t *testing.T, url string) testRelay {
+	t.Helper()
+	require.NoError(t, postgres.Migrate(t.Context(), url))
+	db, err := pgxpool.New(t.Context(), url)
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+	return testRelay{&Relay{DB: db, Objects: objstore.Dir(t.TempDir()), Warnf: t.Logf}, t}
+}
+
+func (r testRelay) exec(sql string, args ...any) {
+	r.t.Helper()
+	_, err := r.DB.Exec(r.t.Context(), sql, args...)
+	require.NoError(r.t, err)
+}
+
+func (r testRelay) number(sql string) (n int) {
+	r.t.Helper()
+	require.NoError(r.t, r.DB.QueryRow(r.t.Context(), "SELECT "+sql).Scan(&n))
+	return n
+}
+
+// newSource returns a relay with two communities. The first has a file and two chunks of events.
+func newSource(t *testing.T) testRelay {
+	t.Helper()
+	r := newRelay(t, pgtest.URL(t))
+	r.exec(`
+INSERT INTO ingest.communities (name) VALUES (E'tab\t\\.\n'), ('two');
+INSERT INTO ingest.community_hosts
+VALUES ('one.example', 1, true), ('two.example', 2, true), ('old.example', NULL, true);
+SELECT ingest.ensure_event_partitions(to_timestamp(1700000000), 1), setval('ingest.channels_id_seq', 50000);
+INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, raw)
+SELECT 1, int4send(n), '', 1, 1700000000, repeat('x', 100000)::bytea FROM generate_series(1, 25) n;
+INSERT INTO ingest.relay_keys VALUES (sha256(''), 'current');
+INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_batch_id)
+VALUES ('media', 1, sha256(''), 1, 99);
+SELECT media.lock_community(1)`)
+	content := make([]byte, 1<<20)
+	_, _ = rand.Read(content)
+	require.NoError(t, r.Objects.Put(t.Context(), "blobs/1/a/file", bytes.NewReader(content), int64(len(content))))
+	r.exec(`INSERT INTO media.blobs VALUES (1, sha256($1), 'blobs/1/a/file', length($1), length($1), '', '')`, content)
+	return r
+}
+
+var identity, _ = age.GenerateX25519Identity()
+
+func (r testRelay) backupTo(w io.Writer, host string) error {
+	_, err := r.Backup(r.t.Context(), w, []age.Recipient{identity.Recipient()}, host, nil)
+	return err
+}
+
+func (r testRelay) backup(host string) []byte {
+	var buf bytes.Buffer
+	require.NoError(r.t, r.backupTo(&buf, host))
+	return buf.Bytes()
+}
+
+func (r testRelay) restore(data []byte, edits ...func(*Archive)) error {
+	a, err := Open(bytes.NewReader(data), identity)
+	if err != nil {
+		return err
+	}
+	for _, edit := range edits {
+		edit(a)
+	}
+	return r.Restore(r.t.Context(), a)
+}
+
+func (r testRelay) requireEmpty() {
+	r.t.Helper()
+	for _, table := range tables {
+		require.Zero(r.t, r.number("count(*) FROM "+table.name), table.name)
+	}
+	for key := range r.Objects.List(r.t.Context(), "blobs") {
+		require.Fail(r.t, "leftover object", key)
+	}
+}
+
+func TestRestore_IsAllOrNothing(t *testing.T) {
+	source, target := newSource(t), newRelay(t, pgtest.Empty(t))
+	good := source.backup("")
+	bad := [][]byte{append(slices.Clone(good), 0)}
+	for _, at := range []int{300, len(good) / 2, len(good) - 1} {
+		flipped := slices.Clone(good)
+		flipped[at] ^= 1
+		bad = append(bad, good[:at], flipped)
+	}
+	for i, data := range bad {
+		require.ErrorIs(t, target.restore(data), ErrCorrupt, i)
+		target.requireEmpty()
+	}
+	require.ErrorContains(t, target.restore(good, func(a *Archive) { a.Schema++ }), "schema version")
+
+	target.exec(`ALTER TABLE media.communities ALTER bytes TYPE numeric(9, 2)`)
+	require.ErrorContains(t, target.restore(good), "media.communities has 1 rows with checksum")
+	target.requireEmpty()
+	target.exec(`ALTER TABLE media.communities ALTER bytes TYPE bigint`)
+
+	source.exec(`INSERT INTO audit.entries VALUES (2, 0, now(), 'forged', NULL, '', '', '', NULL, NULL, '', '', '', '')`)
+	require.ErrorIs(t, target.restore(source.backup("")), audit.ErrCorrupt)
+	target.requireEmpty()
+
+	require.NoError(t, target.restore(good))
+	for query, want := range map[string]int{
+		`count(*) FROM ingest.events_y2023m11`:                            25,
+		`count(*) FROM ingest.community_hosts`:                            3,
+		`count(*) FROM search.rebuilds`:                                   2,
+		`count(*) FROM commitlog.purges`:                                  1,
+		`count(active_until) FROM ingest.relay_keys`:                      1,
+		`count(*) FROM media.garbage JOIN media.blobs USING (object_key)`: 0,
+		`bytes FROM media.communities`:                                    1 << 20,
+	} {
+		require.Equal(t, want, target.number(query), query)
+	}
+	require.Greater(t, target.number(`nextval('ingest.channels_id_seq')`), 50000)
+	require.ErrorContains(t, target.restore(good), "already exists")
+}
+
+func TestRestore_MovesOneCommunityWithItsBacklogToS3(t *testing.T) {
+	bucket, err := objstore.New(s3test.New(t), "")
+	require.NoError(t, err)
+	source, target, ctx := newSource(t), newRelay(t, pgtest.Empty(t)), t.Context()
+	target.Objects = bucket
+	require.NoError(t, pgx.BeginFunc(ctx, source.DB, func(tx pgx.Tx) error {
+		require.NoError(t, commitlog.Enqueue(ctx, tx, "workflow", &commitlog.Message{
+			Envelope: &commonv1.Envelope{Header: &commonv1.Header{Community: 1, Partition: 7}, Raw: []byte("event")},
+		}))
+		return commitlog.AppendAudit(ctx, tx,
+			&busv1.AuditRecord{Community: 1, Action: "ours"}, &busv1.AuditRecord{Community: 2, Action: "theirs"})
+	}))
+	data := source.backup("one.example")
+	target.exec(`INSERT INTO ingest.community_hosts VALUES ('one.example')`)
+	require.ErrorContains(t, target.restore(data), "belongs to another community")
+	require.NoError(t, target.restore(data, func(a *Archive) { a.Communities[0].Hosts = []string{"new.example"} }))
+
+	id := target.number(`(SELECT id FROM ingest.communities)`)
+	var backlog []string
+	for _, consumer := range consumers {
+		require.NoError(t, pgx.BeginFunc(ctx, target.DB, func(tx pgx.Tx) error {
+			return commitlog.Pending(ctx, tx, consumer, func(m *commitlog.Message) error {
+				require.EqualValues(t, id, m.Audit.GetCommunity()+m.Envelope.GetHeader().GetCommunity())
+				backlog = append(backlog, m.Audit.GetAction()+string(m.Envelope.GetRaw()))
+				return nil
+			})
+		}))
+	}
+	require.Equal(t, []string{"ours", "backup.restored", "event"}, backlog)
+
+	require.NoError(t, source.restore(target.backup(""), func(a *Archive) {
+		source.exec(`UPDATE ingest.communities SET uuid = gen_random_uuid()`)
+		require.Error(t, a.Select("two.example"))
+		require.NoError(t, a.Select("new.example"))
+	}))
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func TestBackup_IgnoresConcurrentChanges(t *testing.T) {
+	source := newSource(t)
+	var buf bytes.Buffer
+	require.NoError(t, source.backupTo(writerFunc(func(p []byte) (int, error) {
+		source.exec(`DELETE FROM ingest.events; DELETE FROM media.blobs; DELETE FROM ingest.community_hosts;
+DELETE FROM ingest.communities`)
+		require.Equal(t, 1, source.number(`ingest.backup_running()::integer`))
+		return buf.Write(p)
+	}), ""))
+	require.Zero(t, source.number(`ingest.backup_running()::integer`))
+	require.NoError(t, source.restore(buf.Bytes()))
+	require.Equal(t, 25, source.number(`count(*) FROM ingest.events`))
+	require.Equal(t, 1, source.number(`count(*) FROM media.blobs`))
+}
+
+func TestBackup_ReportsDamagedObjects(t *testing.T) {
+	source := newSource(t)
+	require.NoError(t, source.Objects.Put(t.Context(), "blobs/1/a/file", strings.NewReader("x"), 1))
+	require.ErrorContains(t, source.backupTo(io.Discard, ""), "does not match its hash")
+	require.NoError(t, source.Objects.Delete(t.Context(), "blobs/1/a/file"))
+	require.ErrorContains(t, source.backupTo(io.Discard, ""), "is missing")
+	source.AllowDamaged = true
+	require.NoError(t, source.backupTo(io.Discard, ""))
+}

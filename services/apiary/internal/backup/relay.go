@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+const (
+	// Makes the text of a row independent of the server's settings. Without row_security, a role that
+	// would see only some rows gets an error.
+	sqlSetUp = `
+SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0;
+SET LOCAL timezone = 'UTC'; SET LOCAL datestyle = 'ISO'; SET LOCAL bytea_output = 'hex';
+SET LOCAL extra_float_digits = 3; SET LOCAL client_encoding = 'UTF8'; SET LOCAL row_security = off;
+SET LOCAL jit = off; SELECT ingest.begin_backup()`
+
+	// Thumbnails have no recorded hash.
+	sqlObjects = `
+SELECT object_key, sha256 FROM media.blobs WHERE community_id = $1
+UNION ALL SELECT object_key || '.` + blossom.ThumbnailExt + `', NULL FROM media.blobs
+    WHERE community_id = $1 AND blurhash <> ''
+UNION ALL SELECT object_key, sha256 FROM media.packs WHERE community_id = $1`
+)
+
+// Relay is the storage of a relay, which may be running.
+type Relay struct {
+	// DB connects as the database's owner. It needs two connections.
+	DB      *pgxpool.Pool
+	Objects objstore.Store
+	// AllowDamaged turns missing or modified objects and broken audit logs into warnings.
+	AllowDamaged bool
+	// Warnf reports what the operator should know, and is required.
+	Warnf func(format string, args ...any)
+}
+
+// schema returns the schema version. It must be this program's, which knows no newer tables.
+func (r *Relay) schema(ctx context.Context) (int64, error) {
+	have, err := postgres.SchemaVersion(ctx, r.DB)
+	if err != nil {
+		return 0, err
+	}
+	want, err := migrations.Latest()
+	if err == nil && have != want {
+		err = fmt.Errorf("the database has schema version %d instead of %d; "+
+			"use the version of apiary that last migrated it", have, want)
+	}
+	return have, err
+}
+
+// inTx runs fn while object deletion is paused. Unlike postgres.InTx, it never retries, because fn
+// consumes a stream.
+func (r *Relay) inTx(ctx context.Context, opts pgx.TxOptions, fn func(pgx.Tx) error) error {
+	return pgx.BeginTxFunc(ctx, r.DB, opts, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, sqlSetUp); err != nil {
+			return fmt.Errorf("start transaction: %w; connect as the database's owner", err)
+		}
+		return fn(tx)
+	})
+}
+
+func (r *Relay) damaged(err error) error {
+	if !r.AllowDamaged {
+		return fmt.Errorf("%w; use --allow-damaged to continue anyway", err)
+	}
+	r.Warnf("%v", err)
+	return nil
+}
+
+// readObjects passes each of a community's objects to read, which must consume it, and checks it
+// against the hash in the database.
+func (r *Relay) readObjects(
+	ctx context.Context, tx pgx.Tx, c Community, read func(key string, size int64, content io.Reader) error,
+) error {
+	var key string
+	var want []byte
+	rows, _ := tx.Query(ctx, sqlObjects, c.ID) // ForEachRow reports the error
+	_, err := pgx.ForEachRow(rows, []any{&key, &want}, func() error {
+		object, err := r.Objects.Open(ctx, key)
+		if errors.Is(err, fs.ErrNotExist) {
+			return r.damaged(fmt.Errorf("object %s is missing (check --data and --media.s3.bucket)", key))
+		} else if err != nil {
+			return err
+		}
+		defer object.Close()
+		size, err := object.Seek(0, io.SeekEnd)
+		if err == nil {
+			_, err = object.Seek(0, io.SeekStart)
+		}
+		hash := sha256.New()
+		if err == nil {
+			err = read(key, size, io.TeeReader(object, hash))
+		}
+		if err == nil && want != nil && !bytes.Equal(want, hash.Sum(nil)) {
+			err = r.damaged(fmt.Errorf("object %s does not match its hash", key))
+		}
+		return err
+	})
+	return err
+}
+
+func auditRecord(c Community, action string, snapshot time.Time) *busv1.AuditRecord {
+	return &busv1.AuditRecord{
+		Community: c.ID, Action: action, ObjectType: "community",
+		Details: map[string]string{"snapshot": snapshot.UTC().Format(time.RFC3339)},
+	}
+}

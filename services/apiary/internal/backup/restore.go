@@ -1,0 +1,311 @@
+package backup
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/audit"
+)
+
+// cleanupTimeout limits the removal of a failed restore's objects.
+const cleanupTimeout = 30 * time.Second
+
+const (
+	// The tables grow without new statistics, so foreign key checks must not be planned as scans.
+	sqlSetUpRestore = `
+SET LOCAL apiary.restoring = 'on'; SET LOCAL enable_seqscan = off; SET LOCAL synchronous_commit = on`
+
+	// Returns a new ID, whether community $1 still has data, and one of the hosts $2 that is taken.
+	sqlConflicts = `
+SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,
+    EXISTS (SELECT FROM ingest.communities WHERE uuid = $1)
+        OR EXISTS (SELECT FROM ingest.community_deletions JOIN commitlog.purges USING (community_id) WHERE uuid = $1),
+    (SELECT min(host) FROM ingest.community_hosts WHERE host = ANY ($2) AND (community_id IS NOT NULL
+        OR NOT EXISTS (SELECT FROM ingest.community_deletions WHERE uuid = $1 AND host = ANY (hosts))))`
+
+	sqlPartition = `
+SET LOCAL lock_timeout = '3s'; SELECT ingest.ensure_event_partitions(to_timestamp(%d), 1)`
+
+	// The audit service creates an empty relay-wide log when it starts.
+	sqlClearRelayLog = `
+WITH state AS (SELECT NOT EXISTS (SELECT FROM audit.checkpoints WHERE community_id = 0) AS empty),
+cleared AS (DELETE FROM audit.logs USING state WHERE community_id = 0 AND empty)
+SELECT empty FROM state`
+
+	sqlInsertHosts = `
+INSERT INTO ingest.community_hosts (host, community_id, is_primary)
+SELECT host, $1, n = 1 FROM unnest($2::text[]) WITH ORDINALITY AS q (host, n)`
+
+	// Moves sequence $1 past $2. The margin keeps it from moving back behind concurrent inserts.
+	sqlAdvanceSequence = `
+SELECT setval($1::text, $2::bigint + 10000) WHERE $2 > coalesce(pg_sequence_last_value($1::text), 0)`
+
+	sqlDelayPurges = `
+UPDATE commitlog.purges SET last_batch_id = (SELECT max(id) FROM commitlog.batches) WHERE community_id = $1`
+
+	// The operator may be restoring in order to undo a retention policy.
+	sqlDelayRetention = `
+UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 day'
+WHERE id = $1 AND retention_due_at IS NOT NULL`
+
+	// Makes ingest sign the state events of key $1 again, unless that is its own key.
+	sqlAdoptRelayKey = `
+INSERT INTO ingest.relay_keys AS k
+VALUES (decode($1, 'hex'), replace($2, 'current', 'stray'), clock_timestamp() + interval '1 minute')
+ON CONFLICT (pubkey) DO UPDATE SET active_until = excluded.active_until WHERE k.state <> 'current'`
+)
+
+// Select limits a restore to the community that had the given hostname.
+func (m *Manifest) Select(host string) error {
+	i := slices.IndexFunc(m.Communities, func(c Community) bool { return slices.Contains(c.Hosts, host) })
+	if i < 0 {
+		return fault.New(fault.NotFound, "the archive has no community with the host "+host)
+	}
+	m.Communities, m.Full, m.RetiredHosts = m.Communities[i:i+1], false, nil
+	return nil
+}
+
+// restore is the state of one call to Restore.
+type restore struct {
+	*Relay
+
+	archive *Archive
+	tx      pgx.Tx
+	targets map[string]Community // by UUID
+}
+
+// Restore adds the communities in the archive's manifest to the relay, in one transaction. It fails
+// if one of them or one of their hostnames exists. Before it commits, it reads back all rows and
+// objects and verifies the audit logs.
+//
+// Each community gets a new ID, so that no cached grant, pending purge or object deletion of an
+// earlier copy applies to it.
+func (r *Relay) Restore(ctx context.Context, a *Archive) error {
+	s := &restore{Relay: r, archive: a, targets: map[string]Community{}}
+	if err := s.prepare(ctx); err != nil {
+		return err
+	}
+	err := r.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		s.tx = tx
+		if err := s.run(ctx); err != nil {
+			s.removeObjects(ctx)
+			return fmt.Errorf("%w; nothing was restored", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	// Autovacuum never analyzes the parents of partitions.
+	if _, err := r.DB.Exec(ctx, `ANALYZE ingest.events, ingest.event_tags`); err != nil {
+		r.Warnf("update planner statistics: %v", err)
+	}
+	return nil
+}
+
+// prepare checks for conflicts, assigns IDs and creates partitions. The restore's transaction could
+// not create them without blocking all queries.
+func (s *restore) prepare(ctx context.Context) error {
+	schema, err := s.schema(ctx)
+	if err != nil {
+		return err
+	}
+	if v := s.archive.Schema; v < oldestSchema || v > schema {
+		return fmt.Errorf("the archive has schema version %d, but this program reads versions %d to %d; "+
+			"restore it with the version of apiary that wrote it", v, oldestSchema, schema)
+	}
+	var months []string
+	for _, c := range s.archive.Communities {
+		var exists bool
+		var taken *string
+		switch err := s.DB.QueryRow(ctx, sqlConflicts, c.UUID, c.Hosts).Scan(&c.ID, &exists, &taken); {
+		case err != nil:
+			return fmt.Errorf("check for existing communities: %w", err)
+		case exists:
+			return fault.New(fault.Conflict, "the community to restore as "+c.Hosts[0]+
+				" already exists; delete it and wait for the deletion to complete, or restore into another relay")
+		case taken != nil:
+			return fault.New(fault.Conflict,
+				"the host "+*taken+" belongs to another community; delete that one and release the host, or use --as")
+		}
+		s.targets[c.UUID], months = c, append(months, c.Months...)
+	}
+	slices.Sort(months)
+	for _, month := range slices.Compact(months) {
+		start, err := time.Parse("200601", month)
+		if err == nil {
+			_, err = s.DB.Exec(ctx, fmt.Sprintf(sqlPartition, start.Unix()))
+		}
+		if err != nil {
+			return fmt.Errorf("create partition %s: %w", month, err)
+		}
+	}
+	return nil
+}
+
+func (s *restore) run(ctx context.Context) error {
+	if _, err := s.tx.Exec(ctx, sqlSetUpRestore); err != nil {
+		return err
+	}
+	if s.archive.Full {
+		var empty bool
+		if err := s.tx.QueryRow(ctx, sqlClearRelayLog).Scan(&empty); err != nil {
+			return fmt.Errorf("check the relay-wide audit log: %w", err)
+		}
+		if empty {
+			s.targets[relayLog.UUID] = relayLog
+		} else {
+			s.Warnf("skipping the relay-wide audit log, because this relay has its own")
+		}
+	}
+	if err := s.archive.walk(func(e entry) error { return s.load(ctx, e) }); err != nil {
+		return err
+	}
+	for _, c := range s.targets {
+		if err := s.verify(ctx, c); err != nil {
+			return fmt.Errorf("verify %s: %w", c.Hosts[0], err)
+		}
+	}
+	if err := s.activate(ctx); err != nil {
+		return fmt.Errorf("activate communities: %w", err)
+	}
+	return nil
+}
+
+func (s *restore) load(ctx context.Context, e entry) error {
+	c, selected := s.targets[e.uuid]
+	group := path.Dir(e.name)
+	i := slices.IndexFunc(tables, func(t table) bool { return t.name == group })
+	switch {
+	case !selected:
+		return nil
+	case e.dir == rowsDir && i >= 0 && len(s.archive.Columns[group]) > 0:
+		return tables[i].load(ctx, s.tx, c, s.archive.Columns[group], e.data)
+	case e.dir == pendingDir && slices.Contains(consumers, group):
+		return s.enqueue(ctx, c, group, e.data)
+	case e.dir == objectsDir && fs.ValidPath(e.name):
+		// If this process crashes, the collector resumes and deletes the object.
+		key := c.objectPrefix() + e.name
+		if _, err := s.DB.Exec(ctx, `INSERT INTO media.garbage VALUES ($1, now())`, key); err != nil {
+			return err
+		}
+		if err := s.Objects.Put(ctx, key, s.archive.tar, e.size); err != nil {
+			return err
+		}
+		_, err := s.tx.Exec(ctx, `DELETE FROM media.garbage WHERE object_key = $1`, key)
+		return err
+	}
+	return errors.New("unexpected entry")
+}
+
+func (s *restore) enqueue(ctx context.Context, c Community, consumer string, data []byte) error {
+	var p pendingMessage
+	if err := json.Unmarshal(data, &p); err != nil {
+		return err
+	}
+	envelope, record := &commonv1.Envelope{}, &busv1.AuditRecord{}
+	if err := errors.Join(proto.Unmarshal(p.Envelope, envelope), proto.Unmarshal(p.Audit, record)); err != nil {
+		return err
+	}
+	var m commitlog.Message
+	if h := envelope.GetHeader(); h != nil {
+		m.Envelope, h.Community = envelope, c.ID
+	} else {
+		m.Audit, record.Community = record, c.ID
+	}
+	return commitlog.Enqueue(ctx, s.tx, consumer, &m)
+}
+
+func (s *restore) verify(ctx context.Context, c Community) error {
+	for _, t := range tables {
+		columns := s.archive.Columns[t.name]
+		if len(columns) == 0 {
+			continue // the table is newer than the archive
+		}
+		var got digest
+		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {
+			return err
+		}
+		if want := s.archive.digests[path.Join(c.UUID, rowsDir, t.name)]; got != want {
+			return fmt.Errorf("%s has %d rows with checksum %x, but the archive has %d with checksum %x",
+				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
+		}
+	}
+	if err := s.readObjects(ctx, s.tx, c, func(_ string, _ int64, content io.Reader) error {
+		_, err := io.Copy(io.Discard, content)
+		return err
+	}); err != nil {
+		return err
+	}
+	secret, _ := hex.DecodeString(s.archive.Keys[AuditKey]) // a malformed key fails the signature check
+	signed, err := audit.VerifyLog(ctx, s.tx, secret, tenant.ID(c.ID))
+	if errors.Is(err, audit.ErrCorrupt) {
+		return s.damaged(err)
+	}
+	if err == nil && !signed {
+		s.Warnf("the audit chain of %s is intact, but no key in the archive verifies its signature", c.Hosts[0])
+	}
+	return err
+}
+
+// activate connects the verified rows to the state that all communities share.
+func (s *restore) activate(ctx context.Context) error {
+	b := &pgx.Batch{}
+	for _, c := range s.targets {
+		if c.ID == relayLog.ID {
+			continue
+		}
+		if err := commitlog.AppendAudit(ctx, s.tx, auditRecord(c, "backup.restored", s.archive.Time)); err != nil {
+			return err
+		}
+		b.Queue(`DELETE FROM ingest.community_deletions WHERE uuid = $1`, c.UUID)
+		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
+		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
+		b.Queue(sqlDelayPurges, c.ID)
+		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
+		b.Queue(sqlDelayRetention, c.ID).Exec(func(tag pgconn.CommandTag) error {
+			if tag.RowsAffected() > 0 {
+				s.Warnf("the retention policy of %s applies again in 24 hours", c.Hosts[0])
+			}
+			return nil
+		})
+	}
+	for _, name := range sequences {
+		b.Queue(sqlAdvanceSequence, name, s.archive.Sequences[name])
+	}
+	for key, state := range s.archive.RelayKeys {
+		b.Queue(sqlAdoptRelayKey, key, state)
+	}
+	b.Queue(`INSERT INTO ingest.community_hosts SELECT unnest($1::text[]) ON CONFLICT DO NOTHING`, s.archive.RetiredHosts)
+	return s.tx.SendBatch(ctx, b).Close()
+}
+
+// removeObjects deletes what a failed restore wrote. The media service collects anything it misses.
+func (s *restore) removeObjects(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	for _, c := range s.targets {
+		for key, err := range s.Objects.List(ctx, path.Clean(c.objectPrefix())) {
+			if err != nil || s.Objects.Delete(ctx, key) != nil {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
+// name, so migrations that add tables or columns with defaults do not affect it.
+const oldestSchema = 21
+
+// objectKey is the column that refers to the object store. It is archived first, and without the
+// prefix that holds the community ID.
+const objectKey = "object_key"
+
+// table describes how to copy a community's rows.
+type table struct {
+	name string
+	// key is the column that holds the community ID, if there is one.
+	key string
+	// where selects the rows of community $1. The default compares key.
+	where string
+	// omit lists the columns that take their default values in a restore.
+	omit []string
+}
+
+const (
+	communityID  = "community_id"
+	ofDefinition = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
+)
+
+// tables lists referenced tables before those that refer to them. TestTables_CoverSchema gives the
+// reason for each table that is left out.
+var tables = slices.Concat(
+	[]table{
+		{name: "ingest.communities", key: "id"},
+		{name: "media.communities", key: "id"},
+		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
+		{name: "ingest.events", key: communityID, omit: []string{"commit_xid"}},
+	},
+	inSchema("ingest", "community_members", "invites", "agents", "api_tokens",
+		"channel_members", "channel_invites", "deleted_channels",
+		"event_ids", "event_tags", "addresses", "tombstones", "address_tombstones", "vanished",
+		"reactions", "replies", "reply_counts", "reminders", "commands",
+		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
+		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
+	inSchema("audit", "logs", "checkpoints", "entries"),
+	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
+	inSchema("workflow", "definitions"),
+	[]table{
+		{name: "workflow.versions", where: ofDefinition},
+		{name: "workflow.skips", where: ofDefinition},
+		{name: "workflow.runs", key: communityID, where: ofDefinition},
+		{name: "workflow.approvals", where: `run_id IN (SELECT id FROM workflow.runs WHERE ` + ofDefinition + `)`},
+		{
+			// A restored job runs immediately, and snoozes if its run is still waiting.
+			name: "workflow.river_job", omit: []string{"id", "state", "scheduled_at"},
+			where: `finalized_at IS NULL AND (SELECT community_id FROM workflow.runs WHERE id = (args ->> 'run')::uuid) = $1`,
+		},
+		{name: "commitlog.purges", key: communityID, omit: []string{"id", "available_at"}},
+	},
+)
+
+// sequences lists the sources of the IDs that a restore preserves. They must not issue those IDs
+// again, or a new channel would inherit the events and repositories of a deleted one.
+var sequences = []string{"ingest.channels_id_seq", "ingest.moderation_actions_id_seq"}
+
+// consumers lists the commit log consumers whose backlog is archived. Search rebuilds its index.
+var consumers = []string{"audit", "workflow"}
+
+func inSchema(schema string, names ...string) (list []table) {
+	for _, name := range names {
+		list = append(list, table{name: schema + "." + name, key: communityID})
+	}
+	return list
+}
+
+func (t table) columns(ctx context.Context, tx pgx.Tx) (names []string, err error) {
+	const sql = `
+SELECT array_agg(attname::text ORDER BY attname <> $3, attnum) FROM pg_attribute
+WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped AND attname <> ALL ($2::text[])`
+	err = tx.QueryRow(ctx, sql, t.name, append([]string{t.key}, t.omit...), objectKey).Scan(&names)
+	return names, err
+}
+
+// dump writes a community's rows to w, one per call.
+func (t table) dump(ctx context.Context, tx pgx.Tx, c Community, columns []string, w io.Writer) error {
+	list := quote(columns)
+	if columns[0] == objectKey {
+		list[0] = fmt.Sprintf("substr(%s, %d)", objectKey, len(c.objectPrefix())+1)
+	}
+	// COPY takes no parameters.
+	where := strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(c.ID, 10))
+	sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT", strings.Join(list, ", "), t.name, where)
+	if _, err := tx.Conn().PgConn().CopyTo(ctx, w, sql); err != nil {
+		return fmt.Errorf("copy %s: %w", t.name, err)
+	}
+	return nil
+}
+
+// load inserts rows that dump wrote, for a community with another ID.
+func (t table) load(ctx context.Context, tx pgx.Tx, c Community, columns []string, rows []byte) error {
+	list, prefix := quote(columns), ""
+	if t.key != "" {
+		list, prefix = slices.Insert(list, 0, t.key), fmt.Sprintf("%d\t", c.ID)
+	}
+	if columns[0] == objectKey {
+		prefix += c.objectPrefix()
+	}
+	var buf bytes.Buffer
+	for row := range bytes.Lines(rows) {
+		buf.WriteString(prefix)
+		buf.Write(row)
+	}
+	_, err := tx.Conn().PgConn().CopyFrom(ctx, &buf,
+		fmt.Sprintf("COPY %s (%s) FROM STDIN", t.name, strings.Join(list, ", ")))
+	return err
+}
+
+func quote(columns []string) (quoted []string) {
+	for _, name := range columns {
+		quoted = append(quoted, pgx.Identifier{name}.Sanitize())
+	}
+	return quoted
+}
