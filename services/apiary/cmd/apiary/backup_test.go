@@ -187,7 +187,7 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 			nostrtest.CreatedAt(now-int64(i%100)*86400-3600), nostrtest.Tag("p", hexKey("bob")),
 			nostrtest.Content(fmt.Sprintf("honey\t%d\n\\ 🐝", i)))))
 	}
-	source.run("import localhost %s", source.write("history.jsonl", history.String()))
+	source.run("import localhost %s --merge --widen-access", source.write("history.jsonl", history.String()))
 	var picture bytes.Buffer
 	require.NoError(t, png.Encode(&picture, image.NewGray(image.Rect(0, 0, 600, 400))))
 	blob := source.field("sha256", source.run("client upload %s", source.write("a.png", picture.String())))

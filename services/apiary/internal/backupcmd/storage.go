@@ -83,7 +83,7 @@ func (f *StorageFlags) with(ctx context.Context, env command.Env, create bool, d
 	if err != nil {
 		return err
 	}
-	objects, err := objstore.New(f.S3, dir)
+	objects, err := objstore.New(f.S3, filepath.Join(dir, "media")) // see boot.Env.DataDir
 	if err != nil {
 		return err
 	}

@@ -74,12 +74,14 @@ func (f fixture) deletedFiles() (names []string) {
 func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	f := newFixture(t)
 	daysAgo := func(n int) nostrtest.Option { return nostrtest.CreatedAt(time.Now().AddDate(0, 0, -n).Unix()) }
+	target := f.Candidate("alice")
+	f.MustAccept(target)
 	kept := []*rules.Candidate{
 		f.Candidate("alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content("{}")),
 		f.Candidate("alice", nostrtest.Kind(nostr.KindGitRepository), nostrtest.Tag("d", "repo")),
 		f.Candidate("alice", nostrtest.Kind(nostr.KindGitIssue)),
 		f.Candidate("owner", nostrtest.Kind(nostr.KindCanvas), nostrtest.Channel("a")),
-		f.Candidate("alice", storetest.Deletion(storetest.E(f.Candidate("alice")))...),
+		f.Candidate("alice", storetest.Deletion(storetest.E(target))...),
 		f.CandidateIn(f.NewCommunity("two.example", "open"), "alice", nostrtest.Content("another community")),
 		f.Chat("owner", "a", "young", daysAgo(29)),
 		f.Chat("owner", "b", "exempt"),
