@@ -20,7 +20,11 @@ tests:
           path: spec.jobTemplate.spec.template.spec.containers[0].args
           value: [backup, /backups, --keep=7, --recipient=age1example, --data=/data]
   - it: reads the bucket as the database's owner
-    set: {backup.enabled: true, media.s3.bucket: files, postgres.migration.existingSecret: owner}
+    set:
+      backup.enabled: true
+      evaluation.enabled: false
+      media.s3.bucket: files
+      postgres: {existingSecret: services, migration: {existingSecret: owner}}
     asserts:
       - notExists: {path: spec.jobTemplate.spec.template.spec.affinity}
       - contains:

@@ -236,8 +236,8 @@ func (s *restore) enqueue(ctx context.Context, c Community, consumer string, dat
 func (s *restore) verify(ctx context.Context, c Community) error {
 	for _, t := range tables {
 		columns := s.archive.Columns[t.name]
-		if len(columns) == 0 {
-			continue // the table is newer than the archive
+		if len(columns) == 0 || t.lingers { // a table that is newer than the archive has no columns
+			continue
 		}
 		var got digest
 		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {

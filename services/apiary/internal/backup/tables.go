@@ -30,6 +30,8 @@ type table struct {
 	where string
 	// omit lists the columns that take their default values in a restore.
 	omit []string
+	// lingers is set if rows outlive a deleted community, so reading back can find additional ones.
+	lingers bool
 }
 
 const (
@@ -62,7 +64,7 @@ var tables = slices.Concat(
 		{name: "workflow.approvals", where: `run_id IN (SELECT id FROM workflow.runs WHERE ` + ofDefinition + `)`},
 		{
 			// A restored job runs immediately, and snoozes if its run is still waiting.
-			name: "workflow.river_job", omit: []string{"id", "state", "scheduled_at"},
+			name: "workflow.river_job", omit: []string{"id", "state", "scheduled_at"}, lingers: true,
 			where: `finalized_at IS NULL AND (SELECT community_id FROM workflow.runs WHERE id = (args ->> 'run')::uuid) = $1`,
 		},
 		{name: "commitlog.purges", key: communityID, omit: []string{"id", "available_at"}},
