@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
@@ -88,7 +89,14 @@ func (f *StorageFlags) with(ctx context.Context, env command.Env, create bool, d
 		return err
 	}
 	connect := func(url string) error {
-		db, err := pgxpool.New(ctx, url)
+		cfg, err := pgxpool.ParseConfig(url)
+		if err != nil {
+			return err
+		}
+		cfg.ConnConfig.RuntimeParams["application_name"] = "apiary-backup"
+		cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe // works through any pooler
+		cfg.MaxConns = 2
+		db, err := pgxpool.NewWithConfig(ctx, cfg)
 		if err != nil {
 			return err
 		}
