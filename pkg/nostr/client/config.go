@@ -29,6 +29,9 @@ type Config struct {
 	URL string
 	// Addr, if set, is the host:port to connect to instead of the URL's host or an HTTP proxy.
 	Addr string
+	// Plaintext disables TLS on connections to Addr, for a gateway behind a TLS-terminating proxy.
+	// Authentication events still name URL. It has no effect without Addr.
+	Plaintext bool
 	// DialContext, if set, opens TCP connections in place of a default [net.Dialer].
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -61,6 +64,8 @@ func (c Config) transport() *http.Transport {
 	}
 	if c.Addr == "" {
 		t.Proxy = http.ProxyFromEnvironment
+	} else if c.Plaintext {
+		t.DialTLSContext = t.DialContext
 	}
 	return t
 }

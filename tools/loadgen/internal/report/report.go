@@ -1,0 +1,163 @@
+// Package report defines the results of a load test, and merges, compares and renders them.
+package report
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+)
+
+// Version identifies the JSON format. It changes when a field is removed or changes its meaning.
+const Version = 1
+
+// Report is the result of one or more shards of a run.
+type Report struct {
+	Version int    `json:"version"`
+	RunID   string `json:"run_id"`
+	// Workload is equal for runs with the same settings.
+	Workload   string    `json:"workload"`
+	Shards     []int     `json:"shards"`
+	ShardCount int       `json:"shard_count"`
+	Started    time.Time `json:"started"`
+	Steps      []Step    `json:"steps"`
+	// Shutdown covers the operations that completed after the last step.
+	Shutdown Step     `json:"shutdown"`
+	Timeline []Sample `json:"timeline"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Step covers the time from the start of a ramp to the end of its hold.
+type Step struct {
+	Users   float64 `json:"users"`
+	Clients int     `json:"clients"`
+	// Start, HoldStart and End are in seconds since the start of the run.
+	Start     float64 `json:"start_secs"`
+	HoldStart float64 `json:"hold_start_secs"`
+	End       float64 `json:"end_secs"`
+	Ops       Ops     `json:"ops"`
+	Deliveries
+	// Failures counts errors by operation and message.
+	Failures    map[string]int64 `json:"failures"`
+	AbortReason string           `json:"abort_reason,omitempty"`
+}
+
+// Deliveries counts the messages that did not reach a subscriber exactly once.
+type Deliveries struct {
+	Lost       int64 `json:"lost"`
+	Duplicated int64 `json:"duplicated"`
+	// Unverified counts deliveries that were outstanding when the subscriber disconnected.
+	Unverified int64 `json:"unverified"`
+}
+
+// Sample covers the time since the previous sample.
+type Sample struct {
+	End   float64          `json:"end_secs"`
+	Ops   Ops              `json:"ops"`
+	Usage map[string]Usage `json:"usage,omitempty"`
+}
+
+// Usage is the resource usage of a process. Values that the process does not export are zero.
+type Usage struct {
+	Cores      float64 `json:"cpu_cores"`
+	MemoryMiB  float64 `json:"memory_mib"`
+	Goroutines float64 `json:"goroutines,omitempty"`
+	OutboxRows float64 `json:"outbox_rows,omitempty"`
+}
+
+// Ops holds results by operation name.
+type Ops map[string]Op
+
+// Op summarizes one type of operation. Latencies cover successes and timeouts.
+type Op struct {
+	// Count includes Errors and Throttled, but not Pending.
+	Count     int64   `json:"count"`
+	Errors    int64   `json:"errors"`
+	Throttled int64   `json:"throttled"`
+	Pending   int64   `json:"pending,omitempty"`
+	P50       float64 `json:"p50_ms"`
+	P99       float64 `json:"p99_ms"`
+	P999      float64 `json:"p999_ms"`
+	Max       float64 `json:"max_ms"`
+	Histogram Encoded `json:"histogram,omitempty"`
+}
+
+// Encoded is a histogram of microseconds in HdrHistogram's compressed base64 format.
+type Encoded string
+
+// UnmarshalText rejects a corrupt histogram.
+func (e *Encoded) UnmarshalText(text []byte) error {
+	if _, err := hdrhistogram.Decode(text); err != nil {
+		return fmt.Errorf("decode histogram: %w", err)
+	}
+	*e = Encoded(text)
+	return nil
+}
+
+// Decode returns a copy of the histogram.
+func (e Encoded) Decode() *hdrhistogram.Histogram {
+	if e == "" {
+		return NewHistogram()
+	}
+	h, _ := hdrhistogram.Decode([]byte(e)) // checked by UnmarshalText
+	return h
+}
+
+// NewHistogram returns a histogram of microseconds, up to an hour, that is accurate to 1%.
+func NewHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, time.Hour.Microseconds(), 2) }
+
+// SetLatencies stores h and its percentiles.
+func (o *Op) SetLatencies(h *hdrhistogram.Histogram) {
+	ms := func(percentile float64) float64 { return float64(h.ValueAtPercentile(percentile)) / 1000 }
+	encoded, _ := h.Encode(hdrhistogram.V2CompressedEncodingCookieBase) // fails only for other versions
+	o.P50, o.P99, o.P999, o.Max, o.Histogram = ms(50), ms(99), ms(99.9), ms(100), Encoded(encoded)
+}
+
+// Names returns the operation names in order.
+func (o Ops) Names() []string { return slices.Sorted(maps.Keys(o)) }
+
+// Total combines all steps and the shutdown.
+func (r *Report) Total() Step {
+	var total Step
+	for _, step := range r.Steps {
+		total.add(step)
+	}
+	total.add(r.Shutdown)
+	for name, op := range total.Ops {
+		op.Pending = 0 // counted in a later step
+		total.Ops[name] = op
+	}
+	return total
+}
+
+// Err returns the reasons that the run failed, or nil if it passed.
+func (r *Report) Err() error {
+	var errs []error
+	for _, s := range r.sections() {
+		if s.AbortReason != "" {
+			errs = append(errs, fmt.Errorf("%s: %s", s.Title, s.AbortReason))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Read loads a JSON report.
+func Read(path string) (*Report, error) {
+	data, err := os.ReadFile(path) //nolint:gosec // the user chooses the file
+	if err != nil {
+		return nil, err
+	}
+	var r Report
+	if err := json.Unmarshal(data, &r); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	if r.Version != Version {
+		return nil, fmt.Errorf("read %s: report version is %d, but this program reads version %d", path, r.Version, Version)
+	}
+	return &r, nil
+}

@@ -1,0 +1,181 @@
+package report
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+)
+
+// table holds rows of cells. The first row is the header.
+type table [][]string
+
+// addf appends a row whose cells are separated by tabs.
+func (t *table) addf(format string, args ...any) {
+	*t = append(*t, strings.Split(fmt.Sprintf(format, args...), "\t"))
+}
+
+func (t *table) write(w io.Writer) {
+	if len(*t) < 2 {
+		return
+	}
+	aligned := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, row := range *t {
+		fmt.Fprintln(aligned, strings.Join(row, "\t"))
+	}
+	fmt.Fprintln(aligned)
+	_ = aligned.Flush() // terminal output is best effort
+}
+
+// section is a step prepared for display.
+type section struct {
+	Step
+	Title  string
+	Tables []table
+}
+
+func (r *Report) sections() (all []section) {
+	for i, s := range r.Steps {
+		title := fmt.Sprintf("step %d (%d clients)", i+1, s.Clients)
+		all = append(all, section{s, title, append(s.tables(), r.usageTable(s))})
+	}
+	return append(all, section{r.Shutdown, "shutdown", r.Shutdown.tables()})
+}
+
+func (s *Step) tables() []table {
+	failures := table{{"FAILURE", "COUNT"}}
+	for _, message := range slices.Sorted(maps.Keys(s.Failures)) {
+		failures.addf("%q\t%d", message, s.Failures[message])
+	}
+	return []table{s.Ops.table(s.End - s.Start), failures}
+}
+
+func rate(count int64, seconds float64) float64 { return float64(count) / max(seconds, 1) }
+
+func (o Ops) table(seconds float64) table {
+	t := table{{"OPERATION", "COUNT", "PER SEC", "P50 MS", "P99 MS", "MAX MS", "ERRORS", "THROTTLED", "PENDING"}}
+	for _, name := range o.Names() {
+		op := o[name]
+		t.addf("%s\t%d\t%.1f\t%.1f\t%.1f\t%.1f\t%d\t%d\t%d",
+			name, op.Count, rate(op.Count, seconds), op.P50, op.P99, op.Max, op.Errors, op.Throttled, op.Pending)
+	}
+	return t
+}
+
+// WriteTable prints the operations of a period of the given length.
+func (o Ops) WriteTable(w io.Writer, seconds float64) {
+	t := o.table(seconds)
+	t.write(w)
+}
+
+// holdUsage returns each process's samples that lie within a step's hold.
+func (r *Report) holdUsage(s Step) map[string][]Usage {
+	samples, start := map[string][]Usage{}, 0.0
+	for _, sample := range r.Timeline {
+		if start >= s.HoldStart && sample.End <= s.End {
+			for name, u := range sample.Usage {
+				samples[name] = append(samples[name], u)
+			}
+		}
+		start = sample.End
+	}
+	return samples
+}
+
+func mean(samples []Usage) (m Usage) {
+	n := float64(len(samples))
+	for _, u := range samples {
+		m.Cores += u.Cores / n
+		m.MemoryMiB += u.MemoryMiB / n
+		m.Goroutines += u.Goroutines / n
+		m.OutboxRows += u.OutboxRows / n
+	}
+	return m
+}
+
+// usageTable shows growth from the middle third of the hold to the last. The first is warm-up.
+func (r *Report) usageTable(s Step) table {
+	t := table{{"PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "OUTBOX ROWS"}}
+	usage := r.holdUsage(s)
+	for _, name := range slices.Sorted(maps.Keys(usage)) {
+		all, n := usage[name], len(usage[name])
+		middle, last := mean(all[n/3:max(1, 2*n/3)]), mean(all[2*n/3:])
+		t.addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
+			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.OutboxRows, last.OutboxRows)
+	}
+	return t
+}
+
+// WriteText prints the tables of every step, and a last line with "RESULT" and the totals as JSON.
+func (r *Report) WriteText(w io.Writer) error {
+	for _, s := range r.sections() {
+		fmt.Fprintf(w, "%s: %d lost, %d duplicated, %d unverified\n", s.Title, s.Lost, s.Duplicated, s.Unverified)
+		for _, t := range s.Tables {
+			t.write(w)
+		}
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	total := r.Total()
+	for name, op := range total.Ops {
+		op.Histogram = ""
+		total.Ops[name] = op
+	}
+	fmt.Fprint(w, "RESULT ")
+	return json.NewEncoder(w).Encode(struct {
+		Ops Ops `json:"ops"`
+		Deliveries
+	}{total.Ops, total.Deliveries})
+}
+
+// Compare prints the differences between the corresponding steps of two runs.
+func Compare(w io.Writer, before, after *Report) {
+	if before.Workload != after.Workload {
+		fmt.Fprintln(w, "warning: the runs have different settings")
+	}
+	if len(before.Steps) != len(after.Steps) {
+		fmt.Fprintf(w, "warning: the runs completed %d and %d steps\n", len(before.Steps), len(after.Steps))
+	}
+	for _, warning := range slices.Concat(before.Warnings, after.Warnings) {
+		fmt.Fprintln(w, "warning:", warning)
+	}
+	for i := range min(len(before.Steps), len(after.Steps)) {
+		a, b := before.Steps[i], after.Steps[i]
+		fmt.Fprintf(w, "step %d: %d -> %d clients\n", i+1, a.Clients, b.Clients)
+		ops := table{{"OPERATION", "PER SEC", "P50 MS", "P99 MS", "ERRORS", "THROTTLED"}}
+		for _, name := range allKeys(a.Ops, b.Ops) {
+			x, y := a.Ops[name], b.Ops[name]
+			ops.addf("%s\t%s\t%s\t%s\t%d -> %d\t%d -> %d",
+				name, change(rate(x.Count, a.End-a.Start), rate(y.Count, b.End-b.Start)),
+				change(x.P50, y.P50), change(x.P99, y.P99), x.Errors, y.Errors, x.Throttled, y.Throttled)
+		}
+		ops.write(w)
+		processes := table{{"PROCESS", "CPU MILLICORES", "MEMORY MIB"}}
+		usageA, usageB := before.holdUsage(a), after.holdUsage(b)
+		for _, name := range allKeys(usageA, usageB) {
+			x, y := mean(usageA[name]), mean(usageB[name])
+			processes.addf("%s\t%s\t%s", name, change(1000*x.Cores, 1000*y.Cores), change(x.MemoryMiB, y.MemoryMiB))
+		}
+		processes.write(w)
+	}
+	a, b := before.Total(), after.Total()
+	fmt.Fprintf(w, "lost: %d -> %d, duplicated: %d -> %d\n", a.Lost, b.Lost, a.Duplicated, b.Duplicated)
+}
+
+func allKeys[V any](a, b map[string]V) []string {
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+func change(before, after float64) string {
+	text := fmt.Sprintf("%.1f -> %.1f", before, after)
+	if before == 0 || after == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s (%+.0f%%)", text, 100*(after/before-1))
+}

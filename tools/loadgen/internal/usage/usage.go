@@ -1,0 +1,138 @@
+// Package usage samples the CPU and memory usage of processes.
+package usage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/procfs"
+
+	"github.com/apiary-relay/apiary/tools/loadgen/internal/report"
+)
+
+const (
+	sampleTimeout = 3 * time.Second
+	// ticksPerSecond is the unit of CPU times in /proc.
+	ticksPerSecond = 100
+	mib            = 1 << 20
+)
+
+// Source returns the current usage of a process, without Cores, and its total CPU time.
+type Source func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error)
+
+// Metrics reads a Prometheus endpoint.
+func Metrics(url string) Source {
+	transport := &http.Transport{DisableKeepAlives: true} // uses no proxy and follows no redirects
+	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+		if err != nil {
+			return u, 0, err
+		}
+		resp, err := transport.RoundTrip(req)
+		if err != nil {
+			return u, 0, err
+		}
+		defer resp.Body.Close()
+		parser := expfmt.NewTextParser(model.UTF8Validation)
+		families, err := parser.TextToMetricFamilies(resp.Body)
+		if err != nil || families["process_cpu_seconds_total"] == nil {
+			return u, 0, fmt.Errorf("%s returned no process metrics (%s)", url, resp.Status)
+		}
+		sum := func(name string) (total float64) {
+			for _, m := range families[name].GetMetric() {
+				total += m.GetGauge().GetValue() + m.GetCounter().GetValue()
+			}
+			return total
+		}
+		return report.Usage{
+			MemoryMiB: sum("process_resident_memory_bytes") / mib, Goroutines: sum("go_goroutines"),
+			OutboxRows: sum("apiary_ingest_outbox_backlog_rows"),
+		}, sum("process_cpu_seconds_total"), nil
+	}
+}
+
+// Process reads a local process from /proc.
+func Process(pid int) Source {
+	return func(context.Context) (u report.Usage, cpuSeconds float64, err error) {
+		p, err := procfs.NewProc(pid)
+		if err != nil {
+			return u, 0, err
+		}
+		stat, err := p.Stat()
+		return report.Usage{MemoryMiB: float64(stat.ResidentMemory()) / mib}, stat.CPUTime(), err
+	}
+}
+
+// ProcessTree is like Process but includes child processes. It counts their shared memory once if
+// it has permission to read their memory maps, and otherwise omits it.
+func ProcessTree(pid int) Source {
+	return func(context.Context) (u report.Usage, cpuSeconds float64, err error) {
+		all, err := procfs.AllProcs()
+		for _, p := range all {
+			stat, err := p.Stat()
+			if err != nil || stat.PID != pid && stat.PPID != pid {
+				continue
+			}
+			cpuSeconds += stat.CPUTime() + float64(stat.CUTime+stat.CSTime)/ticksPerSecond
+			if memory, err := p.ProcSMapsRollup(); err == nil {
+				u.MemoryMiB += float64(memory.Pss) / mib
+			} else if status, err := p.NewStatus(); err == nil {
+				u.MemoryMiB += float64(status.RssAnon) / mib
+			}
+		}
+		return u, cpuSeconds, err
+	}
+}
+
+// Sampler turns CPU times into rates. It is not safe for concurrent use.
+type Sampler struct {
+	Sources  map[string]Source
+	previous map[string]reading
+}
+
+type reading struct {
+	usage      report.Usage
+	cpuSeconds float64
+	time       time.Time
+}
+
+// Sample returns the usage since the previous call. It omits sources that fail, have restarted or
+// have no previous reading.
+func (s *Sampler) Sample(ctx context.Context) (map[string]report.Usage, error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	names := slices.Sorted(maps.Keys(s.Sources))
+	readings, errs := make([]reading, len(names)), make([]error, len(names))
+	var wg sync.WaitGroup
+	for i, name := range names {
+		wg.Go(func() {
+			r := &readings[i]
+			r.usage, r.cpuSeconds, errs[i] = s.Sources[name](ctx)
+			r.time = time.Now()
+		})
+	}
+	wg.Wait()
+	current, sample := map[string]reading{}, map[string]report.Usage{}
+	for i, name := range names {
+		if errs[i] != nil {
+			errs[i] = fmt.Errorf("sample %s: %w", name, errs[i])
+			continue
+		}
+		r := readings[i]
+		current[name] = r
+		if last, ok := s.previous[name]; ok && r.cpuSeconds >= last.cpuSeconds && r.time.After(last.time) {
+			r.usage.Cores = (r.cpuSeconds - last.cpuSeconds) / r.time.Sub(last.time).Seconds()
+			sample[name] = r.usage
+		}
+	}
+	s.previous = current
+	return sample, errors.Join(errs...)
+}
