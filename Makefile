@@ -182,6 +182,41 @@ bench-media: postgres build nats-server ## Measure media throughput against ngin
 bench-import: postgres bin/apiary ## Import a million events with two kills, then verify an export (ARGS)
 	@go run ./tools/bench/importbench $(ARGS)
 
+.PHONY: loadgen loadgen-smoke loadgen-soak loadgen-costs loadgen-image
+SCENARIO := local-smoke
+NAME     := $(SCENARIO)
+REPORTS  := .data/loadgen
+# The arguments are the scenario and the name of its reports.
+run_scenario = mkdir -p $(REPORTS) && bin/loadgen local tools/loadgen/scenarios/$(1).toml \
+	--report $(REPORTS)/$(2).json --html $(REPORTS)/$(2).html $(ARGS)
+
+bin/loadgen: go
+	@go build -o $@ ./tools/loadgen
+
+loadgen loadgen-smoke loadgen-soak loadgen-costs: postgres build nats-server bin/loadgen
+
+loadgen: ## Run a load scenario on a temporary cluster (SCENARIO, NAME of the reports, ARGS)
+	@$(call run_scenario,$(SCENARIO),$(NAME))
+
+loadgen-smoke: ## Run every type of simulated client for under a minute
+	@$(call run_scenario,local-smoke,local-smoke) --replicas gateway=2
+
+loadgen-soak: ## Hold a mixed load for 30 minutes and plot the resource usage (ARGS)
+	@$(call run_scenario,soak,soak) --plots $(REPORTS)/soak
+
+loadgen-costs: ## Measure the cost of connections, events, deliveries and queries (ARGS)
+	@$(call run_scenario,unit-cost,idle)
+	@$(call run_scenario,unit-cost,connections) --set population.humans=2100
+	@$(call run_scenario,unit-cost,events) --set human.messages_per_hour=3600
+	@$(call run_scenario,unit-cost,deliveries) --set human.messages_per_hour=3600 --set population.channels_per_member=50
+	@$(call run_scenario,unit-cost,queries) --set agent.polls_per_hour=3600
+	@for pair in idle:connections idle:events events:deliveries idle:queries; do echo "== $${pair#*:}"; \
+		bin/loadgen compare $(REPORTS)/$${pair%:*}.json $(REPORTS)/$${pair#*:}.json; done
+
+loadgen-image: ## Build the load generator's image (REGISTRY, TAG; ARGS=--push publishes it)
+	@docker buildx build -f deploy/docker/Dockerfile --build-arg SERVICE=loadgen --build-arg PACKAGE=./tools/loadgen \
+		-t $(REGISTRY:%=%/)apiary/loadgen:$(TAG) $(or $(ARGS),--load) .
+
 # The S3 server for tests. It is not in tools/dev because of its many dependencies.
 VERSITYGW := v1.8.0
 versitygw: go

@@ -1,5 +1,6 @@
 # syntax=docker/dockerfile:1
 # Builds the image for SERVICE: gateway, ingest, fanout, search, audit, workflow, media or apiary.
+# "make loadgen-image" also uses this file.
 #
 #   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
 ARG GO=1.26
@@ -24,15 +25,17 @@ RUN --mount=type=cache,target=/go/pkg/mod go mod download
 COPY proto proto
 COPY pkg pkg
 COPY services services
+COPY tools tools
 COPY --from=web /src/services/gateway/internal/webapp/dist services/gateway/internal/webapp/dist
 ARG SERVICE
+ARG PACKAGE=./services/$SERVICE/cmd/$SERVICE
 ARG VERSION=dev
 ARG TARGETOS
 ARG TARGETARCH
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -buildvcs=false -ldflags "-s -w -X github.com/apiary-relay/apiary/pkg/buildinfo.version=$VERSION" \
-    -o /out/service ./services/$SERVICE/cmd/$SERVICE
+    -o /out/service $PACKAGE
 RUN mkdir /out/data
 
 FROM scratch AS static
@@ -49,6 +52,7 @@ FROM static AS base-fanout
 FROM static AS base-search
 FROM static AS base-audit
 FROM static AS base-workflow
+FROM static AS base-loadgen
 FROM with-git AS base-media
 FROM with-git AS base-apiary
 

@@ -97,7 +97,8 @@ func processesOf(cluster *local.Cluster, data string) (map[string]usage.Source, 
 			processes[p.Name] = usage.Metrics("http://" + p.Admin + "/metrics")
 		}
 	}
-	pidFile, err := os.ReadFile(filepath.Join(data, "postgres", "data", "postmaster.pid")) //nolint:gosec // a temporary directory
+	//nolint:gosec // a temporary directory
+	pidFile, err := os.ReadFile(filepath.Join(data, "postgres", "data", "postmaster.pid"))
 	if err != nil {
 		return nil, err
 	}

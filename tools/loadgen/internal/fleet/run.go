@@ -90,13 +90,19 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	stop(errAbandoned)
 	result.Shutdown = r.shutdown(killed, kill)
 	background.Wait()
-	for i, step := range result.Steps {
+	result.Warnings = append(result.Warnings, r.saturation(result.Steps)...)
+	return result
+}
+
+// saturation returns a warning for each step in which the generator fell behind its schedule.
+func (r *run) saturation(steps []report.Step) (warnings []string) {
+	for i, step := range steps {
 		if lag := step.Ops[opLag].P99; lag > maxLagMillis {
-			result.Warnings = append(result.Warnings, fmt.Sprintf("shard %d was saturated in step %d: "+
-				"latencies include its own delay of %.0f ms (p99); add CPUs or shards", opts.Shard.Index, i+1, lag))
+			warnings = append(warnings, fmt.Sprintf("shard %d was saturated in step %d: "+
+				"latencies include its own delay of %.0f ms (p99); add CPUs or shards", r.opts.Shard.Index, i+1, lag))
 		}
 	}
-	return result
+	return warnings
 }
 
 // step ramps up and holds. The schedule covers all shards, so that their steps are equally long.
