@@ -34,6 +34,8 @@ for values in "$chart"/ci/*-values.yaml; do
 	passed=$((passed + 1))
 done
 
+conforms "load generator" deploy/k8s/loadgen-job.yaml
+
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$chart"/examples/*-values.yaml; do
 	render -f "$values" >"$work/valid.yaml" || fail "$values was rejected"

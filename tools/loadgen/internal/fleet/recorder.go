@@ -77,7 +77,8 @@ func (r *recorder) measure(
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
 	err := do(ctx)
-	if err != nil && ctx.Err() != nil {
+	// A rejection can itself end the session and cancel ctx.
+	if err != nil && ctx.Err() != nil && !errors.As(err, new(*client.RejectedError)) {
 		err = context.Cause(ctx)
 	}
 	if !errors.Is(err, errAbandoned) {

@@ -168,6 +168,10 @@ func (f *fakeRelay) serveSocket(conn *websocket.Conn) {
 		f.mu.Lock()
 		switch string(parts[0]) {
 		case `"REQ"`:
+			if r.reject != "" {
+				f.send(conn, 0, wire.AppendClosed(nil, sub.id, r.reject))
+				break
+			}
 			f.subs[sub], _ = wire.DecodeFilter(parts[2], wire.DefaultLimits())
 			stored := slices.Repeat([][]byte{wire.AppendEvent(nil, sub.id, new(nostr.Event).AppendJSON(nil))}, r.replay)
 			f.send(conn, r.delay, append(stored, wire.AppendEOSE(nil, sub.id))...)

@@ -105,10 +105,11 @@ func TestRun_AbortRules(t *testing.T) {
 		"slow delivery": {
 			&fakeRelay{copies: func(int) []time.Duration { return []time.Duration{3 * time.Second} }}, chatty, "deliver p99",
 		},
-		"error rate":          {on("EVENT", reaction{reject: "error: no"}, 1), chatty, "message failed 1 of"},
-		"tolerated errors":    {on("EVENT", reaction{reject: "error: no"}, 1), chatty + "\nabort.max_error_rate = 0.2", ""},
-		"failure in the ramp": {on("AUTH", reaction{reject: "error: no"}, 1), "", "connect failed 1 of 2"},
-		"closed subscription": {on("REQ", reaction{closeLater: true}, 1), "", "subscribe_eose failed 1 of"},
+		"error rate":            {on("EVENT", reaction{reject: "error: no"}, 1), chatty, "message failed 1 of"},
+		"tolerated errors":      {on("EVENT", reaction{reject: "error: no"}, 1), chatty + "\nabort.max_error_rate = 0.2", ""},
+		"failure in the ramp":   {on("AUTH", reaction{reject: "error: no"}, 1), "", "connect failed 1 of 2"},
+		"closed subscription":   {on("REQ", reaction{closeLater: true}, 1), "", "subscribe_eose failed 1 of"},
+		"rejected subscription": {on("REQ", reaction{reject: "error: no"}, 1), "", "subscribe_eose failed 1 of"},
 		"admission store down": {
 			on("EVENT", reaction{reject: "rate-limited: shared admission unavailable"}), chatty, "message failed",
 		},
