@@ -259,7 +259,7 @@ func testShards(t *testing.T, relay string) {
 func testFaults(t *testing.T, relay string) {
 	t.Helper()
 	const delay = 2 * time.Second
-	var deliveries, dropped, delayed, duplicated, queries atomic.Int64
+	var subscribed, deliveries, eligible, dropped, delayed, duplicated, queries atomic.Int64
 	c := newCLI(t, "faults", proxy{
 		status: func(path string) int {
 			if path == "/query" && queries.Add(1)%2 == 0 {
@@ -268,18 +268,25 @@ func testFaults(t *testing.T, relay string) {
 			return 0
 		},
 		frame: func(data []byte, send func([]byte)) {
-			if !bytes.Contains(data, []byte(`"content":"loadgen `)) {
+			if bytes.HasPrefix(data, []byte(`["EOSE"`)) {
+				subscribed.Store(time.Now().Add(time.Second).UnixNano())
+			}
+			var due int64
+			if _, content, ok := bytes.Cut(data, []byte(`"content":"loadgen `)); ok {
+				fmt.Sscan(string(content), &due)
+				deliveries.Add(1)
+			}
+			if due <= subscribed.Load() { // a message that races with a subscription need not arrive
 				send(data)
 				return
 			}
-			// The first messages can precede a subscription, and are then not required to arrive.
-			switch deliveries.Add(1) % 100 {
-			case 97:
+			switch eligible.Add(1) % 100 {
+			case 1:
 				dropped.Add(1)
-			case 98:
+			case 2:
 				delayed.Add(1)
 				time.AfterFunc(delay, func() { send(data) })
-			case 99:
+			case 3:
 				duplicated.Add(1)
 				send(data)
 				send(data)

@@ -71,7 +71,7 @@ func TestDesktop_RequestCounts(t *testing.T) {
 		"unanswered probe": {on(`44101],"limit":0`, stall, 1), fourTicks, counts{"live_eose": 8}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			ops, got := tc.relay.run(t, desktopApp, tc.settings).Total().Ops, counts{}
+			ops, got := tc.relay.run(t, desktopApp, lenient, tc.settings).Total().Ops, counts{}
 			for op := range tc.want {
 				got[op] = ops["desktop_"+op].Count
 			}

@@ -18,6 +18,7 @@ const (
 	twoSteps = "ramp = [{users = 1, hold_secs = 20}, {users = 2, hold_secs = 20}]"
 	brief    = "ramp = [{users = 1, hold_secs = 5}]"
 	polling  = "population = {humans = 0, agents = 1}\nagent.polls_per_hour = 3600"
+	lenient  = "abort = {max_p99_ms = 1e6, max_error_rate = 1}\n"
 	// oneRoom has ten humans in one channel.
 	oneRoom = "population = {humans = 10, channels_per_member = 1}\nshape.channels_per_community = 1\n" +
 		"human.messages_per_hour = 720"
@@ -170,7 +171,6 @@ func TestRun_Deadlines(t *testing.T) {
 
 func TestRun_Shutdown(t *testing.T) {
 	const (
-		lenient  = "abort = {max_p99_ms = 1e6, max_error_rate = 1}\n"
 		canceled = "were canceled"
 		replying = "human = {messages_per_hour = 3600, thread_reply_fraction = 1}\nshape.thread_roots_per_channel = 1"
 	)
