@@ -19,7 +19,7 @@ import (
 // Role is a type of identity. Each role has its own index range.
 type Role string
 
-// Roles. An Owner's index is that of its community. Owners only seed data.
+// Roles. Owner i seeds community i and is not a simulated client.
 const (
 	Human     Role = "human"
 	Agent     Role = "agent"
