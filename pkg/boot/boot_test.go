@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -20,27 +19,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// buffer is a bytes.Buffer that is safe for concurrent use.
-type buffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (b *buffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
-}
-
-func (b *buffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
-}
 
 type settings struct {
 	Rooms int `help:"Rooms." default:"3"`
@@ -63,7 +45,7 @@ func (s *settings) Warnings() []string {
 // start runs a program like Main and returns its exit code and output.
 func start(t *testing.T, build Build, args ...string) (code int, out, logs string) {
 	t.Helper()
-	var stdout, stderr buffer
+	var stdout, stderr syncbuf.Buffer
 	flags := &serviceFlags{}
 	opts := config.Options{Sections: []config.Section{{Config: flags}}}
 	args = append([]string{"--admin.listen=127.0.0.1:0"}, args...)
@@ -193,7 +175,7 @@ func TestServe_LogsFailureAsJSON(t *testing.T) {
 }
 
 func TestServe_QuietFailurePrintsPlainText(t *testing.T) {
-	var stderr buffer
+	var stderr syncbuf.Buffer
 	code := run("hive", &settings{}, config.Options{}, nil, Streams{&stderr, &stderr},
 		func(ctx context.Context, loaded *config.Loaded, std Streams) error {
 			cfg := config.MustDefault(Config{QuietFailure: true, Admin: admin.Config{Listen: "127.0.0.1:0"}})

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
 )
 
@@ -79,7 +79,7 @@ func (r *jsonRunner) run(ts *testscript.TestScript, wantFailure bool, args []str
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
-	var stdout, stderr bytes.Buffer
+	var stdout, stderr syncbuf.Buffer
 	std := boot.Streams{Out: &stdout, Err: &stderr}
 	if mode == "-first" {
 		std.Out = cancelingWriter{&stdout, cancel}
@@ -89,7 +89,7 @@ func (r *jsonRunner) run(ts *testscript.TestScript, wantFailure bool, args []str
 	loaded, err := config.Parse("apiary", commands, args[1:], config.Options{Environ: r.environ})
 	ts.Check(err)
 	err = commands.Run(ctx, loaded, std)
-	for mode == "-poll" && stdout.Len() == 0 && lifecycle.Sleep(ctx, 50*time.Millisecond) {
+	for mode == "-poll" && stdout.String() == "" && lifecycle.Sleep(ctx, 50*time.Millisecond) {
 		err = commands.Run(ctx, loaded, std)
 	}
 	if err != nil {
@@ -97,13 +97,13 @@ func (r *jsonRunner) run(ts *testscript.TestScript, wantFailure bool, args []str
 	}
 	fmt.Fprint(ts.Stdout(), &stdout)
 	fmt.Fprint(ts.Stderr(), &stderr)
-	if mode != "-report" && wantFailure != (err != nil) || !wantFailure && stdout.Len() == 0 {
-		ts.Fatalf("unexpected result: error %v and %d bytes of output", err, stdout.Len())
+	if mode != "-report" && wantFailure != (err != nil) || !wantFailure && stdout.String() == "" {
+		ts.Fatalf("unexpected result: error %v and output %q", err, &stdout)
 	}
 	if !wantFailure || testedElsewhere[loaded.Command()] != "" {
 		r.covered[loaded.Command()] = true
 	}
-	for decoder := json.NewDecoder(io.MultiReader(&stderr, &stdout)); decoder.More(); {
+	for decoder := json.NewDecoder(strings.NewReader(stderr.String() + stdout.String())); decoder.More(); {
 		var value any
 		ts.Check(decoder.Decode(&value))
 		exportFields(ts, value)

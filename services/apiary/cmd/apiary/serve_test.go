@@ -23,6 +23,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
 // startTimeout allows for initdb on a busy machine.
@@ -74,7 +75,7 @@ type server struct {
 	cmd    *exec.Cmd
 	banner string // output up to the ready line
 	url    string
-	stderr bytes.Buffer
+	stderr syncbuf.Buffer
 	output sync.WaitGroup
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
+	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -46,7 +47,7 @@ func TestListen_StopsWhenAuthenticationFails(t *testing.T) {
 }
 
 func TestListen_ReportsRevocationOnce(t *testing.T) {
-	var stderr strings.Builder
+	var stderr syncbuf.Buffer
 	err := listen(t, command.Env{Err: &stderr}, func(r relaytest.Conn) {
 		r.Authenticate()
 		req := r.Read()
