@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -42,6 +43,7 @@ ws_url = "wss://unused.example"
 operator_url = "https://operator.example"
 community_host_template = "{run}-{i}.example"
 connect_addr = %q
+connect_timeout_secs = 60
 `
 
 // cli runs commands on one scenario.
@@ -70,6 +72,10 @@ func expect(ctx context.Context, t *testing.T, code int, args ...string) string 
 
 func (c *cli) do(code int, command string, flags ...string) string {
 	c.t.Helper()
+	return expect(c.t.Context(), c.t, code, c.args(command, flags...)...)
+}
+
+func (c *cli) args(command string, flags ...string) []string {
 	args := []string{command, c.file}
 	for _, setting := range c.settings {
 		args = append(args, "--set", setting)
@@ -77,7 +83,7 @@ func (c *cli) do(code int, command string, flags ...string) string {
 	if command != "run" {
 		args = append(args, "--operator-key", c.key)
 	}
-	return expect(c.t.Context(), c.t, code, append(args, flags...)...)
+	return append(args, flags...)
 }
 
 func (c *cli) teardown(code int) (requested int, removal fixture.Removal) {
@@ -258,8 +264,12 @@ func testShards(t *testing.T, relay string) {
 
 func testFaults(t *testing.T, relay string) {
 	t.Helper()
-	const delay = 2 * time.Second
-	var subscribed, deliveries, eligible, dropped, delayed, duplicated, queries atomic.Int64
+	const delay, subscriptions = 2 * time.Second, 4 * 4
+	// The run ends after a number of deliveries, however slow the machine is.
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var eoses, subscribed, deliveries, eligible, dropped, delayed, duplicated, queries atomic.Int64
+	subscribed.Store(math.MaxInt64)
 	c := newCLI(t, "faults", proxy{
 		status: func(path string) int {
 			if path == "/query" && queries.Add(1)%2 == 0 {
@@ -268,8 +278,9 @@ func testFaults(t *testing.T, relay string) {
 			return 0
 		},
 		frame: func(data []byte, send func([]byte)) {
-			if bytes.HasPrefix(data, []byte(`["EOSE"`)) {
-				subscribed.Store(time.Now().Add(time.Second).UnixNano())
+			// A client opens its last subscription after it has processed the EOSE of the one for messages.
+			if bytes.HasPrefix(data, []byte(`["EOSE"`)) && eoses.Add(1) == subscriptions {
+				subscribed.Store(time.Now().UnixNano())
 			}
 			var due int64
 			if _, content, ok := bytes.Cut(data, []byte(`"content":"loadgen `)); ok {
@@ -280,13 +291,14 @@ func testFaults(t *testing.T, relay string) {
 				send(data)
 				return
 			}
-			switch eligible.Add(1) % 100 {
-			case 1:
+			switch eligible.Add(1) {
+			case 100:
 				dropped.Add(1)
-			case 2:
+				stop()
+			case 1:
 				delayed.Add(1)
 				time.AfterFunc(delay, func() { send(data) })
-			case 3:
+			case 2:
 				duplicated.Add(1)
 				send(data)
 				send(data)
@@ -295,10 +307,10 @@ func testFaults(t *testing.T, relay string) {
 			}
 		},
 	}.start(t, relay), "human.messages_per_hour = 9000", "agent.polls_per_hour = 9000",
-		"ramp = [{users = 1, hold_secs = 10}]")
+		"ramp = [{users = 1, hold_secs = 120}]")
 	c.do(0, "seed")
 	path := filepath.Join(t.TempDir(), "report.json")
-	require.Contains(t, c.do(1, "run", "--report", path), "deliveries were lost")
+	require.Contains(t, expect(ctx, t, 1, c.args("run", "--report", path)...), "deliveries were lost")
 	r, err := report.Read(path)
 	require.NoError(t, err)
 	total := r.Total()
@@ -307,7 +319,7 @@ func testFaults(t *testing.T, relay string) {
 	require.Equal(t, queries.Load()/2, total.Ops["agent_poll"].Throttled)
 	require.Empty(t, total.Failures)
 	var slow int64
-	for _, bar := range total.Ops["deliver"].Histogram.Decode().Distribution() {
+	for _, bar := range total.Ops["deliver"].Histogram {
 		if bar.To >= delay.Microseconds() {
 			slow += bar.Count
 		}

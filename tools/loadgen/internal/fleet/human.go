@@ -27,9 +27,9 @@ type human struct {
 
 	// These fields belong to the goroutine that runs the sessions.
 	random    *rand.Rand
-	renewAt   time.Time     // zero if the client never renews
-	renewed   bool          // a renewal ended the previous session
-	recovered chan struct{} // signaled when a session has loaded its data
+	renewAt   time.Time  // zero if the client never renews
+	renewed   bool       // a renewal ended the previous session
+	recovered chan error // receives the outcome when a session has loaded its data
 }
 
 func newHuman(u *user) *human {
@@ -104,8 +104,13 @@ func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
 		load = func(ctx context.Context, _ *socket) bool { return session.load(ctx) }
 	}
 	h.run.spawn(func() {
-		if load(ctx, s) {
-			offer(recovered, struct{}{})
+		failures := h.failures.Load()
+		switch {
+		case !load(ctx, s): // the next session tries again
+		case h.failures.Load() > failures:
+			offer(recovered, errIncomplete)
+		default:
+			offer(recovered, nil)
 		}
 	})
 	var expiry, renewal <-chan time.Time
@@ -129,13 +134,13 @@ func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
 
 // measureRecovery records the time from a storm until a later session has loaded its data.
 func (h *human) measureRecovery(ctx context.Context, storm time.Time) {
-	recovered, stopped := make(chan struct{}, 1), ctx.Done()
+	recovered, stopped := make(chan error, 1), ctx.Done()
 	h.recovered = recovered
 	h.run.spawn(func() {
 		_ = h.complete(ctx, "storm_recovery", storm, recoveryTimeout, func(ctx context.Context) error {
 			select {
-			case <-recovered:
-				return nil
+			case err := <-recovered:
+				return err
 			case <-stopped:
 				return errUnfinished
 			case <-ctx.Done():

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// opLag measures how late the generator starts scheduled work.
-	opLag = "generator_lag"
 	// noisyPrefix marks the operations of the noisy tenant.
 	noisyPrefix = "noisy_"
 	// maxFailures is the number of distinct error messages kept per step.
@@ -28,6 +26,8 @@ const (
 var (
 	errTimeout    = errors.New("timeout")
 	errUnfinished = errors.New("unfinished at stop")
+	// errIncomplete means that a client has reconnected, but some of its requests failed.
+	errIncomplete = errors.New("reconnected with failed requests")
 	// errAbandoned ends an operation without recording it.
 	errAbandoned = errors.New("abandoned")
 )
@@ -105,7 +105,7 @@ func (r *recorder) record(name string, latency time.Duration, err error) {
 			t.Errors++
 		}
 		// Including rejections or omitting timeouts would make an overloaded relay look fast.
-		if err == nil || errors.Is(err, errTimeout) {
+		if err == nil || errors.Is(err, errTimeout) || errors.Is(err, errIncomplete) {
 			_ = t.latencies.RecordValue(min(max(latency, 0), time.Hour).Microseconds()) // within range
 		}
 	}

@@ -29,6 +29,8 @@ const (
 	expiryInterval = 250 * time.Millisecond
 	// maxLagMillis is the p99 scheduling delay above which the generator counts as saturated.
 	maxLagMillis = 25
+	// maxThrottled is the share of an operation that can be throttled without a warning.
+	maxThrottled = 0.01
 )
 
 // Options configures a run. All fields are optional.
@@ -90,16 +92,28 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	stop(errAbandoned)
 	result.Shutdown = r.shutdown(killed, kill)
 	background.Wait()
-	result.Warnings = append(result.Warnings, r.saturation(result.Steps)...)
+	result.Warnings = append(result.Warnings, r.warnings(result.Steps)...)
 	return result
 }
 
-// saturation returns a warning for each step in which the generator fell behind its schedule.
-func (r *run) saturation(steps []report.Step) (warnings []string) {
+// warnings describes the steps whose results are misleading, because the generator fell behind its
+// schedule or the relay throttled the load.
+func (r *run) warnings(steps []report.Step) (warnings []string) {
 	for i, step := range steps {
-		if lag := step.Ops[opLag].P99; lag > maxLagMillis {
+		if lag := step.Ops[report.OpLag].P99; lag > maxLagMillis {
 			warnings = append(warnings, fmt.Sprintf("shard %d was saturated in step %d: "+
 				"latencies include its own delay of %.0f ms (p99); add CPUs or shards", r.opts.Shard.Index, i+1, lag))
+		}
+		var throttled []string
+		for _, name := range step.Ops.Names() {
+			op := step.Ops[name]
+			if float64(op.Throttled) > maxThrottled*float64(op.Count) && !strings.HasPrefix(name, noisyPrefix) {
+				throttled = append(throttled, fmt.Sprintf("%d of %d %s", op.Throttled, op.Count, name))
+			}
+		}
+		if throttled != nil {
+			warnings = append(warnings, fmt.Sprintf("shard %d was throttled in step %d (%s): "+
+				"the relay did not serve the full load", r.opts.Shard.Index, i+1, strings.Join(throttled, ", ")))
 		}
 	}
 	return warnings
@@ -176,7 +190,7 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 		reasons = append(reasons, fmt.Sprintf("%d deliveries were lost", step.Lost))
 	}
 	for _, name := range step.Ops.Names() {
-		if name == opLag || strings.HasPrefix(name, noisyPrefix) {
+		if name == report.OpLag || strings.HasPrefix(name, noisyPrefix) {
 			continue
 		}
 		op := step.Ops[name]
@@ -216,7 +230,7 @@ func (r *run) sleepUntil(ctx context.Context, due time.Time) bool {
 	if !lifecycle.Sleep(ctx, time.Until(due)) || ctx.Err() != nil {
 		return false
 	}
-	r.recorder.record(opLag, time.Since(due), nil)
+	r.recorder.record(report.OpLag, time.Since(due), nil)
 	return true
 }
 

@@ -51,7 +51,7 @@ func TestRun_CountsDeliveryFaultsExactly(t *testing.T) {
 	t.Run("delayed", func(t *testing.T) {
 		relay := onePercent(time.Second)
 		total := relay.run(t, oneRoom).Total()
-		bars := total.Ops["deliver"].Histogram.Decode().Distribution()
+		bars := total.Ops["deliver"].Histogram
 		require.EqualValues(t, relay.deliveries/100, bars[len(bars)-1].Count)
 		require.InEpsilon(t, 1000, total.Ops["deliver"].P999, 0.01)
 		require.Zero(t, total.Ops["deliver"].P99)
@@ -140,6 +140,8 @@ func TestRun_QuotaRejectionsAreNotErrors(t *testing.T) {
 		require.NoError(t, r.Err())
 		require.EqualValues(t, 2, r.Total().Ops[op].Throttled)
 		require.Empty(t, r.Total().Failures)
+		require.Len(t, r.Warnings, 1)
+		require.Regexp(t, `throttled in step 1 \(2 of \d+ `+op, r.Warnings[0])
 	}
 }
 
@@ -242,6 +244,13 @@ func TestRun_MeasuresStormRecovery(t *testing.T) {
 	require.InEpsilon(t, 4000, r.Steps[1].Ops["storm_recovery"].Max, 0.01)
 }
 
+func TestRun_RejectedReadsAreNotARecovery(t *testing.T) {
+	relay := on("[30030]", reaction{delay: time.Second, status: http.StatusServiceUnavailable}, 2)
+	recovery := relay.run(t, desktopApp, legacyMode, reconnect).Total().Ops["storm_recovery"]
+	require.EqualValues(t, 1, recovery.Errors)
+	require.InEpsilon(t, 1000, recovery.Max, 0.01)
+}
+
 func TestRun_NoisyTenantIsExemptFromLimits(t *testing.T) {
 	noisyChannel := (&scenario.Scenario{RunID: "test"}).ChannelID(0, 0)
 	r := on(noisyChannel, reaction{reject: "error: no"}).run(t, "human.messages_per_hour = 720", "population.humans = 2",
@@ -273,7 +282,7 @@ func TestSaturation_WarnsAboutLateSchedule(t *testing.T) {
 	r := &run{recorder: newRecorder()}
 	r.sleepUntil(t.Context(), time.Now().Add(-time.Second))
 	ops, _ := r.recorder.takeStep()
-	warnings := r.saturation([]report.Step{{}, {Ops: ops}})
+	warnings := r.warnings([]report.Step{{}, {Ops: ops}})
 	require.Len(t, warnings, 1)
 	require.Contains(t, warnings[0], "saturated in step 2")
 	require.Empty(t, exceeded(report.Step{Ops: ops}, scenario.Abort{MaxP99: 1}))

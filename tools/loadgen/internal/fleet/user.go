@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -42,6 +44,8 @@ type user struct {
 	// opPrefix and speed distinguish the noisy tenant.
 	opPrefix string
 	speed    float64
+	// failures counts the operations that failed or were throttled.
+	failures atomic.Int64
 
 	mu        sync.Mutex
 	socket    *socket       // nil while disconnected
@@ -80,7 +84,11 @@ func (u *user) record(op string, latency time.Duration, err error) {
 
 // try measures an operation that is abandoned when ctx ends.
 func (u *user) try(ctx context.Context, op string, due time.Time, timeout time.Duration, do action) error {
-	return u.run.recorder.measure(ctx, u.opPrefix+op, due, timeout, do)
+	err := u.run.recorder.measure(ctx, u.opPrefix+op, due, timeout, do)
+	if err != nil && !errors.Is(err, errAbandoned) {
+		u.failures.Add(1)
+	}
+	return err
 }
 
 // complete measures an operation that continues into the grace period.

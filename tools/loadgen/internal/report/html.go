@@ -66,7 +66,9 @@ func (r *Report) plots() (plots []plot) {
 		}
 		for _, name := range names {
 			op := s.Ops[name]
-			add(charts, "Throughput (per second)", name, rate(op.Count, s.End-start))
+			if name != OpLag {
+				add(charts, "Throughput (per second)", name, rate(op.Count, s.End-start))
+			}
 			add(charts, "Errors (per second)", name, rate(op.Errors, s.End-start))
 			add(charts, "Errors (per second)", name+" throttled", rate(op.Throttled, s.End-start))
 			if op.Max > 0 {

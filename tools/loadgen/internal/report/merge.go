@@ -6,16 +6,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
+
+// maxStartSpread is how far apart shards can start without a warning.
+const maxStartSpread = 10 * time.Second
 
 // Merge combines the reports of all shards of a run. It adds counts and histograms, and aligns
 // timelines at each shard's start. The result fails if any shard failed or is missing. reports must
 // not be empty.
 func Merge(reports []*Report) (*Report, error) {
 	first := reports[0]
-	merged := &Report{
-		Version: Version, RunID: first.RunID, Workload: first.Workload, ShardCount: first.ShardCount, Started: first.Started,
-	}
+	merged := &Report{Version: Version, RunID: first.RunID, Workload: first.Workload, ShardCount: first.ShardCount}
 	for _, r := range reports {
 		if r.RunID != first.RunID || r.Workload != first.Workload || r.ShardCount != first.ShardCount {
 			return nil, errors.New("merge reports: their run IDs, settings or shard counts differ")
@@ -42,6 +44,12 @@ func Merge(reports []*Report) (*Report, error) {
 			maps.Copy(merged.Timeline[i].Usage, sample.Usage) // shards observe the same servers
 		}
 		merged.Warnings = append(merged.Warnings, r.Warnings...)
+	}
+	byStart := func(a, b *Report) int { return a.Started.Compare(b.Started) }
+	merged.Started = slices.MinFunc(reports, byStart).Started
+	if spread := slices.MaxFunc(reports, byStart).Started.Sub(merged.Started); spread > maxStartSpread {
+		merged.Warnings = append(merged.Warnings, fmt.Sprintf(
+			"the shards started %s apart, so their steps did not fully overlap", spread.Round(time.Second)))
 	}
 	slices.Sort(merged.Shards)
 	if n := len(merged.Shards); n < merged.ShardCount {
@@ -73,9 +81,7 @@ func (o Ops) add(other Ops) {
 			op.Errors += sum.Errors
 			op.Throttled += sum.Throttled
 			op.Pending += sum.Pending
-			h := op.Histogram.Decode()
-			h.Merge(sum.Histogram.Decode())
-			op.SetLatencies(h)
+			op.SetLatencies(expand(op.Histogram, sum.Histogram))
 		}
 		o[name] = op
 	}

@@ -16,6 +16,9 @@ import (
 // Version identifies the JSON format. It changes when a field is removed or changes its meaning.
 const Version = 1
 
+// OpLag is the pseudo-operation that measures how late the generator starts scheduled work.
+const OpLag = "generator_lag"
+
 // Report is the result of one or more shards of a run.
 type Report struct {
 	Version int    `json:"version"`
@@ -76,36 +79,52 @@ type Ops map[string]Op
 // Op summarizes one type of operation. Latencies cover successes and timeouts.
 type Op struct {
 	// Count includes Errors and Throttled, but not Pending.
-	Count     int64   `json:"count"`
-	Errors    int64   `json:"errors"`
-	Throttled int64   `json:"throttled"`
-	Pending   int64   `json:"pending,omitempty"`
-	P50       float64 `json:"p50_ms"`
-	P99       float64 `json:"p99_ms"`
-	P999      float64 `json:"p999_ms"`
-	Max       float64 `json:"max_ms"`
-	Histogram Encoded `json:"histogram,omitempty"`
+	Count     int64     `json:"count"`
+	Errors    int64     `json:"errors"`
+	Throttled int64     `json:"throttled"`
+	Pending   int64     `json:"pending,omitempty"`
+	P50       float64   `json:"p50_ms"`
+	P99       float64   `json:"p99_ms"`
+	P999      float64   `json:"p999_ms"`
+	Max       float64   `json:"max_ms"`
+	Histogram Histogram `json:"histogram,omitempty"`
 }
 
-// Encoded is a histogram of microseconds in HdrHistogram's compressed base64 format.
-type Encoded string
+// Histogram holds the nonempty bars of a histogram of microseconds. In JSON, it has HdrHistogram's
+// compressed base64 format, which is too slow to produce during a run.
+type Histogram []hdrhistogram.Bar
+
+func compact(h *hdrhistogram.Histogram) (bars Histogram) {
+	for _, bar := range h.Distribution() {
+		if bar.Count > 0 {
+			bars = append(bars, bar)
+		}
+	}
+	return bars
+}
+
+// expand adds up histograms.
+func expand(parts ...Histogram) *hdrhistogram.Histogram {
+	h := NewHistogram()
+	for _, bar := range slices.Concat(parts...) {
+		_ = h.RecordValues(bar.From, bar.Count) // all histograms have the same range
+	}
+	return h
+}
+
+// MarshalText implements [encoding.TextMarshaler].
+func (h Histogram) MarshalText() ([]byte, error) {
+	return expand(h).Encode(hdrhistogram.V2CompressedEncodingCookieBase)
+}
 
 // UnmarshalText rejects a corrupt histogram.
-func (e *Encoded) UnmarshalText(text []byte) error {
-	if _, err := hdrhistogram.Decode(text); err != nil {
+func (h *Histogram) UnmarshalText(text []byte) error {
+	decoded, err := hdrhistogram.Decode(text)
+	if err != nil {
 		return fmt.Errorf("decode histogram: %w", err)
 	}
-	*e = Encoded(text)
+	*h = compact(decoded)
 	return nil
-}
-
-// Decode returns a copy of the histogram.
-func (e Encoded) Decode() *hdrhistogram.Histogram {
-	if e == "" {
-		return NewHistogram()
-	}
-	h, _ := hdrhistogram.Decode([]byte(e)) // checked by UnmarshalText
-	return h
 }
 
 // NewHistogram returns a histogram of microseconds, up to an hour, that is accurate to 1%.
@@ -114,8 +133,7 @@ func NewHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, time.Ho
 // SetLatencies stores h and its percentiles.
 func (o *Op) SetLatencies(h *hdrhistogram.Histogram) {
 	ms := func(percentile float64) float64 { return float64(h.ValueAtPercentile(percentile)) / 1000 }
-	encoded, _ := h.Encode(hdrhistogram.V2CompressedEncodingCookieBase) // fails only for other versions
-	o.P50, o.P99, o.P999, o.Max, o.Histogram = ms(50), ms(99), ms(99.9), ms(100), Encoded(encoded)
+	o.P50, o.P99, o.P999, o.Max, o.Histogram = ms(50), ms(99), ms(99.9), ms(100), compact(h)
 }
 
 // Names returns the operation names in order.

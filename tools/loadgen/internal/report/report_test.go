@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -87,5 +88,14 @@ func TestWriteHTML_IsSelfContained(t *testing.T) {
 		require.NoError(t, xml.Unmarshal(svg, new(struct{})))
 		require.Contains(t, string(svg), "<polyline")
 		require.Contains(t, out.String(), string(svg))
+	}
+}
+
+func TestMerge_WarnsIfShardsDidNotOverlap(t *testing.T) {
+	start := time.Unix(1e9, 0)
+	for offset, warnings := range map[time.Duration]int{time.Second: 0, time.Minute: 1, -time.Minute: 1} {
+		merged, err := Merge([]*Report{{Started: start}, {Started: start.Add(offset)}})
+		require.NoError(t, err)
+		require.Len(t, merged.Warnings, warnings)
 	}
 }

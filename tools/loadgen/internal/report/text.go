@@ -122,7 +122,7 @@ func (r *Report) WriteText(w io.Writer) error {
 	}
 	total := r.Total()
 	for name, op := range total.Ops {
-		op.Histogram = ""
+		op.Histogram = nil
 		total.Ops[name] = op
 	}
 	fmt.Fprint(w, "RESULT ")
