@@ -175,7 +175,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			OnPurgePending: s.vanished.fire, Imported: x.imported,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
-		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Bus: s.bus, Now: s.now})
+		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{
+			Store: s.moderation, Bus: s.bus, Now: s.now, Fallbacks: x.fallbacks,
+		})
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)
@@ -219,7 +221,7 @@ func (s *Service) buildQueues(deps Deps) {
 		Presence: s.presence, Log: s.sampledLog,
 		Frames: commit.NewFrameLimiter(s.cfg.AgentFramesPerSecond, s.now),
 	}
-	s.ephemerals = commit.NewQueue(s.cfg.QueueEvents, limits, ephemeral.Flush)
+	s.ephemerals = ephemeral.NewQueue(s.cfg.QueueEvents, limits)
 }
 
 // assemble adds the components in start order. They stop in reverse, so the Publish streams finish

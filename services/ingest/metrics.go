@@ -69,6 +69,7 @@ type metrics struct {
 	oldEvents metric.Int64Counter
 	oldFiles  metric.Int64Counter
 	dropped   metric.Int64Counter
+	fallbacks metric.Int64Counter
 	streams   metric.Int64UpDownCounter
 
 	logStats atomic.Pointer[outbox.LogStats] // nil until they are first read
@@ -103,6 +104,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		purged:    counter("purged_rows", "Rows purged from deleted communities."),
 		oldEvents: counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:  counter("retention_files", "Files deleted by retention policies."),
+		fallbacks: counter("read_token_fallbacks", "NIP-98 tokens of reads that went to Postgres instead of NATS."),
 		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 	}
 	var err error

@@ -54,9 +54,16 @@ type Ephemeral struct {
 	instance string
 }
 
-// ephemeralInterval is the minimum time between the starts of two batches. It caps the Postgres
-// reads for typing and presence at 50 per second. Unlike a cache, it keeps revocation immediate.
+// ephemeralInterval caps the Postgres reads for typing and presence at 50 per second, unless there
+// is a backlog. Unlike a cache, it keeps revocation immediate.
 const ephemeralInterval = 20 * time.Millisecond
+
+// NewQueue returns a queue whose batches go to e. The arguments are those of [NewQueue].
+func (e *Ephemeral) NewQueue(size int, limits func() Limits) *Queue {
+	q := NewQueue(size, limits, e.flush)
+	q.interval = ephemeralInterval
+	return q
+}
 
 // pendingMessage is a message awaiting acknowledgment.
 type pendingMessage struct {
@@ -65,11 +72,8 @@ type pendingMessage struct {
 	err    error
 }
 
-// Flush authorizes and publishes a batch, and gives each item its verdict. It then waits out the
-// rest of ephemeralInterval while the next batch accumulates.
-func (e *Ephemeral) Flush(ctx context.Context, batch []Item) {
-	next := time.After(ephemeralInterval)
-	defer func() { <-next }()
+// flush authorizes and publishes a batch, and gives each item its verdict.
+func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
 	defer cancel()
 	candidates := make([]*policy.Candidate, len(batch))

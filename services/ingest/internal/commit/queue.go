@@ -9,7 +9,9 @@ package commit
 import (
 	"context"
 	"slices"
+	"time"
 
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -31,6 +33,9 @@ type Queue struct {
 	flushShared func(ctx context.Context, batch []Item) []Item
 	lanes       int
 	finished    chan int64 // communities whose isolated batch has ended
+	// interval is the minimum time between the starts of two shared batches, unless there is a
+	// backlog.
+	interval time.Duration
 
 	// The remaining fields are owned by the Run goroutine.
 	waiting  []Item           // for the next shared batches
@@ -82,8 +87,13 @@ func (q *Queue) Run(ctx context.Context, ready func()) error {
 	for q.gather(ctx) {
 		q.startLanes(flushCtx)
 		if len(q.waiting) > 0 {
+			next := time.Now().Add(q.interval)
 			q.flushWaiting(flushCtx)
 			q.startLanes(flushCtx)
+			// Copies of one event need a batch each. Pausing between them would let a client fill the queue.
+			if q.interval > 0 && len(q.waiting) == 0 {
+				lifecycle.Sleep(ctx, time.Until(next))
+			}
 		}
 	}
 	for ; q.running > 0; q.running-- {

@@ -10,6 +10,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -33,6 +35,8 @@ type Server struct {
 	Store *Store
 	// Bus records the tokens of read-only requests.
 	Bus *bus.Bus
+	// Fallbacks counts the tokens of read-only requests that Bus could not record.
+	Fallbacks metric.Int64Counter
 	// Now is the clock used to validate token expirations.
 	Now func() time.Time
 }
@@ -79,6 +83,9 @@ func (s *Server) ConsumeToken(
 		err = s.consumeInMemory(ctx, req.GetCommunity(), id)
 	}
 	if !inMemory || (err != nil && !errors.Is(err, ErrTokenUsed)) { // reads must survive a NATS outage
+		if req.GetReadOnly() {
+			s.Fallbacks.Add(ctx, 1)
+		}
 		err = s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime())
 	}
 	if err != nil {
