@@ -204,7 +204,7 @@ audit:
 # -- Stores and serves uploaded files.
 media:
   # -- Resource requests and limits. Decoding an image of the maximum size can take 800 MB,
-  # and git processes up to 1 GiB.
+  # and git processes up to 1.5 GiB.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 3Gi}

@@ -15,6 +15,9 @@ import (
 // ProtectTag holds a protection rule: ["buzz-protect", pattern, restriction, ...].
 const ProtectTag = "buzz-protect"
 
+// AdoptTag marks an admin's announcement as taking over an existing repository: ["adopt"].
+const AdoptTag = "adopt"
+
 const maxRules = 50
 
 var namePattern = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)
@@ -33,11 +36,13 @@ type Announcement struct {
 	// Channel is the h value of the channel whose members have access.
 	Channel string
 	Rules   Rules
+	// Adopt must be explicit, or reusing a name by accident could expose another channel's code.
+	Adopt bool
 }
 
 // ParseAnnouncement validates ev. Its errors are safe to show to clients.
 func ParseAnnouncement(ev *nostr.Event) (Announcement, error) {
-	a := Announcement{Name: ev.DTag(), Rules: Rules{}}
+	a := Announcement{Name: ev.DTag(), Rules: Rules{}, Adopt: ev.Tags.Count(AdoptTag) > 0}
 	a.Channel, _ = ev.Tags.First(kind.RepositoryChannelTag)
 	switch {
 	case !ValidName(a.Name):

@@ -80,7 +80,6 @@ func (s *Service) jobs() []job {
 			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
 			whileFull(rowPage, s.moderation.ExpireBans),
-			whileFull(rowPage, s.repos.MarkOrphans),
 		)},
 		{name: "commit-log", interval: 5 * time.Second, step: sequence(
 			whileFull(rowPage, s.trimJournal),

@@ -75,7 +75,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DB: deps.DB, Objects: objects, KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota,
 		MaxRepositorySize: cfg.Git.MaxRepoSize,
 	}}
-	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.CacheSize, s.catalog)
+	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog, deps.Log)
 	if err != nil {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}

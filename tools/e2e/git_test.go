@@ -114,6 +114,24 @@ func TestGit(t *testing.T) {
 		local.Fails("banned", "fetch", bot)
 	})
 
+	t.Run("adoption", func(t *testing.T) {
+		mustCommand(t, alice, nostr.KindPutUser, dev, pTag("outsider"))
+		tags := []nostrtest.Option{nostrtest.Kind(nostr.KindGitRepository), tag("d", "lib"), tag("buzz-channel", "dev")}
+		remote := func(owner string) string {
+			return gittest.SignedURL(t, "http://"+host+gitrepo.Path(nostrtest.PubKey(owner), "lib"), "alice")
+		}
+		created, local := outsider.MustPublish(tags...), gittest.Init(t)
+		mustCommand(t, alice, nostr.KindRemoveUser, dev, pTag("outsider"))
+		outsider.MustPublish(tags[0], tags[1], nostrtest.CreatedAt(created.CreatedAt+1))
+		local.Commit("main", "", 1)
+		local.Git("push", remote("outsider"), "main")
+		local.Fails("not found", "fetch", remote("alice"))
+		alice.MustPublish(append(tags, tag("adopt"))...)
+		for _, owner := range []string{"outsider", "alice"} {
+			require.Equal(t, local.Refs(), gittest.Clone(t, remote(owner)).Refs())
+		}
+	})
+
 	t.Run("deletion", func(t *testing.T) {
 		local := gittest.Clone(t, as("alice"))
 		mustCommand(t, alice, nostr.KindDeletion, tag("e", announced.ID.String()))

@@ -1076,6 +1076,8 @@ CREATE TABLE media.repositories (
     state_key bytea,
     repack_at timestamp with time zone,
     orphaned_at timestamp with time zone,
+    former_owners bytea[] DEFAULT '{}'::bytea[] NOT NULL,
+    repack_attempts integer DEFAULT 0 NOT NULL,
     CONSTRAINT repositories_owner_check CHECK ((octet_length(owner) = 32))
 );
 
@@ -1094,10 +1096,7 @@ CREATE VIEW media.repository_members AS
    FROM ((media.repositories r
      JOIN ingest.channels ch ON (((ch.community_id = r.community_id) AND (ch.id = r.channel_id))))
      JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = r.channel_id))))
-  WHERE (EXISTS ( SELECT
-           FROM ingest.event_ids e
-          WHERE ((e.community_id = r.community_id) AND (e.id = r.announcement))
-         OFFSET 0));
+  WHERE (r.orphaned_at IS NULL);
 
 CREATE TABLE public.apiary_migrations (
     id integer NOT NULL,

@@ -23,6 +23,7 @@ type Commands struct {
 	List       listCmd       `cmd:"" help:"List the community's repositories."`
 	Protect    protectCmd    `cmd:"" help:"Set or remove a protection rule in one of your repositories."`
 	Move       moveCmd       `cmd:"" help:"Move one of your repositories to another channel."`
+	Adopt      adoptCmd      `cmd:"" help:"As an admin, take over a repository whose owner has left its channel or whose channel was deleted."`
 	Delete     deleteCmd     `cmd:"" help:"Delete one of your repositories. Creating it again within 7 days restores its contents."`
 	Credential credentialCmd `cmd:"" help:"Act as a Git credential helper. The setup command installs it."`
 }
@@ -69,8 +70,10 @@ func (t *target) update(ctx context.Context, env command.Env, edit func(nostr.Ta
 		if err != nil {
 			return err
 		}
+		// The adopt tag applies to one announcement only.
+		tags := slices.DeleteFunc(old.Tags, func(t nostr.Tag) bool { return t.Key() == gitrepo.AdoptTag })
 		return announce(ctx, env, relay, &nostr.Event{
-			Kind: old.Kind, Content: old.Content, Tags: edit(old.Tags), CreatedAt: max(time.Now().Unix(), old.CreatedAt+1),
+			Kind: old.Kind, Content: old.Content, Tags: edit(tags), CreatedAt: max(time.Now().Unix(), old.CreatedAt+1),
 		})
 	})
 }
@@ -144,6 +147,38 @@ func (c *moveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.update(ctx, env, func(tags nostr.Tags) nostr.Tags {
 		tags = slices.DeleteFunc(tags, func(t nostr.Tag) bool { return t.Key() == kind.RepositoryChannelTag })
 		return append(tags, nostr.Tag{kind.RepositoryChannelTag, c.Channel})
+	})
+}
+
+type adoptCmd struct {
+	target  `embed:""`
+	Channel string `help:"The repository's channel, or a new one if that was deleted." required:"" env:"-" placeholder:"ID"`
+}
+
+// Run implements command.Command.
+func (c *adoptCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "adopt repository", func(ctx context.Context, relay *sdk.Client) error {
+		events, err := relay.Query(ctx, sdk.Tagged('d', []string{c.Name}, nostr.KindGitRepository))
+		if err != nil {
+			return err
+		}
+		ev := &nostr.Event{
+			Kind: nostr.KindGitRepository, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"d", c.Name}, {"name", c.Name}},
+		}
+		for _, old := range events {
+			if kind.IsCommand(old.Event) { // the others are hosted elsewhere
+				ev.Content, ev.Tags, ev.CreatedAt = old.Content, old.Tags, max(ev.CreatedAt, old.CreatedAt+1)
+			}
+		}
+		ev.Tags = slices.DeleteFunc(ev.Tags, func(t nostr.Tag) bool {
+			return !slices.Contains([]string{"d", "name", "description", gitrepo.ProtectTag}, t.Key())
+		})
+		ev.Tags = append(ev.Tags, nostr.Tag{gitrepo.AdoptTag}, nostr.Tag{kind.RepositoryChannelTag, c.Channel},
+			nostr.Tag{"clone", relay.HTTP().URL(gitrepo.Path(relay.PubKey(), c.Name))})
+		if err = announce(ctx, env, relay, ev); err == nil && ev.Tags.Count(gitrepo.ProtectTag) == 0 {
+			env.Notef(`%s now has no protection rules; add them with "apiary git protect"`, c.Name)
+		}
+		return err
 	})
 }
 

@@ -55,6 +55,7 @@ type Handler[P any] struct {
 type Registry struct {
 	handlers map[nostr.Kind]handler
 	onVanish []func(context.Context, *txn.Tx) error
+	onDelete DeleteFunc
 }
 
 // handler is a Handler of any payload type.
@@ -160,4 +161,32 @@ func (r *Registry) Vanish(ctx context.Context, tx *txn.Tx) error {
 		}
 	}
 	return nil
+}
+
+// Address identifies a replaceable or addressable event. D is the postgres.TagKey of its d tag.
+type Address struct {
+	Kind   nostr.Kind
+	Author nostr.PubKey
+	D      []byte
+}
+
+// DeleteFunc removes the state behind the events that tx.Actor is deleting (NIP-09), or rejects the
+// request without writing. It runs under the exclusive community lock, and must not use tx.Effects.
+type DeleteFunc func(ctx context.Context, tx *txn.Tx, targets []Address) (policy.Verdict, error)
+
+// OnDelete registers fn. It panics if called twice, because a second function could reject a
+// request after the first has written.
+func (r *Registry) OnDelete(fn DeleteFunc) {
+	if r.onDelete != nil {
+		panic("register deletion hook: already registered")
+	}
+	r.onDelete = fn
+}
+
+// Delete calls the function registered with OnDelete.
+func (r *Registry) Delete(ctx context.Context, tx *txn.Tx, targets []Address) (policy.Verdict, error) {
+	if len(targets) == 0 || r.onDelete == nil {
+		return policy.Verdict{}, nil
+	}
+	return r.onDelete(ctx, tx, targets)
 }

@@ -149,6 +149,9 @@ func (t *transaction) run(ctx context.Context, conn *pgx.Conn) error {
 	if err := t.reserve(ctx, conn); err != nil {
 		return err
 	}
+	if err := t.executeDeletions(ctx, conn); err != nil {
+		return err
+	}
 	if len(t.accepted()) == 0 {
 		return t.confirmDuplicates(ctx, conn)
 	}

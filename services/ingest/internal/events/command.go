@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -83,6 +84,27 @@ func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (e
 	e.mustCommit = true
 	e.channel = t.state.Channels[e.ChannelKey()] // the command may have created or changed it
 	return t.applyEffects(ctx, tx, e.Traceparent, e.Command.EmitBytes)
+}
+
+// executeDeletions runs the deletion hook on the targets that reserve has found.
+func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err error) {
+	for _, e := range t.entries {
+		if e.Deletion == nil || !e.verdict.Accepted() {
+			continue
+		}
+		var targets []command.Address
+		for _, st := range e.erase {
+			if at := st.address; at != nil {
+				targets = append(targets, command.Address{Kind: at.kind, Author: at.pubkey, D: []byte(at.d)})
+			}
+		}
+		tx := t.newTx(conn)
+		tx.Community, tx.Actor = e.Community, e.Actor()
+		if e.verdict, err = t.cfg.Commands.Delete(ctx, tx, targets); err != nil {
+			return fmt.Errorf("execute deletion: %w", err)
+		}
+	}
+	return nil
 }
 
 // queueRecordCommand records the ID of an unstored command for as long as it could be resubmitted.

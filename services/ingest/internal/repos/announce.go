@@ -19,23 +19,27 @@ import (
 )
 
 const (
-	// Returns no row unless $3 is a member of channel $4. Indexes: channels_h_key, repositories_owner
-	// and primary keys.
+	// Indexes: channels_h_key, channel_members_pkey, repositories_owner.
 	sqlCheck = `
-SELECT ch.id, m.role, ch.archived_at IS NOT NULL, coalesce(r.owner <> $3, false),
-    EXISTS (SELECT FROM ingest.channels WHERE community_id = $1 AND id = r.channel_id) AND NOT EXISTS (
-        SELECT FROM ingest.channel_members WHERE community_id = $1 AND channel_id = r.channel_id AND pubkey = $3),
-    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $3 AND r.name IS NULL)
-FROM ingest.channels ch
-JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = ch.id AND m.pubkey = $3
-LEFT JOIN media.repositories r ON r.community_id = $1 AND r.name = $2
-WHERE ch.community_id = $1 AND ch.h = $4`
+	SELECT ch.id, coalesce(m.role, ''), ch.archived_at IS NOT NULL,
+	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2)
+	FROM ingest.channels ch
+	LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = ch.id AND m.pubkey = $2
+	WHERE ch.community_id = $1 AND ch.h = $3`
 
+	// An adoption expires the previous owner's announcement, so that clients list the repository once.
+	// Indexes: repositories_pkey, event_ids_pkey, events_time.
 	sqlSave = `
-INSERT INTO media.repositories (community_id, name, owner, pusher, channel_id, announcement, rules)
-VALUES ($1, $2, $3, $3, $4, $5, $6)
-ON CONFLICT (community_id, name) DO UPDATE
-SET channel_id = $4, announcement = $5, rules = $6, state_key = NULL, orphaned_at = NULL`
+	WITH expired AS (
+	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND (created_at, id) = (
+	        SELECT i.created_at, i.id FROM media.repositories r
+	        JOIN ingest.event_ids i ON i.community_id = $1 AND i.id = r.announcement
+	        WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
+	INSERT INTO media.repositories AS r (community_id, name, owner, pusher, channel_id, announcement, rules)
+	VALUES ($1, $2, $3, $3, $4, $5, $6)
+	ON CONFLICT (community_id, name) DO UPDATE
+	SET owner = $3, former_owners = array_remove(array_append(r.former_owners, r.owner), $3),
+	    channel_id = $4, announcement = $5, rules = $6, state_key = NULL, orphaned_at = NULL`
 )
 
 // Store manages repositories. It is safe for concurrent use, also by multiple replicas.
@@ -47,8 +51,9 @@ type Store struct {
 	MaxPerKey int
 }
 
-// Register adds the announcement command to r.
+// Register adds the announcement command and the deletion hook to r.
 func (s *Store) Register(r *command.Registry) {
+	r.OnDelete(orphan)
 	command.Register(r, command.Handler[gitrepo.Announcement]{
 		Kind:    nostr.KindGitRepository,
 		Rules:   policy.CommandRules{Lock: ":git"}, // keeps names unique and the quota exact
@@ -70,28 +75,36 @@ func parse(c *policy.Candidate) (gitrepo.Announcement, policy.Verdict) {
 }
 
 func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (policy.Verdict, error) {
-	var (
-		channelID                int64
-		role                     gitrepo.Role
-		archived, taken, removed bool
-		owned                    int // zero if the repository exists
-	)
-	err := tx.Conn.QueryRow(ctx, sqlCheck, tx.Community, a.Name, tx.Actor[:], a.Channel).
-		Scan(&channelID, &role, &archived, &taken, &removed, &owned)
+	current, err := readAccess(ctx, tx, a.Name)
+	isNew := errors.Is(err, pgx.ErrNoRows)
 	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return policy.NotChannelMember, nil
+	case isNew && a.Adopt:
+		return policy.Invalid("there is no repository with this name to adopt"), nil
+	case isNew:
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read repository: %w", err)
-	case !role.AtLeast(gitrepo.Member):
+	default:
+		if v := current.authorize(a); !v.Accepted() {
+			return v, nil
+		}
+	}
+	var (
+		channelID int64
+		role      gitrepo.Role
+		archived  bool
+		owned     int
+	)
+	err = tx.Conn.QueryRow(ctx, sqlCheck, tx.Community, tx.Actor[:], a.Channel).Scan(&channelID, &role, &archived, &owned)
+	switch adding := a.Channel != current.channel; {
+	case err != nil && !errors.Is(err, pgx.ErrNoRows):
+		return policy.Verdict{}, fmt.Errorf("read channel: %w", err)
+	case err != nil, adding && role == "":
+		return policy.NotChannelMember, nil
+	case adding && !role.AtLeast(gitrepo.Member):
 		return policy.Restricted("guests cannot add repositories to a channel"), nil
 	case archived:
 		return policy.ChannelArchived, nil
-	case taken:
-		return policy.Restricted("another user has a repository with this name"), nil
-	case removed: // otherwise, a removed owner could regain access by moving the repository
-		return policy.Restricted("you are no longer a member of the repository's channel"), nil
-	case s.MaxPerKey > 0 && owned >= s.MaxPerKey:
+	case isNew && s.MaxPerKey > 0 && owned >= s.MaxPerKey:
 		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)), nil
 	}
 	return policy.Verdict{}, tx.Exec(ctx, "save repository", sqlSave,

@@ -3,6 +3,7 @@ package repos_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -29,9 +30,9 @@ func newFixture(t *testing.T) *fixture {
 }
 
 // announcement is dated in the past, like the updates that Buzz's CLI sends.
-func (f *fixture) announcement(author, name, channel string) *policy.Candidate {
+func (f *fixture) announcement(author, name, channel string, opts ...nostrtest.Option) *policy.Candidate {
 	f.version++
-	opts := []nostrtest.Option{nostrtest.Tag("d", name), nostrtest.CreatedAt(1e9 + f.version)}
+	opts = append(opts, nostrtest.Tag("d", name), nostrtest.CreatedAt(1e9+f.version))
 	if channel != "" {
 		opts = append(opts, nostrtest.Tag("buzz-channel", channel))
 	}
@@ -56,21 +57,110 @@ func TestSave_Authorizes(t *testing.T) {
 	require.Contains(t, submit("bob", "site", "bob"), "no longer a member")
 }
 
-func TestMarkOrphans_SelectsOnlyDeletedAnnouncements(t *testing.T) {
+// newTeam returns a fixture in which Bob owns "site" in Alice's channel. Carol is another member,
+// and "admin" is a community admin outside the channel.
+func newTeam(t *testing.T) *fixture {
+	t.Helper()
 	f := newFixture(t)
-	deleted := f.announcement("bob", "deleted", "bob")
-	for _, c := range []*policy.Candidate{
-		deleted, f.announcement("bob", strings.Repeat("a", 64), "bob"),
-		f.announcement("bob", "unbound", "bob"), f.announcement("bob", "unbound", ""),
-		f.Candidate("bob", nostrtest.Kind(nostr.KindDeletion), storetest.E(deleted)),
-	} {
-		f.MustAccept(c)
+	f.PutMember(f.Community, "admin", policy.RoleAdmin)
+	f.MustAccept(f.Command(f.Community, "admin", nostr.KindCreateGroup, nostrtest.Channel("admin"),
+		nostrtest.Tag("name", "admin")))
+	f.manage(nostr.KindPutUser, storetest.P("bob"))
+	f.manage(nostr.KindPutUser, storetest.P("carol"))
+	f.MustAccept(f.announcement("bob", "site", "alice"))
+	return f
+}
+
+// manage runs a command in Alice's channel.
+func (f *fixture) manage(kind nostr.Kind, opts ...nostrtest.Option) {
+	f.MustAccept(f.Command(f.Community, "alice", kind, append(opts, nostrtest.Channel("alice"))...))
+}
+
+func (f *fixture) adopt(author, channel string) string {
+	return f.Submit(f.announcement(author, "site", channel, nostrtest.Tag("adopt"))).Message
+}
+
+func (f *fixture) delete(author, name string) string {
+	f.version++
+	return f.Submit(f.Candidate(author, nostrtest.Kind(nostr.KindDeletion), nostrtest.CreatedAt(1e9+f.version),
+		nostrtest.Tag("a", "30617:"+nostrtest.PubKey(author).String()+":"+name))).Message
+}
+
+// readable returns the number of repositories that a user can clone.
+func (f *fixture) readable(user string) int {
+	return f.Count(`SELECT count(*) FROM media.repository_members WHERE pubkey = $1`, storetest.Key(user))
+}
+
+func TestDelete_IsImmediateAndReversible(t *testing.T) {
+	f := newTeam(t)
+	for _, name := range []string{"plain", strings.Repeat("a", 64)} {
+		before := f.readable("carol")
+		f.MustAccept(f.announcement("bob", name, "alice"), f.announcement("carol", name, ""))
+		require.Empty(t, f.delete("carol", name))
+		require.Equal(t, before+1, f.readable("carol"), "Carol's announcement is unrelated")
+		require.Empty(t, f.delete("bob", name))
+		require.Equal(t, before, f.readable("carol"))
+		require.Equal(t, 1, f.Count(`SELECT count(orphaned_at) FROM media.repositories`))
+		f.MustAccept(f.announcement("bob", name, "alice"))
+		require.Equal(t, before+1, f.readable("carol"))
 	}
-	found, err := f.Repos.MarkOrphans(t.Context(), 10)
-	require.NoError(t, err)
-	require.Equal(t, 1, found)
-	f.MustAccept(f.announcement("bob", "deleted", "bob"))
-	require.Zero(t, f.Count(`SELECT count(orphaned_at) FROM media.repositories`))
+}
+
+func TestStore_RemovedOwnerCannotDelete(t *testing.T) {
+	f := newTeam(t)
+	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
+	require.Contains(t, f.delete("bob", "site"), "no longer a member")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 30617`))
+
+	unbound := f.announcement("bob", "site", "", storetest.Expiration(time.Now().Add(time.Hour)))
+	f.MustAccept(unbound)
+	require.False(t, f.Submit(f.Candidate("bob", storetest.Deletion(storetest.E(unbound))...)).Accepted())
+	f.MustAccept(f.Candidate("bob", nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS")))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 30617`))
+	require.Equal(t, 1, f.readable("carol"))
+	require.Empty(t, f.adopt("alice", "alice"))
+}
+
+func TestSave_ChannelAdminAdopts(t *testing.T) {
+	for name, remove := range map[string]func(*fixture){
+		"removed": func(f *fixture) { f.manage(nostr.KindRemoveUser, storetest.P("bob")) },
+		"guest":   func(f *fixture) { f.manage(nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "guest")) },
+		"banned":  func(f *fixture) { f.MustAccept(f.Command(f.Community, "admin", nostr.KindBan, storetest.P("bob"))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTeam(t)
+			require.Contains(t, f.adopt("alice", "alice"), "still a member")
+			remove(f)
+			require.NotEmpty(t, f.delete("bob", "site"))
+			require.NotEmpty(t, f.adopt("bob", "bob"))
+			require.Contains(t, f.adopt("carol", "alice"), "only an admin")
+			require.Contains(t, f.Submit(f.announcement("alice", "site", "alice")).Message, "another user")
+			require.Empty(t, f.adopt("alice", "alice"))
+			require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 30617 AND expires_at IS NULL`))
+			require.Empty(t, f.delete("alice", "site"))
+			require.Zero(t, f.readable("carol"))
+		})
+	}
+}
+
+func TestSave_CommunityAdminAdoptsWithoutAccess(t *testing.T) {
+	f := newTeam(t)
+	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
+	require.Empty(t, f.adopt("admin", "alice"))
+	require.Contains(t, f.adopt("admin", "admin"), "can move")
+	require.Zero(t, f.readable("admin"))
+	require.Empty(t, f.delete("admin", "site"))
+	require.Zero(t, f.readable("carol"))
+}
+
+func TestSave_OnlyCommunityAdminRecoversFromDeletedChannel(t *testing.T) {
+	f := newTeam(t)
+	f.manage(nostr.KindRemoveUser, storetest.P("bob"))
+	f.manage(nostr.KindDeleteGroup)
+	require.Contains(t, f.adopt("bob", "bob"), "no longer a member")
+	require.Contains(t, f.delete("bob", "site"), "no longer a member")
+	require.Empty(t, f.adopt("admin", "admin"))
+	require.Equal(t, 1, f.readable("admin"))
 }
 
 func TestPublishOutdated_CatchesUpAndBoundsTheEvent(t *testing.T) {

@@ -42,20 +42,6 @@ LIMIT $2`
 UPDATE media.repositories SET state_key = $4
 WHERE community_id = $1 AND name = $2 AND channel_id = $3 AND state_key IS DISTINCT FROM $4
 RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex')`
-
-	// An announcement that was replaced by one without a channel does not orphan its repository, so a
-	// client that drops unknown tags cannot destroy it. The CASE is postgres.TagKey for valid names.
-	// Scans media.repositories.
-	sqlMarkOrphans = `
-UPDATE media.repositories r SET orphaned_at = now(), state_key = NULL
-FROM (
-    SELECT community_id, name, announcement FROM media.repositories r
-    WHERE orphaned_at IS NULL AND NOT EXISTS (SELECT FROM ingest.addresses a
-        WHERE a.community_id = r.community_id AND a.kind = 30617 AND a.pubkey = r.owner
-            AND a.d = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
-                ELSE convert_to(name, 'UTF8') END OFFSET 0)
-    LIMIT $1) AS q
-WHERE (r.community_id, r.name, r.announcement) = (q.community_id, q.name, q.announcement)`
 )
 
 type location struct {
@@ -79,17 +65,6 @@ func (s *Store) PublishOutdated(ctx context.Context, limit int) (int, error) {
 	}
 	signer := s.Key.PubKey()
 	return s.publishAll(ctx, sqlOutdated, signer[:], limit)
-}
-
-// MarkOrphans schedules the deletion of up to limit repositories whose announcements were deleted,
-// and returns how many it found.
-func (s *Store) MarkOrphans(ctx context.Context, limit int) (found int, err error) {
-	err = s.DB.WithConn(ctx, func(conn *pgx.Conn) error {
-		tag, err := conn.Exec(ctx, sqlMarkOrphans, limit)
-		found = int(tag.RowsAffected())
-		return err
-	})
-	return found, err
 }
 
 func (s *Store) publishAll(ctx context.Context, query string, args ...any) (int, error) {

@@ -64,8 +64,6 @@ var allowedSeqScans = map[string]string{
 	"relaykey.sqlFinish": "Seq Scan relay_keys",
 	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
 	"repos.sqlOutdated":  "Seq Scan relay_keys",
-	// The periodic sweep checks every repository.
-	"repos.sqlMarkOrphans": "Seq Scan repositories",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
 	// There is one consumer per service.

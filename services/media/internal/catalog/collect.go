@@ -76,7 +76,7 @@ func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 		sql, args = sqlPurgeUser, append(args, p.PubKey[:], p.Until)
 	}
 	err = c.locked(ctx, p.Community, func(tx pgx.Tx) error {
-		if p.PubKey == nil { // a vanished user's repositories become orphans instead
+		if p.PubKey == nil { // a vanished user's repositories stay with their channels
 			if tag, err := tx.Exec(ctx, sqlPurgeRepository, p.Community); err != nil || tag.RowsAffected() > 0 {
 				return err
 			}

@@ -28,13 +28,15 @@ SELECT $1, $2, $3, $4, $5, decode($6, 'hex') FROM reserved`
 
 	// Index: repositories_repack.
 	sqlLeaseRepack = `
-UPDATE media.repositories SET repack_at = now() + $1::interval
+UPDATE media.repositories
+SET repack_at = now() + $1::interval * 2 ^ least(repack_attempts, 5), repack_attempts = repack_attempts + 1
 WHERE (community_id, name) = (
     SELECT community_id, name FROM media.repositories WHERE repack_at <= now()
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
 RETURNING community_id, name`
 
-	sqlFinishRepack = `UPDATE media.repositories SET repack_at = NULL` + whereRepository + ` AND refs = $3`
+	sqlFinishRepack = `
+	UPDATE media.repositories SET repack_at = NULL, repack_attempts = 0` + whereRepository + ` AND refs = $3`
 
 	// Until then, announcing the repository again restores it.
 	isExpired = `orphaned_at < now() - interval '7 days'`
@@ -110,7 +112,8 @@ func addPacks(ctx context.Context, tx pgx.Tx, community tenant.ID, name string, 
 }
 
 // LeaseRepack returns a repository that is due for repacking, or ErrNotFound. It becomes due again
-// after the lease unless CommitRepack succeeds.
+// after the lease unless CommitRepack succeeds. The lease doubles with each of the first five
+// retries.
 func (c *Catalog) LeaseRepack(ctx context.Context, lease time.Duration) (id RepositoryID, err error) {
 	err = c.DB.QueryRow(ctx, sqlLeaseRepack, lease).Scan(&id.Community, &id.Name)
 	return id, notFound(err)
@@ -118,6 +121,7 @@ func (c *Catalog) LeaseRepack(ctx context.Context, lease time.Duration) (id Repo
 
 // Snapshot returns a repository's current state or ErrNotFound. It does not check access.
 func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, err error) {
+	s.Community = id.Community
 	err = c.DB.QueryRow(ctx, `SELECT `+snapshotColumns+` FROM media.repositories`+whereRepository, id.Community, id.Name).
 		Scan(&s.Head, &s.Refs, &s.Packs)
 	return s, notFound(err)
@@ -127,22 +131,27 @@ func (c *Catalog) Snapshot(ctx context.Context, id RepositoryID) (s Snapshot, er
 // refs. It returns ErrStale if those are not the current refs.
 func (c *Catalog) CommitRepack(ctx context.Context, id RepositoryID, refs gitrepo.Refs, packs []Pack) error {
 	return c.locked(ctx, id.Community, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlFinishRepack, id.Community, id.Name, refs)
-		if err != nil {
-			return err
-		}
-		if tag.RowsAffected() == 0 {
-			return ErrStale
-		}
-		_, err = tx.Exec(ctx, `DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`, id.Community, id.Name)
-		if err != nil {
+		if err := dropPacks(ctx, tx, id, refs); err != nil {
 			return err
 		}
 		return addPacks(ctx, tx, id.Community, id.Name, packs)
 	})
 }
 
-// DeleteOrphans deletes a batch of repositories whose announcements were deleted over a week ago.
+// dropPacks deletes all of a repository's packs, or returns ErrStale if refs are not current.
+func dropPacks(ctx context.Context, tx pgx.Tx, id RepositoryID, refs gitrepo.Refs) error {
+	tag, err := tx.Exec(ctx, sqlFinishRepack, id.Community, id.Name, refs)
+	if err != nil {
+		return err
+	}
+	if tag.RowsAffected() == 0 {
+		return ErrStale
+	}
+	_, err = tx.Exec(ctx, `DELETE FROM media.packs WHERE community_id = $1 AND repository = $2`, id.Community, id.Name)
+	return err
+}
+
+// DeleteOrphans removes a batch of repositories that their owners deleted over a week ago.
 func (c *Catalog) DeleteOrphans(ctx context.Context) error {
 	rows, _ := c.DB.Query(ctx, `SELECT community_id, name FROM media.repositories WHERE `+isExpired+` LIMIT $1`, batchSize)
 	ids, err := pgx.CollectRows(rows, pgx.RowToStructByPos[RepositoryID]) // reports the query's error

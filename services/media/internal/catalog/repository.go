@@ -23,6 +23,8 @@ var (
 	ErrNoRepository = fault.New(fault.NotFound, "repository not found")
 	// ErrStale means that the operation must be repeated on a new snapshot.
 	ErrStale = fault.New(fault.Conflict, "the repository changed, try again")
+	// ErrTooLarge is the cause of the error for a push that exceeds the size limit or the quota.
+	ErrTooLarge = errors.New("repository too large")
 )
 
 const (
@@ -44,7 +46,7 @@ const (
 	sqlRepository = `
 SELECT ` + snapshotColumns + `, h, archived, role, rules
 FROM media.repositories JOIN media.repository_members USING (community_id, name)` + whereRepository + `
-    AND owner = $3 AND pubkey = $4`
+    AND (owner = $3 OR $3 = ANY (former_owners)) AND pubkey = $4`
 
 	// The delay lets one repack cover a series of pushes.
 	sqlUpdateRefs = `
@@ -55,9 +57,10 @@ UPDATE media.repositories SET refs = $3, head = $4, pusher = $5, state_key = NUL
 // Snapshot is the state of a repository at one instant. Packs hold every object reachable from
 // Refs.
 type Snapshot struct {
-	Head  string
-	Refs  gitrepo.Refs
-	Packs []Pack
+	Community tenant.ID
+	Head      string
+	Refs      gitrepo.Refs
+	Packs     []Pack
 }
 
 // Size returns the stored size of the packs in bytes.
@@ -95,6 +98,7 @@ func readRepository(ctx context.Context, db querier, u User, owner nostr.PubKey,
 		return nil, err
 	}
 	r := &Repository{User: u, Owner: owner, Name: name, timedOut: access.timedOut}
+	r.Community = u.Community
 	err = db.QueryRow(ctx, sqlRepository, u.Community, name, owner[:], u.PubKey[:]).
 		Scan(&r.Head, &r.Refs, &r.Packs, &r.Channel, &r.archived, &r.role, &r.rules)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -133,10 +137,24 @@ func (r *Repository) CheckPush(updates []gitrepo.Update) (gitrepo.Refs, error) {
 	return refs, nil
 }
 
-// CommitPush atomically applies updates that were validated against base, and adds their packs. It
-// repeats every check on the current state, so concurrent pushes conflict only if their refs do. It
-// returns ErrStale if a repack may have dropped objects that the push relies on.
-func (c *Catalog) CommitPush(ctx context.Context, base *Repository, updates []gitrepo.Update, packs []Pack) error {
+// Push is a set of validated ref updates and the packs that they need.
+type Push struct {
+	Updates []gitrepo.Update
+	Packs   []Pack
+	// Repacked means that Packs hold every object that is reachable after the push, and replace the
+	// repository's packs. The size limits then apply only if the repository grows.
+	Repacked bool
+}
+
+// Rewrites reports whether the push can make objects unreachable.
+func (p Push) Rewrites() bool {
+	return slices.ContainsFunc(p.Updates, func(u gitrepo.Update) bool { return u.Forced || u.New == "" })
+}
+
+// CommitPush atomically applies a push that was validated against base. It repeats every check on
+// the current state, so concurrent pushes conflict only if their refs do. It returns ErrStale if a
+// concurrent change may have left the packs incomplete.
+func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) error {
 	u := base.User
 	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
 		// Wait for a concurrent change to the protection rules.
@@ -151,25 +169,31 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, updates []gi
 		if slices.ContainsFunc(base.Packs, func(p Pack) bool { return !slices.Contains(r.Packs, p) }) {
 			return ErrStale
 		}
-		refs, err := r.CheckPush(updates)
+		refs, err := r.CheckPush(push.Updates)
 		if err != nil {
 			return err
 		}
-		if r.Packs = append(r.Packs, packs...); len(packs) > 0 {
-			if err := addPacks(ctx, tx, u.Community, r.Name, packs); err != nil {
+		oldSize := r.Size()
+		if push.Repacked {
+			if err := dropPacks(ctx, tx, RepositoryID{u.Community, r.Name}, base.Refs); err != nil {
 				return err
 			}
+			r.Packs = nil
+		}
+		if err := addPacks(ctx, tx, u.Community, r.Name, push.Packs); err != nil {
+			return err
+		}
+		if r.Packs = append(r.Packs, push.Packs...); r.Size() > oldSize {
 			if err := c.checkRepositorySize(ctx, tx, u.Community, r.Snapshot); err != nil {
 				return err
 			}
 		}
-		repack := len(r.Packs) >= repackThreshold ||
-			slices.ContainsFunc(updates, func(u gitrepo.Update) bool { return u.Forced || u.New == "" })
+		repack := len(r.Packs) >= repackThreshold || push.Rewrites() && !push.Repacked
 		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack)
 		if err != nil {
 			return err
 		}
-		return commitlog.AppendAudit(ctx, tx, r.auditRecords(updates)...)
+		return commitlog.AppendAudit(ctx, tx, r.auditRecords(push.Updates)...)
 	})
 }
 
@@ -186,11 +210,11 @@ func (c *Catalog) checkRepositorySize(ctx context.Context, tx pgx.Tx, community 
 	case len(s.Packs) > maxPacks:
 		return fault.New(fault.RateLimited, "too many recent pushes, try again in a few minutes")
 	case s.Size() > c.MaxRepositorySize:
-		return fault.New(fault.Restricted,
-			"the push exceeds the repository size limit of "+humanize.IBytes(uint64(c.MaxRepositorySize)))
+		return fault.Wrap(fault.Restricted,
+			"the push exceeds the repository size limit of "+humanize.IBytes(uint64(c.MaxRepositorySize)), ErrTooLarge)
 	case communityQuota > 0 && used > communityQuota:
-		return fault.New(fault.Restricted,
-			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)))
+		return fault.Wrap(fault.Restricted,
+			"the push exceeds the community's storage quota of "+humanize.IBytes(uint64(communityQuota)), ErrTooLarge)
 	}
 	return nil
 }

@@ -24,12 +24,7 @@ func challenge(h http.Header, method string) {
 }
 
 // authorize returns the requested repository if the client may read it.
-func (s *Server) authorize(r *http.Request) (*catalog.Repository, error) {
-	caller := httpauth.CallerFrom(r.Context())
-	pubkey, err := s.authenticate(r, caller)
-	if err != nil {
-		return nil, err
-	}
+func (s *Server) authorize(r *http.Request, caller httpauth.Caller, user catalog.User) (*catalog.Repository, error) {
 	scope := apitoken.ReposRead
 	if requestedService(r) == "git-receive-pack" {
 		scope = apitoken.ReposWrite
@@ -42,7 +37,7 @@ func (s *Server) authorize(r *http.Request) (*catalog.Repository, error) {
 	if err != nil || !gitrepo.ValidName(name) {
 		return nil, catalog.ErrNoRepository
 	}
-	repo, err := s.Catalog.Repository(r.Context(), catalog.User{Community: caller.Community, PubKey: pubkey}, owner, name)
+	repo, err := s.Catalog.Repository(r.Context(), user, owner, name)
 	if err == nil && !caller.Grant.HasChannel(repo.Channel) {
 		return nil, catalog.ErrNoRepository
 	}

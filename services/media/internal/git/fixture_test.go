@@ -36,8 +36,7 @@ const sqlSeed = `
 WITH community AS (INSERT INTO ingest.communities (id, access) OVERRIDING SYSTEM VALUE VALUES (1, 'open')),
 channel AS (INSERT INTO ingest.channels (community_id, id, h, created_by)
     OVERRIDING SYSTEM VALUE VALUES (1, 1, 'c', $1)),
-member AS (INSERT INTO ingest.channel_members VALUES (1, 1, $1, 'owner')),
-event AS (INSERT INTO ingest.event_ids VALUES (1, 'id', 0))
+member AS (INSERT INTO ingest.channel_members VALUES (1, 1, $1, 'owner'))
 INSERT INTO media.repositories (community_id, name, owner, pusher, channel_id, announcement, rules)
 VALUES (1, 'site', $1, $1, 1, 'id', '[]')`
 
@@ -85,7 +84,7 @@ type replica struct {
 
 func (f *fixture) start() replica {
 	log := slog.New(slog.NewTextHandler(f.Output(), nil))
-	cache, err := gitdir.NewCache(f.dir+"/cache", f.cfg.CacheSize, f.catalog)
+	cache, err := gitdir.NewCache(f.dir+"/cache", f.cfg.Limits(), f.catalog, log)
 	require.NoError(f, err)
 	f.Cleanup(func() { require.NoError(f, cache.Close()) })
 	server, err := git.New(f.cfg, git.Deps{

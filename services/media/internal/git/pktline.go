@@ -1,8 +1,10 @@
 package git
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strconv"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/panics"
 )
 
 // This file handles the command list and the status report of a push, which the relay needs in
@@ -128,7 +131,7 @@ func (c *commands) report(diagnostics string, err error) string {
 }
 
 // keepAlive writes empty packets to w until stop returns.
-func keepAlive(w io.Writer) (stop func()) {
+func keepAlive(ctx context.Context, log *slog.Logger, w io.Writer) (stop func()) {
 	var wg sync.WaitGroup
 	done := make(chan struct{})
 	wg.Go(func() {
@@ -137,7 +140,10 @@ func keepAlive(w io.Writer) (stop func()) {
 			case <-done:
 				return
 			case <-time.After(keepaliveInterval):
-				_, _ = io.WriteString(w, packet(bandData)) // a disconnect cancels the request
+				_ = panics.Catch(ctx, log, func() error { // a disconnect cancels the request
+					_, err := io.WriteString(w, packet(bandData))
+					return err
+				})
 			}
 		}
 	})

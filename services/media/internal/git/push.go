@@ -62,7 +62,7 @@ func (s *Server) receive(
 	if _, err := repo.CheckPush(p.updates); err != nil {
 		return err
 	}
-	if p.pack, err = s.Cache.NewTempFile(); err != nil {
+	if p.pack, err = s.Cache.NewTempFile(repo.Community); err != nil {
 		return err
 	}
 	defer p.pack.Close()
@@ -70,9 +70,9 @@ func (s *Server) receive(
 		return err
 	}
 	if p.sideband {
-		defer keepAlive(w)()
+		defer keepAlive(ctx, s.Log, w)()
 	}
-	// Repacks are at least a minute apart, so one retry is enough.
+	// Repacks are rare, so one retry is almost always enough.
 	if err = s.apply(ctx, repo, p); errors.Is(err, catalog.ErrStale) {
 		if repo, err = s.Catalog.Repository(ctx, repo.User, repo.Owner, repo.Name); err == nil {
 			err = s.apply(ctx, repo, p)
@@ -112,15 +112,29 @@ func (s *Server) apply(ctx context.Context, repo *catalog.Repository, p *pushReq
 	if err := p.validate(ctx, dir); err != nil {
 		return err
 	}
-	if _, err := repo.CheckPush(p.updates); err != nil { // forced updates are known only now
-		return err
-	}
-	packs, err := dir.StorePacks(ctx, repo.User.Community)
+	refs, err := repo.CheckPush(p.updates) // forced updates are known only now
 	if err != nil {
 		return err
 	}
-	if err = s.Catalog.CommitPush(ctx, repo, p.updates, packs); err != nil {
-		s.discard(ctx, packs)
+	push := catalog.Push{Updates: p.updates}
+	if err = s.commit(ctx, dir, repo, push); !errors.Is(err, catalog.ErrTooLarge) || !push.Rewrites() {
+		return err
+	}
+	// The push may fit without the objects that it makes unreachable.
+	if packErr := dir.Pack(ctx, refs, nil); packErr != nil {
+		return errors.Join(err, packErr)
+	}
+	push.Repacked = true
+	return s.commit(ctx, dir, repo, push)
+}
+
+// commit commits a push with the packs that are new in dir.
+func (s *Server) commit(ctx context.Context, dir *gitdir.Dir, repo *catalog.Repository, push catalog.Push) (err error) {
+	if push.Packs, err = dir.StorePacks(ctx); err != nil {
+		return err
+	}
+	if err = s.Catalog.CommitPush(ctx, repo, push); err != nil {
+		s.discard(ctx, push.Packs)
 	}
 	return err
 }

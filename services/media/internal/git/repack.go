@@ -19,7 +19,7 @@ const (
 )
 
 // Maintain expires cached packs and repacks the repositories that are due. Every replica calls it
-// periodically. A failed repack is logged and retried when its lease expires.
+// periodically. A failed repack is logged and retried with exponential backoff.
 func (s *Server) Maintain(ctx context.Context) error {
 	for s.installed {
 		start := time.Now()
@@ -76,6 +76,6 @@ func (s *Server) packSince(
 	if err := dir.Pack(ctx, snapshot.Refs, packed); err != nil {
 		return nil, nil, err
 	}
-	packs, err := dir.StorePacks(ctx, id.Community)
+	packs, err := dir.StorePacks(ctx)
 	return snapshot.Refs, packs, err
 }

@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -33,14 +34,19 @@ import (
 type Config struct {
 	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size"`
 	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size"`
-	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica." default:"10GiB" type:"size" advanced:""`
-	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half, and a key an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
+	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica. A community may use half." default:"10GiB" type:"size" advanced:""`
+	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Above it, requests of the community that uses the most are aborted." default:"1536MiB" type:"size" advanced:""`
+	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half of what the others leave, and a key an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
 	Timeout       time.Duration `help:"Maximum duration of a Git request or a repack, up to 1h." default:"10m" advanced:""`
 }
 
+// Limits returns the limits for gitdir.NewCache.
+func (c *Config) Limits() gitdir.Limits { return gitdir.Limits{Disk: c.CacheSize, Memory: c.MaxMemory} }
+
 // Validate reports invalid settings.
 func (c *Config) Validate() error {
-	minCache := c.MaxRepoSize + c.MaxPackSize + gitdir.ScratchSize(max(c.MaxRepoSize, c.MaxPackSize))
+	// A community's half of the cache must fit the largest push and its repack.
+	minCache := 2 * (c.MaxRepoSize + c.MaxPackSize + gitdir.ScratchSize(c.MaxRepoSize) + gitdir.ScratchSize(c.MaxPackSize))
 	switch {
 	case c.MaxRepoSize > 4<<30: // a repacked repository must fit in one object
 		return errors.New("git.max-repo-size must be at most 4GiB")
@@ -132,15 +138,22 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	if !s.installed {
 		return fault.New(fault.Unsupported, "git is not installed on this relay")
 	}
-	repo, err := s.authorize(r)
+	caller := httpauth.CallerFrom(r.Context())
+	pubkey, err := s.authenticate(r, caller)
 	if err != nil {
 		return err
 	}
-	release, err := s.slots.acquire(r.Context(), repo.User)
+	// A snapshot can take megabytes, so waiting requests must not hold one.
+	user := catalog.User{Community: caller.Community, PubKey: pubkey}
+	release, err := s.slots.acquire(r.Context(), user)
 	if err != nil {
 		return err
 	}
 	defer release()
+	repo, err := s.authorize(r, caller, user)
+	if err != nil {
+		return err
+	}
 	return h(w, r, repo)
 }
 

@@ -12,7 +12,8 @@ import (
 // slotTimeout is how long a request waits for a slot. Git does not retry rejected requests.
 const slotTimeout = 30 * time.Second
 
-// slots is a semaphore of which a community may hold half and a key an eighth.
+// slots is a semaphore of which a key may hold an eighth, and a community half of what the other
+// communities leave.
 type slots struct {
 	size int
 
@@ -44,7 +45,7 @@ func (s *slots) acquire(ctx context.Context, u catalog.User) (release func(), er
 func (s *slots) tryAcquire(u catalog.User) (freed <-chan struct{}, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.held[nil] >= s.size || s.held[u.Community] >= s.size/2 || s.held[u] >= s.size/8 {
+	if free := s.size - s.held[nil]; s.held[u.Community] >= free || s.held[u] >= s.size/8 {
 		return s.freed, false
 	}
 	s.addLocked(u, 1)

@@ -2,6 +2,7 @@ package git
 
 import (
 	"bytes"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,23 +21,23 @@ func TestSlots_LimitKeysAndCommunities(t *testing.T) {
 			_, err := s.acquire(t.Context(), catalog.User{Community: community, PubKey: nostr.PubKey{key}})
 			return err
 		}
-		for community := range tenant.ID(2) {
-			for key := range byte(4) {
-				require.NoError(t, acquire(community, key))
-				require.Error(t, acquire(community, key))
+		// Each community gets half of what the others leave.
+		for community, share := range []byte{4, 2, 1, 1, 0} {
+			for key := range share {
+				require.NoError(t, acquire(tenant.ID(community), key))
+				require.Error(t, acquire(tenant.ID(community), key))
 			}
-			require.Error(t, acquire(community, 4))
+			require.Error(t, acquire(tenant.ID(community), share))
 		}
-		require.Error(t, acquire(2, 0))
 		time.AfterFunc(time.Second, func() { s.release(catalog.User{}) })
-		require.NoError(t, acquire(2, 0))
+		require.NoError(t, acquire(4, 0))
 	})
 }
 
 func TestKeepAlive_WritesEmptyPackets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		stop := keepAlive(&out)
+		stop := keepAlive(t.Context(), slog.New(slog.DiscardHandler), &out)
 		<-time.After(25 * time.Second)
 		stop()
 		require.Equal(t, "0005\x010005\x01", out.String())

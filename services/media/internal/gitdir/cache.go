@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
@@ -25,8 +28,19 @@ const (
 	entryOverhead = 32 << 10
 )
 
+var errCacheFull = fault.Wrap(fault.Overloaded, "",
+	errors.New("git cache is full for this community; consider raising --media.git.cache-size"))
+
 // extensions are those of the two files that make up a pack.
 var extensions = []string{".pack", ".idx"}
+
+// Limits bounds the resources of a Cache and its Dirs, in bytes.
+type Limits struct {
+	// Disk covers packs and temporary files. A community may use half.
+	Disk int64
+	// Memory covers all git processes together. Only Linux enforces it.
+	Memory int64
+}
 
 // Cache is an LRU cache of packs on disk. Its size limit also covers the temporary files of open
 // Dirs. It is safe for concurrent use.
@@ -35,30 +49,34 @@ type Cache struct {
 	lock    *datadir.Dir
 	path    string
 	size    int64
+	log     *slog.Logger
+	memory  *watchdog
 	loading sync.WaitGroup
 	ctx     context.Context //nolint:containedctx // downloads outlive the requests that start them
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
 	used    int64
+	usedBy  map[tenant.ID]int64
 	entries map[string]*entry // by object key
 	idle    list.List         // unpinned entries, least recently used first
 }
 
 type entry struct {
-	pack   catalog.Pack
-	path   string        // without an extension
-	loaded chan struct{} // closed when the files or err are ready
-	err    error
+	community tenant.ID
+	pack      catalog.Pack
+	path      string        // without an extension
+	loaded    chan struct{} // closed when the files or err are ready
+	err       error
 
 	pins      int
 	element   *list.Element // in Cache.idle, if pins is zero
 	idleSince time.Time
 }
 
-// NewCache returns an empty cache of up to size bytes. Processes may share root: each locks the
-// first free subdirectory and removes what a previous process left there.
-func NewCache(root string, size int64, source *catalog.Catalog) (*Cache, error) {
+// NewCache returns an empty cache. Processes may share root: each locks the first free subdirectory
+// and removes what a previous process left there.
+func NewCache(root string, limits Limits, source *catalog.Catalog, log *slog.Logger) (*Cache, error) {
 	for i := 0; ; i++ {
 		lock, err := datadir.Open(filepath.Join(root, strconv.Itoa(i)))
 		if errors.As(err, new(*datadir.LockedError)) {
@@ -66,7 +84,10 @@ func NewCache(root string, size int64, source *catalog.Catalog) (*Cache, error) 
 		} else if err != nil {
 			return nil, err
 		}
-		c := &Cache{catalog: source, lock: lock, path: lock.Path("files"), size: size, entries: map[string]*entry{}}
+		c := &Cache{
+			catalog: source, lock: lock, path: lock.Path("files"), size: limits.Disk, log: log,
+			memory: newWatchdog(limits.Memory, log), usedBy: map[tenant.ID]int64{}, entries: map[string]*entry{},
+		}
 		_ = os.RemoveAll(c.path) // the git processes of a killed replica may still be writing
 		if err := os.MkdirAll(c.path, 0o700); err != nil {
 			return nil, errors.Join(err, lock.Close())
@@ -103,7 +124,7 @@ func (c *Cache) Expire(since time.Time) {
 
 // pin returns p's entry, which stays cached until unpin is called. On a miss, it calls load in the
 // background to create the files.
-func (c *Cache) pin(p catalog.Pack, load func(*entry) error) (*entry, error) {
+func (c *Cache) pin(community tenant.ID, p catalog.Pack, load func(*entry) error) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[p.Key]; e != nil {
@@ -112,13 +133,15 @@ func (c *Cache) pin(p catalog.Pack, load func(*entry) error) (*entry, error) {
 		}
 		return e, nil
 	}
-	if err := c.reserveLocked(p.Size + entryOverhead); err != nil {
+	if err := c.reserveLocked(community, p.Size+entryOverhead); err != nil {
 		return nil, err
 	}
-	e := &entry{pack: p, path: filepath.Join(c.path, "pack-"+rand.Text()), loaded: make(chan struct{}), pins: 2}
+	e := &entry{
+		community: community, pack: p, path: filepath.Join(c.path, "pack-"+rand.Text()), loaded: make(chan struct{}), pins: 2,
+	}
 	c.entries[p.Key] = e
 	c.loading.Go(func() {
-		if err := load(e); err != nil {
+		if err := panics.Catch(c.ctx, c.log, func() error { return load(e) }); err != nil {
 			e.err = fault.Wrap(fault.Overloaded, "", fmt.Errorf("load pack %s: %w", p.Key, err))
 		}
 		c.unpin(e)
@@ -153,30 +176,47 @@ func (c *Cache) download(e *entry) error {
 	return errors.Join(c.catalog.ReadPack(ctx, e.pack, pack, index), pack.Close(), index.Close())
 }
 
-func (c *Cache) reserve(n int64) error {
+func (c *Cache) reserve(community tenant.ID, n int64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.reserveLocked(n)
+	return c.reserveLocked(community, n)
 }
 
-func (c *Cache) release(n int64) {
+func (c *Cache) release(community tenant.ID, n int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.used -= n
+	c.addLocked(community, -n)
 }
 
-func (c *Cache) reserveLocked(n int64) error {
+func (c *Cache) addLocked(community tenant.ID, n int64) {
+	c.used += n
+	if c.usedBy[community] += n; c.usedBy[community] == 0 {
+		delete(c.usedBy, community)
+	}
+}
+
+func (c *Cache) reserveLocked(community tenant.ID, n int64) error {
 	if c.ctx.Err() != nil {
 		return fault.New(fault.Overloaded, "")
+	}
+	// A community that has reached its share evicts only its own packs.
+	for next := c.idle.Front(); c.usedBy[community]+n > c.size/2; {
+		if next == nil {
+			return errCacheFull
+		}
+		e := next.Value.(*entry)
+		if next = next.Next(); e.community == community {
+			c.evictLocked(e)
+		}
 	}
 	for c.used+n > c.size {
 		e := c.oldestLocked()
 		if e == nil {
-			return fault.Wrap(fault.Overloaded, "", errors.New("git cache is full; consider raising --media.git.cache-size"))
+			return errCacheFull
 		}
 		c.evictLocked(e)
 	}
-	c.used += n
+	c.addLocked(community, n)
 	return nil
 }
 
@@ -190,7 +230,7 @@ func (c *Cache) oldestLocked() *entry {
 func (c *Cache) evictLocked(e *entry) {
 	c.idle.Remove(e.element)
 	delete(c.entries, e.pack.Key)
-	c.used -= e.pack.Size + entryOverhead
+	c.addLocked(e.community, -e.pack.Size-entryOverhead)
 	for _, ext := range extensions {
 		_ = os.Remove(e.path + ext) // absent after a failed download
 	}

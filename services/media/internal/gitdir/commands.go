@@ -2,6 +2,7 @@ package gitdir
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,7 @@ func (d *Dir) run(ctx context.Context, c command) (string, error) {
 	// -f. Setting -d can fail on macOS, or if the limit is already lower.
 	script := fmt.Sprintf(`ulimit -d %d 2>/dev/null; `, (baseMemory+d.size)>>10)
 	if c.maxFileSize > 0 {
-		if err := d.cache.reserve(c.maxFileSize); err != nil {
+		if err := d.cache.reserve(d.community, c.maxFileSize); err != nil {
 			return "", err
 		}
 		d.reserved += c.maxFileSize
@@ -107,16 +108,23 @@ func (d *Dir) run(ctx context.Context, c command) (string, error) {
 	}
 	args := append([]string{"-c", script + `exec git "$@"`, "sh"}, c.args...)
 	var stderr truncatingBuffer
+	ctx, kill := context.WithCancelCause(ctx)
+	defer kill(nil)
 	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = d.path, c.stdin, c.stdout, &stderr
-	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...) //nolint:forbidigo // git needs the PATH
+	//nolint:forbidigo // git needs the PATH
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...)
 	// Cancellation must also stop git's children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err := cmd.Run()
+	err := cmd.Start()
+	if err == nil {
+		defer d.cache.memory.watch(ctx, cmd.Process.Pid, processGroup{d.community, kill})()
+		err = cmd.Wait()
+	}
 	diagnostics := strings.ReplaceAll(string(stderr), d.path, "")
 	if err != nil {
-		err = fmt.Errorf("git %s: %w: %s", strings.Join(c.args, " "), err, diagnostics)
+		err = fmt.Errorf("git %s: %w: %s", strings.Join(c.args, " "), cmp.Or(context.Cause(ctx), err), diagnostics)
 	}
 	return diagnostics, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -50,11 +51,12 @@ const config = `
 
 // Dir is a temporary bare repository. It is not safe for concurrent use.
 type Dir struct {
-	cache    *Cache
-	path     string
-	size     int64    // of the snapshot's packs, in bytes
-	pinned   []*entry // may hold nils after a failure
-	reserved int64
+	cache     *Cache
+	community tenant.ID
+	path      string
+	size      int64    // of the snapshot's packs, in bytes
+	pinned    []*entry // may hold nils after a failure
+	reserved  int64
 }
 
 // Open creates a repository with the contents of s. The caller must close it. Open returns
@@ -64,7 +66,7 @@ func (c *Cache) Open(ctx context.Context, s catalog.Snapshot) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Dir{cache: c, path: path, size: s.Size(), pinned: make([]*entry, len(s.Packs))}
+	d := &Dir{cache: c, community: s.Community, path: path, size: s.Size(), pinned: make([]*entry, len(s.Packs))}
 	if err := d.populate(ctx, s); err != nil {
 		d.Close()
 		return nil, err
@@ -89,7 +91,9 @@ func (d *Dir) populate(ctx context.Context, s catalog.Snapshot) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelDownloads)
 	for i, p := range s.Packs {
-		group.Go(func() error { return d.addPack(ctx, i, p) })
+		group.Go(func() error {
+			return panics.Catch(ctx, d.cache.log, func() error { return d.addPack(ctx, i, p) })
+		})
 	}
 	return group.Wait()
 }
@@ -98,7 +102,7 @@ func (d *Dir) addPack(ctx context.Context, i int, p catalog.Pack) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	e, err := d.cache.pin(p, d.cache.download)
+	e, err := d.cache.pin(d.community, p, d.cache.download)
 	if err != nil {
 		return err
 	}
@@ -119,7 +123,7 @@ func (d *Dir) packPath(name string) string { return filepath.Join(d.path, "objec
 // Close deletes the repository.
 func (d *Dir) Close() {
 	_ = os.RemoveAll(d.path) // a restart removes any remains
-	d.cache.release(d.reserved)
+	d.cache.release(d.community, d.reserved)
 	for _, e := range d.pinned {
 		if e != nil {
 			d.cache.unpin(e)
@@ -127,8 +131,9 @@ func (d *Dir) Close() {
 	}
 }
 
-// StorePacks writes the packs that git has created in d to the object store and the cache.
-func (d *Dir) StorePacks(ctx context.Context, community tenant.ID) (packs []catalog.Pack, err error) {
+// StorePacks writes the packs that git has created since the last call to the object store and the
+// cache.
+func (d *Dir) StorePacks(ctx context.Context) (packs []catalog.Pack, err error) {
 	files, err := os.ReadDir(d.packPath(""))
 	if err != nil {
 		return nil, err
@@ -138,13 +143,19 @@ func (d *Dir) StorePacks(ctx context.Context, community tenant.ID) (packs []cata
 		if !isIndex || strings.HasPrefix(name, cachedPrefix) {
 			continue
 		}
-		p, err := d.storePack(ctx, community, d.packPath(name))
+		path := d.packPath(cachedPrefix + name)
+		for _, ext := range extensions {
+			if err := os.Rename(d.packPath(name)+ext, path+ext); err != nil {
+				return nil, err
+			}
+		}
+		p, err := d.storePack(ctx, path)
 		if err != nil {
 			return nil, err
 		}
 		packs = append(packs, p)
 		// If the pack cannot be cached, the next operation downloads it.
-		if e, err := d.cache.pin(p, func(e *entry) error { return link(d.packPath(name), e.path) }); err == nil {
+		if e, err := d.cache.pin(d.community, p, func(e *entry) error { return link(path, e.path) }); err == nil {
 			<-e.loaded
 			d.cache.unpin(e)
 		}
@@ -152,7 +163,7 @@ func (d *Dir) StorePacks(ctx context.Context, community tenant.ID) (packs []cata
 	return packs, nil
 }
 
-func (d *Dir) storePack(ctx context.Context, community tenant.ID, path string) (catalog.Pack, error) {
+func (d *Dir) storePack(ctx context.Context, path string) (catalog.Pack, error) {
 	var parts concatenation
 	for i, ext := range extensions {
 		file, err := os.Open(path + ext) //nolint:gosec // git chose the name
@@ -167,7 +178,7 @@ func (d *Dir) storePack(ctx context.Context, community tenant.ID, path string) (
 		parts[i] = io.NewSectionReader(file, 0, info.Size())
 	}
 	data := io.NewSectionReader(parts, 0, parts[0].Size()+parts[1].Size())
-	return d.cache.catalog.WritePack(ctx, community, data, parts[0].Size())
+	return d.cache.catalog.WritePack(ctx, d.community, data, parts[0].Size())
 }
 
 // concatenation is like io.MultiReader, but can be read again when an upload is retried.
@@ -184,24 +195,25 @@ func (c concatenation) ReadAt(p []byte, offset int64) (int, error) {
 
 // TempFile is an unnamed file that counts against the cache's size.
 type TempFile struct {
-	cache *Cache
-	file  *os.File
-	size  int64
+	cache     *Cache
+	community tenant.ID
+	file      *os.File
+	size      int64
 }
 
 // NewTempFile creates an empty file. The caller must close it.
-func (c *Cache) NewTempFile() (*TempFile, error) {
+func (c *Cache) NewTempFile(community tenant.ID) (*TempFile, error) {
 	file, err := os.CreateTemp(c.path, "temp-")
 	if err != nil {
 		return nil, err
 	}
 	_ = os.Remove(file.Name()) // a restart removes any remains
-	return &TempFile{cache: c, file: file}, nil
+	return &TempFile{cache: c, community: community, file: file}, nil
 }
 
 // Write appends p. It returns fault.Overloaded if the cache is full.
 func (f *TempFile) Write(p []byte) (int, error) {
-	if err := f.cache.reserve(int64(len(p))); err != nil {
+	if err := f.cache.reserve(f.community, int64(len(p))); err != nil {
 		return 0, err
 	}
 	f.size += int64(len(p))
@@ -214,5 +226,5 @@ func (f *TempFile) Reader() *io.SectionReader { return io.NewSectionReader(f.fil
 // Close deletes the file.
 func (f *TempFile) Close() {
 	f.file.Close()
-	f.cache.release(f.size)
+	f.cache.release(f.community, f.size)
 }

@@ -1,0 +1,109 @@
+package repos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Uses primary keys only.
+	sqlAccess = `
+SELECT coalesce(ch.h, ''), coalesce(m.role, ''), r.owner = $3,
+    EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $3 AND role <> 'member'),
+    EXISTS (SELECT FROM ingest.channel_members
+        WHERE community_id = $1 AND channel_id = r.channel_id AND pubkey = r.owner AND role <> 'guest')
+    AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = r.owner)
+FROM media.repositories r
+LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = r.channel_id
+LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = r.channel_id AND m.pubkey = $3
+WHERE r.community_id = $1 AND r.name = $2`
+
+	// The CASE is postgres.TagKey for valid names. Index: repositories_owner.
+	sqlNameAt = `
+SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND orphaned_at IS NULL
+    AND $3 = CASE WHEN name ~ '^[0-9a-f]{64}$' THEN ingest.tag_key(decode(name, 'hex'))
+        ELSE convert_to(name, 'UTF8') END`
+
+	// Index: repositories_pkey.
+	sqlOrphan = `
+UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`
+)
+
+var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
+
+// access is the actor's relationship to an existing repository.
+type access struct {
+	channel               string       // empty if the channel was deleted
+	role                  gitrepo.Role // in that channel
+	owner, communityAdmin bool
+	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
+}
+
+func readAccess(ctx context.Context, tx *txn.Tx, name string) (a access, err error) {
+	err = tx.Conn.QueryRow(ctx, sqlAccess, tx.Community, name, tx.Actor[:]).
+		Scan(&a.channel, &a.role, &a.owner, &a.communityAdmin, &a.ownerActive)
+	return a, err
+}
+
+// hasRole reports whether the actor has the role in the channel or is a community admin.
+func (a access) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
+
+// authorize checks an announcement that updates the repository.
+func (a access) authorize(next gitrepo.Announcement) policy.Verdict {
+	switch {
+	case a.owner:
+		if !a.hasRole(gitrepo.Member) {
+			return formerMember
+		}
+	case !next.Adopt:
+		return policy.Restricted("another user has a repository with this name")
+	case !a.hasRole(gitrepo.Admin):
+		return policy.Restricted("only an admin of its channel or of the community can adopt a repository")
+	case a.ownerActive:
+		return policy.Restricted("the repository's owner is still a member of its channel")
+	}
+	// Otherwise, a community admin could read a private channel's code.
+	if a.channel != "" && a.channel != next.Channel && !a.role.AtLeast(gitrepo.Member) {
+		return policy.Restricted("only a member of its channel can move a repository")
+	}
+	return policy.Verdict{}
+}
+
+// orphan ends access to the repositories whose announcements are being deleted. The media service
+// deletes their contents later.
+func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.Verdict, error) {
+	var names []string
+	for _, at := range targets {
+		if at.Kind != nostr.KindGitRepository {
+			continue
+		}
+		var name string
+		err := tx.Conn.QueryRow(ctx, sqlNameAt, tx.Community, at.Author[:], at.D).Scan(&name)
+		if errors.Is(err, pgx.ErrNoRows) {
+			continue // hosted elsewhere
+		} else if err != nil {
+			return policy.Verdict{}, fmt.Errorf("find repository: %w", err)
+		}
+		a, err := readAccess(ctx, tx, name)
+		if err != nil {
+			return policy.Verdict{}, fmt.Errorf("read repository: %w", err)
+		}
+		if !a.hasRole(gitrepo.Member) {
+			return formerMember, nil
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return policy.Verdict{}, nil
+	}
+	return policy.Verdict{}, tx.Exec(ctx, "delete repositories", sqlOrphan, tx.Community, names)
+}
