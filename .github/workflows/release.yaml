@@ -18,9 +18,12 @@ jobs:
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v6
-        with: {go-version-file: go.work, cache: false}
+        # go.work has only the minimum version, which lacks later security fixes.
+        with: {go-version: "1.26", check-latest: true, cache: false}
       - uses: actions/setup-node@v5
         with: {node-version: 22}
+      # GoReleaser's hook would run the npm packages with the token in their environment.
+      - run: make web
       - name: Draft the release
         uses: goreleaser/goreleaser-action@v6
         with: {version: v2.11.2, args: release --clean}

@@ -2,7 +2,8 @@
 # NOT FOR PRODUCTION.
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
-#   apiary client ping
+#
+# Then open http://localhost:3000.
 x-common: &common
   APIARY_NATS_URL: nats://nats:4222
   # The keys in this file are public. Create your own with "apiary auth keygen".
@@ -17,6 +18,9 @@ x-common: &common
     workflow:f0921604641efe1092f18df4e91f6785566ac9b55c8319f0c08ae045ea538f44
 
 x-service: &service
+  # These images are not published. Do not pull their names from Docker Hub.
+  pull_policy: build
+  stop_grace_period: 35s
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
@@ -48,6 +52,7 @@ services:
   migrate:
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: apiary}}
     image: apiary/apiary:dev
+    pull_policy: build
     command: [migrate, up]
     environment: {DATABASE_URL: "postgres://apiary:trial@postgres:5432/apiary?sslmode=disable"}
     depends_on: {postgres: {condition: service_healthy}}
@@ -115,6 +120,7 @@ services:
 
   community:
     image: apiary/apiary:dev
+    pull_policy: never
     command: [community, create, --if-missing, --access, open, --ingest, "ingest:7401", localhost]
     environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on: {ingest: {condition: service_healthy}}

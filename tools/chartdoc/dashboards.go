@@ -25,7 +25,7 @@ type panel struct {
 	Expr        string // PromQL
 	Rate        string // name of a counter
 	Quantiles   string // name of a histogram
-	By          string // label that names each series
+	By          string // labels that name each series, separated by ", "
 	Unit        string // Grafana unit ID
 	Stat        bool   // show the current value instead of a chart
 }
@@ -93,7 +93,7 @@ func (p *panel) targets() (targets []object, unit string) {
 	expand := strings.NewReplacer("{}", `{relay="$relay"}`, "[]", "[$__rate_interval]", " by () ", "")
 	add := func(legend, expr string) {
 		if p.By != "" {
-			legend = "{{" + p.By + "}}"
+			legend = "{{" + strings.ReplaceAll(p.By, ", ", "}} {{") + "}}"
 		}
 		targets = append(targets, object{
 			"refId": string(rune('A' + len(targets))), "legendFormat": legend, "expr": expand.Replace(expr),

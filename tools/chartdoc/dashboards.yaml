@@ -23,6 +23,19 @@ overview:
     - {title: CPU cores, rate: process_cpu_seconds_total, by: job, unit: short}
     - {title: Memory of the largest replica, expr: "max by (job) (process_resident_memory_bytes{})", by: job, unit: bytes}
     - {title: Replicas by version, expr: "count by (service_version) (target_info{})", by: service_version}
+    - {title: Per-IP limit rejections, rate: apiary_gateway_ip_rejections_total, by: instance}
+    - title: Quota rejections
+      help: The ten highest rates. Empty unless a community has a connection or rate quota.
+      expr: "topk(10, sum by (host, quota) (rate(apiary_gateway_quota_rejections_total{}[])))"
+      by: host, quota
+      unit: ops
+    - title: Quota usage
+      help: The ten fullest quotas. Empty unless a community has a connection or rate quota.
+      expr: >-
+        topk(10, sum by (host, quota) (rate(apiary_gateway_quota_admitted_total{}[]) or apiary_gateway_quota_connections{})
+        / max by (host, quota) (apiary_gateway_quota_limit{}))
+      by: host, quota
+      unit: percentunit
 writes:
   title: Write path
   panels:
@@ -86,3 +99,9 @@ background:
     - {title: Media requests, rate: apiary_media_request_duration_seconds_count, by: status}
     - {title: Media uploaded, rate: apiary_media_received_bytes_total, unit: Bps}
     - {title: Media downloaded, rate: apiary_media_sent_bytes_total, unit: Bps}
+    - title: Git operations
+      help: Some rejections are normal, because git sends its first request without credentials.
+      rate: apiary_media_git_duration_seconds_count
+      by: operation, result
+    - {title: Git operations (p99), quantiles: apiary_media_git_duration_seconds, by: operation}
+    - {title: Git cache size, expr: "apiary_media_git_cache_bytes{}", by: instance, unit: bytes}

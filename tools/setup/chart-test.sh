@@ -35,6 +35,7 @@ for values in "$chart"/ci/*-values.yaml; do
 done
 
 conforms "load generator" deploy/k8s/loadgen-job.yaml
+conforms "NATS policy" "$chart/examples/nats-policy.yaml"
 
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$chart"/examples/*-values.yaml; do

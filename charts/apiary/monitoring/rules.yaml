@@ -190,6 +190,21 @@ groups:
         annotations:
           summary: "Gateways are rejecting connections because they are full."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconnectionlimitreached
+      # Limits exist to absorb bursts, so only sustained rejections need attention.
+      - alert: ApiaryIPLimitReached
+        expr: sum by (relay) (rate(apiary_gateway_ip_rejections_total{relay!=""}[5m])) > 0.1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Gateways keep rejecting clients that exceed a per-IP limit."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryiplimitreached
+      - alert: ApiaryQuotaReached
+        expr: sum by (relay, host, quota) (rate(apiary_gateway_quota_rejections_total{relay!=""}[5m])) > 0.1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.host }} keeps exceeding its {{ $labels.quota }} quota."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryquotareached
       - alert: ApiaryAuditLogCorrupt
         expr: max by (relay) (apiary_audit_corrupt_logs{relay!=""}) > 0
         labels: {severity: critical}
@@ -211,6 +226,14 @@ groups:
         annotations:
           summary: "More than 5% of media requests fail."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarymediaerrors
+      # A ratio would hide one broken repository among the healthy ones.
+      - alert: ApiaryGitErrors
+        expr: sum by (relay, operation) (increase(apiary_media_git_duration_seconds_count{relay!="", result="failed"}[1h])) > 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Git {{ $labels.operation }} operations keep failing."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarygiterrors
       - alert: ApiaryWorkflowBacklog
         expr: max by (relay) (apiary_workflow_unfinished_runs{relay!="", status="pending"}) > 100
         for: 15m

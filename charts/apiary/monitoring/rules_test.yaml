@@ -159,6 +159,32 @@ tests:
           - {labels: '{alertname="ApiaryConnectionLimitReached"}', value: 1}
           - {labels: '{alertname="ApiaryMediaErrors"}', value: 1}
           - {labels: '{alertname="ApiaryWorkflowBacklog"}', value: 1}
+  - name: rejections for ten minutes, and later for an hour
+    interval: 1m
+    input_series:
+      - {series: 'apiary_gateway_ip_rejections_total{relay="r"}', values: &rejections 0+600x10 6000x49 6060+60x59}
+      - {series: 'apiary_gateway_quota_rejections_total{relay="r", host="a", quota="event-rate"}', values: *rejections}
+      - {series: 'apiary_gateway_quota_rejections_total{relay="r", host="b", quota="event-rate"}', values: 0+1x120}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: []
+      - expr: count by (alertname, host, quota) (ALERTS{alertstate="firing"})
+        eval_time: 100m
+        exp_samples:
+          - {labels: '{alertname="ApiaryIPLimitReached"}', value: 1}
+          - {labels: '{alertname="ApiaryQuotaReached", host="a", quota="event-rate"}', value: 1}
+  - name: repeated Git failures, a single failure and rejections
+    interval: 1m
+    input_series:
+      - {series: 'apiary_media_git_duration_seconds_count{relay="r", operation="push", result="failed"}', values: _x10 1+1x20}
+      - {series: 'apiary_media_git_duration_seconds_count{relay="r", operation="fetch", result="failed"}', values: 1x10 2x20}
+      - {series: 'apiary_media_git_duration_seconds_count{relay="r", operation="advertise", result="rejected"}', values: 0+60x30}
+    promql_expr_test:
+      - expr: count by (alertname, operation) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ApiaryGitErrors", operation="push"}', value: 1}
   - name: unfinished deletion
     interval: 1m
     input_series:

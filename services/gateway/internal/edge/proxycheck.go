@@ -27,7 +27,7 @@ var proxyMistakes = [...]struct {
 		return !trusted && r.Header.Get("X-Forwarded-For") != ""
 	},
 	"sends X-Forwarded-For but is not trusted, so its clients share one rate limit",
-	"If that is your proxy, add it to --gateway.trusted-proxies.",
+	"If that is your HTTP proxy, add it to --gateway.trusted-proxies.",
 }, {
 	func(r *http.Request, trusted, _ bool) bool { // ignores the proxy's own health checks
 		return trusted && r.Header.Get("X-Forwarded-For") == "" && r.Header.Get("Sec-Websocket-Key") != ""
@@ -51,8 +51,8 @@ var proxyMistakes = [...]struct {
 		original := r.Header.Get("X-Forwarded-Host")
 		return !trustHost && original != "" && original != r.Host
 	},
-	"rewrites the Host header, which selects the community",
-	"Make the proxy preserve Host, or set --gateway.trust-forwarded-host.",
+	"rewrites the Host header, which selects the community, or forwards a client's X-Forwarded-Host",
+	"Make the proxy preserve Host and overwrite X-Forwarded-Host.",
 }}
 
 // proxyLog holds the latest occurrence of each entry in proxyMistakes.

@@ -19,3 +19,14 @@ func TestInspectProxy_WarnsOnceAboutUntrustedProxy(t *testing.T) {
 		require.Equal(t, want, strings.Count(out.String(), "--gateway.trusted-proxies"), peer)
 	}
 }
+
+// Any client can send X-Forwarded-Host through a proxy that does not overwrite it.
+func TestDiagnoseProxy_DoesNotRecommendTrustingForgedHost(t *testing.T) {
+	rt := &Router{Log: slog.New(slog.DiscardHandler)}
+	forged := http.Header{"X-Forwarded-Host": {"localhost"}}
+	rt.inspectProxy(&http.Request{RemoteAddr: "10.0.0.1:1", Host: "team.example", Header: forged})
+	found, err := rt.DiagnoseProxy(t.Context())
+	require.NoError(t, err)
+	require.Len(t, found, 1)
+	require.NotContains(t, found[0].GetRemedy(), "trust-forwarded-host")
+}

@@ -76,7 +76,7 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 		rl.Metrics.IPRejected(ctx)
 		rl.Conns.Release()
 		httpjson.Fail(w, err)
-		return metrics.OutcomeFull
+		return metrics.OutcomeIPLimit
 	}
 	socket, err := rl.Upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
 	if err != nil {

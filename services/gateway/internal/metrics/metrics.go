@@ -59,6 +59,7 @@ var seconds = metric.WithExplicitBucketBoundaries(
 const (
 	OutcomeAccepted       = "accepted"
 	OutcomeFull           = "connection_limit"
+	OutcomeIPLimit        = "ip_limit"
 	OutcomeDraining       = "draining"
 	OutcomeUnknownHost    = "unknown_host"
 	OutcomeUnavailable    = "unavailable"
@@ -87,7 +88,7 @@ var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
 	OutcomeRestart, OutcomeQueueFull, OutcomeBufferFull, OutcomeNodeLost, OutcomeBusUnavailable, OutcomeOverloaded,
-	OutcomeRebalanced, OutcomePositionLost, OutcomeBlocked, OutcomeInvalid, OutcomePanic,
+	OutcomeRebalanced, OutcomePositionLost, OutcomeBlocked, OutcomeInvalid, OutcomePanic, OutcomeIPLimit,
 }
 
 // New registers the gateway's instruments with m.
@@ -155,6 +156,7 @@ func set(kv ...attribute.KeyValue) metric.AddOption {
 func (x *Metrics) Init(ctx context.Context) {
 	x.connections.Add(ctx, 0)
 	x.subs.Add(ctx, 0)
+	x.ipRejections.Add(ctx, 0)
 	x.lagged.Add(ctx, 0, x.outcomes[OutcomePositionLost])
 }
 

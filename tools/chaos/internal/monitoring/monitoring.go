@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,7 +64,11 @@ func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
 		return fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
 	}
 	defer func() { _, _ = output(context.WithoutCancel(ctx), "umount", "--lazy", t.disk) }()
-	cfg.HA, cfg.Environment = true, []string{"APIARY_AUDIT_VERIFY_INTERVAL=20s"}
+	cfg.HA, cfg.Environment = true, []string{
+		"APIARY_AUDIT_VERIFY_INTERVAL=20s",
+		// Unlimited quotas have no metrics.
+		"APIARY_GATEWAY_COMMUNITY_CONNECTIONS=10000", "APIARY_GATEWAY_COMMUNITY_EVENT_RATE=10000",
+	}
 	if t.Cluster, err = local.Start(ctx, cfg); err != nil {
 		return err
 	}
@@ -183,8 +188,12 @@ func (t *test) startLoad(ctx context.Context) (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() { _, _ = mixedload.Run(ctx, ctx.Done(), "localhost", address) })
 	running.Go(func() {
+		anonymous := client.NewHTTP(client.Config{URL: "ws://localhost", Addr: address})
+		defer anonymous.Close()
 		for lifecycle.Sleep(ctx, time.Second/2) {
 			_ = chat(ctx, address)
+			// A rejected request is enough to produce the Git metrics.
+			_ = anonymous.Call(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
 		}
 	})
 	return func() {
