@@ -15,6 +15,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -27,6 +28,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
@@ -36,8 +38,11 @@ import (
 )
 
 const (
-	// maxReaders limits the bodies being read concurrently.
+	// maxReaders limits the bodies being read plus the large ones waiting for a request slot.
 	maxReaders = 256
+	// smallBody is the size up to which the server's connection limit bounds memory well enough, as it
+	// does for headers.
+	smallBody = 32 << 10
 	// preemptGrace is how long a preempted request may take to write its response.
 	preemptGrace = time.Second
 	// readTimeout is how long a client may take to send a body.
@@ -90,17 +95,19 @@ type Authenticator struct {
 
 	tokens  TokenStore
 	timeout time.Duration
-	// Keys are free, so the pools are shared by community and IP address.
-	readers, slots *limit.Pool
+	// Keys are free, so these limits are shared by community and IP address. Clients control how long
+	// reads and writes take, so those can be preempted.
+	slots            *limit.FairSemaphore
+	readers, writers *limit.Pool
 }
 
 // New returns an Authenticator that processes up to maxRequests requests concurrently, each for up
-// to timeout. Neither limit applies while a body is being read, so slow senders cannot block
-// requests that are ready.
+// to timeout. Further requests wait in a fair queue for up to half of their timeout. Neither limit
+// applies while a body is being read or written, so slow clients cannot block other requests.
 func New(tokens TokenStore, maxRequests int, timeout time.Duration) *Authenticator {
 	return &Authenticator{
-		tokens: tokens, timeout: timeout,
-		readers: limit.NewPool(maxReaders), slots: limit.NewPool(maxRequests),
+		tokens: tokens, timeout: timeout, slots: limit.NewFairSemaphore(maxRequests, nil),
+		readers: limit.NewPool(maxReaders), writers: limit.NewPool(maxRequests),
 	}
 }
 
@@ -127,8 +134,8 @@ func (a *Authenticator) Require(
 }
 
 // Do authenticates r, whose context must carry a [Caller], and calls fn within the concurrency
-// limit and timeout. It writes no response. In addition to errors from the policy and fn, it
-// returns fault.AuthRequired for a bad or replayed token, fault.Invalid for an oversized or
+// limit and timeout. Neither Do nor fn writes a response. In addition to errors from the policy and
+// fn, it returns fault.AuthRequired for a bad or replayed token, fault.Invalid for an oversized or
 // unreadable body, and fault.Overloaded if a limit is reached or ingest is unavailable.
 func (a *Authenticator) Do(
 	w http.ResponseWriter, r *http.Request, p Policy, fn func(context.Context, *Request) error,
@@ -159,27 +166,56 @@ func (a *Authenticator) Do(
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
 	defer cancel()
-	abort := func() {
-		cancel()
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(preemptGrace)) // fn may be writing
+	if err := a.acquireSlot(ctx, req); err != nil {
+		return err
 	}
-	return withSlot(a.slots, req.Caller, abort, func() error {
-		req.Consume = sync.OnceValue(func() error {
-			if !signed {
-				return nil
-			}
-			return a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet)
-		})
-		if p.Authorize != nil {
-			if err := p.Authorize(ctx, req); err != nil {
-				return err
-			}
+	defer a.slots.Release(1)
+	req.Consume = sync.OnceValue(func() error {
+		if !signed {
+			return nil
 		}
-		if err := req.Consume(); err != nil {
+		return a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet)
+	})
+	if p.Authorize != nil {
+		if err := p.Authorize(ctx, req); err != nil {
 			return err
 		}
-		return fn(ctx, req)
-	})
+	}
+	if err := req.Consume(); err != nil {
+		return err
+	}
+	return fn(ctx, req)
+}
+
+func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) error {
+	// Under sustained overload, a request that started just before its deadline would be wasted work.
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout/2, fault.New(fault.Overloaded, ""))
+	defer cancel()
+	wait := func() error { return a.slots.Acquire(ctx, 1, req.Community, req.Network()) }
+	if len(req.Body) <= smallBody {
+		return wait()
+	}
+	return withSlot(a.readers, req.Caller, cancel, wait)
+}
+
+// Respond sends result as JSON with status 200. It limits the large responses that slow clients can
+// keep in memory, and returns fault.Overloaded at that limit. On error, it has written nothing.
+func (a *Authenticator) Respond(w http.ResponseWriter, r *http.Request, result any) (err error) {
+	body, ok := result.(json.RawMessage)
+	if !ok {
+		if body, err = json.Marshal(result); err != nil {
+			return fmt.Errorf("encode response: %w", err)
+		}
+	}
+	write := func() error {
+		httpjson.Write(w, http.StatusOK, body)
+		return nil
+	}
+	if len(body) <= smallBody {
+		return write()
+	}
+	abort := func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(preemptGrace)) }
+	return withSlot(a.writers, CallerFrom(r.Context()), abort, write)
 }
 
 // withSlot runs fn while holding a slot of pool. If a lighter user preempts it, abort is called and

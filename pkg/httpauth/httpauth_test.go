@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -113,20 +114,78 @@ func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
 	require.Equal(t, fault.Accepted, concurrent)
 }
 
-func TestDo_PreemptsRequestOfBusiestNetwork(t *testing.T) {
+func TestDo_QueuesRequestsFairly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, results := New(new(tokenCounter), 2, time.Minute), make(chan fault.Reason)
-		stall := Policy{Authorize: func(ctx context.Context, _ *Request) error {
-			<-ctx.Done()
-			return ctx.Err()
+		a, served := New(new(tokenCounter), 1, time.Minute), make(chan string)
+		report := Policy{Authorize: func(_ context.Context, req *Request) error {
+			served <- req.IP.String()
+			return nil
 		}}
+		for _, ip := range []string{"192.0.2.1", "192.0.2.1", "192.0.2.1", "192.0.2.2"} {
+			go authenticate(a, signedPost(t, ip, strings.NewReader(payload)), report)
+			synctest.Wait()
+		}
+		for _, ip := range []string{"192.0.2.1", "192.0.2.1", "192.0.2.2", "192.0.2.1"} {
+			require.Equal(t, ip, <-served)
+		}
+	})
+}
+
+func TestDo_LimitsQueueTimeAndLargeBodies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, start := New(new(tokenCounter), 1, time.Minute), time.Now()
+		results := make(chan string)
+		post := func(size int) {
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(strings.Repeat("x", size)))
+			go func() {
+				err := a.Do(httptest.NewRecorder(), r, Policy{Anonymous: true, MaxBody: size},
+					func(ctx context.Context, _ *Request) error {
+						<-ctx.Done()
+						return ctx.Err()
+					})
+				results <- fmt.Sprint(fault.ReasonOf(err), time.Since(start))
+			}()
+			synctest.Wait()
+		}
+		post(1) // takes the slot
+		post(smallBody)
+		for range maxReaders + 1 {
+			post(smallBody + 1)
+		}
+		require.Equal(t, fmt.Sprint(fault.Overloaded, time.Duration(0)), <-results)
+		for range maxReaders + 1 {
+			require.Equal(t, fmt.Sprint(fault.Overloaded, time.Minute/2), <-results)
+		}
+		require.Equal(t, fmt.Sprint(fault.Timeout, time.Minute), <-results)
+	})
+}
+
+// stalledWriter is a response that the client never reads.
+type stalledWriter struct {
+	http.ResponseWriter
+	conn net.Conn
+}
+
+func (w stalledWriter) Write(p []byte) (int, error) { return w.conn.Write(p) }
+
+func (w stalledWriter) SetWriteDeadline(t time.Time) error { return w.conn.SetWriteDeadline(t) }
+
+func TestRespond_PreemptsStalledResponseOfBusiestNetwork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, large := New(new(tokenCounter), 2, time.Minute), strings.Repeat("x", smallBody)
+		busy, other := signedPost(t, "192.0.2.1", nil), signedPost(t, "192.0.2.2", nil)
+		ended := make(chan error, 2)
 		for range 2 {
-			r := signedPost(t, "192.0.2.1", strings.NewReader(payload))
-			go func() { results <- authenticate(a, r, stall) }()
+			conn, peer := net.Pipe()
+			defer peer.Close()
+			go func() { ended <- a.Respond(stalledWriter{httptest.NewRecorder(), conn}, busy, large) }()
 		}
 		synctest.Wait()
-		require.Equal(t, fault.Accepted, authenticate(a, signedPost(t, "192.0.2.2", strings.NewReader(payload)), Policy{}))
-		require.Equal(t, fault.Overloaded, <-results)
-		require.Equal(t, fault.Timeout, <-results)
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(a.Respond(httptest.NewRecorder(), busy, large)))
+		require.NoError(t, a.Respond(httptest.NewRecorder(), busy, "small"))
+		require.NoError(t, a.Respond(httptest.NewRecorder(), other, large))
+		require.NoError(t, <-ended)
+		synctest.Wait()
+		require.Empty(t, ended)
 	})
 }

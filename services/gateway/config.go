@@ -41,7 +41,7 @@ type Config struct {
 	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
 	OperatorKeys        []string      `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
 	MaxQueries          int64         `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16"`
-	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Beyond that, those of the busiest community and IP address are rejected." default:"32"`
+	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32"`
 	HostCacheTTL        time.Duration `help:"Time to cache the community of a hostname, at most 5s." default:"5s" max:"5s" advanced:""`
 	RevalidateInterval  time.Duration `help:"Interval between access checks of open connections, which catch missed revocations. 0 disables them." default:"30s" min:"0" advanced:""`
 	SpreadSubscriptions int           `help:"Number of subscriptions to one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`

@@ -153,27 +153,24 @@ func (a *API) policy(maxBody int, authorize func(context.Context, request) error
 func (a *API) serve(
 	w http.ResponseWriter, r *http.Request, p httpauth.Policy, handle func(context.Context, request) (any, error),
 ) {
-	err := a.Auth.Do(w, r, p, func(ctx context.Context, req *httpauth.Request) error {
-		// Reply inside Do, so that its concurrency limit also bounds the responses in memory.
-		result, err := handle(ctx, a.newRequest(ctx, req))
-		if err == nil {
-			a.reply(w, r, result, nil)
-		}
+	var result any
+	err := a.Auth.Do(w, r, p, func(ctx context.Context, req *httpauth.Request) (err error) {
+		result, err = handle(ctx, a.newRequest(ctx, req))
 		return err
 	})
-	if err != nil {
-		a.fail(w, r, err)
-	}
+	a.reply(w, r, result, err)
 }
 
 // reply responds with result, or with err if it is not nil.
 func (a *API) reply(w http.ResponseWriter, r *http.Request, result any, err error) {
+	if err == nil {
+		err = a.Auth.Respond(w, r, result)
+	}
 	if err != nil {
 		a.fail(w, r, err)
 		return
 	}
 	a.Metrics.HTTPRequest(r.Context(), nil)
-	httpjson.Write(w, http.StatusOK, result)
 }
 
 func (a *API) fail(w http.ResponseWriter, r *http.Request, err error) {

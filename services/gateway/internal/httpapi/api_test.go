@@ -186,32 +186,13 @@ func TestCount_ReturnsCountAndHLL(t *testing.T) {
 	require.JSONEq(t, `{"error":"count filter requires narrower constraints"}`, response)
 }
 
-func TestAPI_LimitsBodySizeAndConcurrency(t *testing.T) {
+func TestAPI_LimitsBodySize(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) {
-		c.MaxHTTPRequests, c.MaxMessageSize = 1, 100
+		c.MaxMessageSize = 100
 	}))
 	status, response := gw.Post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
 	require.JSONEq(t, `{"error":"the body is too large (maximum 100 bytes)"}`, response)
-
-	entered, leave := make(chan struct{}), make(chan struct{})
-	gw.Search.WithLock(func() {
-		gw.Search.OnCount = func(*searchv1.CountRequest) (uint64, error) {
-			close(entered)
-			<-leave
-			return 1, nil
-		}
-	})
-	first := make(chan int, 1)
-	go func() {
-		status, _ := gw.Post("alice", "/count", `[{"kinds":[1]}]`)
-		first <- status
-	}()
-	gatewaytest.Receive(t, entered)
-	status, response = gw.Post("alice", "/count", `[{"kinds":[2]}]`)
-	close(leave)
-	require.Equal(t, http.StatusServiceUnavailable, status, response)
-	require.Equal(t, http.StatusOK, gatewaytest.Receive(t, first))
 }
 
 func TestAPI_SlowBodiesDoNotUseRequestSlots(t *testing.T) {
