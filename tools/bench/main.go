@@ -1,6 +1,6 @@
 // Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
-//	bench          signature verification, ingest, query and delivery performance
+//	bench          signature verification, ingest and query performance
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
 //	bench fanout   live delivery, compared with other servers and across cluster sizes
 //	bench memory   memory per idle connection
@@ -26,7 +26,6 @@ import (
 	"os/signal"
 	"syscall"
 	"text/tabwriter"
-	"time"
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/compare"
 	"github.com/apiary-relay/apiary/tools/bench/internal/search"
@@ -36,13 +35,12 @@ import (
 
 // options configures the default benchmark.
 type options struct {
-	binary      string
-	events      int
-	publishers  int
-	window      int
-	subscribers int
-	queries     int
-	idle        int
+	binary     string
+	events     int
+	publishers int
+	window     int
+	queries    int
+	idle       int
 }
 
 func (o *options) flags() *flag.FlagSet {
@@ -51,7 +49,6 @@ func (o *options) flags() *flag.FlagSet {
 	flags.IntVar(&o.events, "events", 100_000, "number of events to publish before querying")
 	flags.IntVar(&o.publishers, "publishers", 16, "number of publishing connections")
 	flags.IntVar(&o.window, "window", 64, "maximum unacknowledged events per publishing connection")
-	flags.IntVar(&o.subscribers, "subscribers", 1000, "number of subscribers in the large delivery run")
 	flags.IntVar(&o.queries, "queries", 300, "number of queries per filter type")
 	flags.IntVar(&o.idle, "idle", 5000, "number of idle connections for measuring memory")
 	return flags
@@ -115,10 +112,6 @@ type result struct {
 	VerifyPerS      float64 `json:"verify_per_s"`
 	VerifyBatchPerS float64 `json:"verify_batch_per_s"`
 	IngestPerS      float64 `json:"ingest_per_s"`
-	Deliver1P50     float64 `json:"deliver_1_p50_ms"`
-	Deliver1P99     float64 `json:"deliver_1_p99_ms"`
-	Deliver1000P50  float64 `json:"deliver_1000_p50_ms"`
-	Deliver1000P99  float64 `json:"deliver_1000_p99_ms"`
 	ReqP50          float64 `json:"req_p50_ms"`
 	ReqP99          float64 `json:"req_p99_ms"`
 	RSSPerConn      float64 `json:"rss_kb_per_conn"`
@@ -182,22 +175,6 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	for _, s := range queries {
 		row("  "+s.name, s.latencies.summary(), "%s", s.description)
 	}
-
-	fmt.Fprintln(os.Stderr, "bench: delivering")
-	one, err := measureDelivery(ctx, server, delivery{subscribers: 1, events: 500, interval: 20 * time.Millisecond})
-	if err != nil {
-		return fmt.Errorf("deliver to 1: %w", err)
-	}
-	res.Deliver1P50, res.Deliver1P99 = one.quantile(0.50), one.quantile(0.99)
-	row("publish to delivery, 1 subscriber", one.summary(), "50 events/s, including the durable commit")
-	many, err := measureDelivery(ctx, server,
-		delivery{subscribers: opts.subscribers, events: 100, interval: 100 * time.Millisecond})
-	if err != nil {
-		return fmt.Errorf("deliver to %d: %w", opts.subscribers, err)
-	}
-	res.Deliver1000P50, res.Deliver1000P99 = many.quantile(0.50), many.quantile(0.99)
-	row(fmt.Sprintf("publish to delivery, %d subscribers", opts.subscribers), many.summary(),
-		"10 events/s, %d deliveries/s", 10*opts.subscribers)
 
 	return finish(out, table, res)
 }
