@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -103,6 +107,9 @@ func (r *recorder) record(name string, latency time.Duration, err error) {
 			t.Throttled++
 		} else if err != nil {
 			t.Errors++
+			if isOverload(err) {
+				t.Overloaded++
+			}
 		}
 		// Including rejections or omitting timeouts would make an overloaded relay look fast.
 		if err == nil || errors.Is(err, errTimeout) || errors.Is(err, errIncomplete) {
@@ -132,6 +139,26 @@ func isThrottled(err error) bool {
 	return !ok || rejected.StatusCode == http.StatusTooManyRequests ||
 		strings.Contains(rejected.Message, "quota exceeded") || strings.Contains(rejected.Message, "too many new agents")
 }
+
+// isOverload reports whether err is a timeout, a dropped connection or load shedding.
+func isOverload(err error) bool {
+	var status int
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
+		if status = rejected.StatusCode; status == 0 {
+			return overloadMessage.MatchString(rejected.Message)
+		}
+	} else if response, ok := errors.AsType[*client.StatusError](err); ok {
+		status = response.StatusCode
+	}
+	// The requests behind errIncomplete are classified separately.
+	causes := []error{
+		errTimeout, errUnfinished, errIncomplete, client.ErrClosed, io.EOF, syscall.ECONNRESET, syscall.EPIPE,
+	}
+	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout ||
+		slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+var overloadMessage = regexp.MustCompile(`^error: .*(try again|timed out|too slowly|lagged)`)
 
 // takeSample returns the results since its previous call.
 func (r *recorder) takeSample() report.Ops {

@@ -91,6 +91,9 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	}
 	stop(errAbandoned)
 	result.Shutdown = r.shutdown(killed, kill)
+	if s.Abort.TolerateOverload && result.Err() == nil {
+		result.Shutdown.AbortReason = neverSucceeded(result.Total().Ops)
+	}
 	background.Wait()
 	result.Warnings = append(result.Warnings, r.warnings(result.Steps)...)
 	return result
@@ -160,7 +163,7 @@ func (r *run) shutdown(ctx context.Context, kill context.CancelCauseFunc) report
 	step := report.Step{Start: r.elapsed()}
 	grace := time.AfterFunc(gracePeriod, func() { kill(errUnfinished) })
 	r.work.Wait()
-	if !grace.Stop() {
+	if !grace.Stop() && !r.Abort.TolerateOverload {
 		step.AbortReason = fmt.Sprintf("clients were still busy after %s and were canceled", gracePeriod)
 	}
 	for cutoff := time.Now(); r.ledger.expire(cutoff) && ctx.Err() == nil; {
@@ -194,7 +197,9 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 			continue
 		}
 		op := step.Ops[name]
-		if op.P99 > limits.MaxP99 {
+		if limits.TolerateOverload {
+			op.Errors -= op.Overloaded
+		} else if op.P99 > limits.MaxP99 {
 			reasons = append(reasons, fmt.Sprintf("%s p99 is %.0f ms, above abort.max_p99_ms", name, op.P99))
 		}
 		if float64(op.Errors) > limits.MaxErrorRate*float64(op.Count) {
@@ -203,6 +208,18 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 		}
 	}
 	return strings.Join(reasons, "; ")
+}
+
+// neverSucceeded distinguishes a broken relay from a slow one. It describes a frequent operation
+// that always failed, if there is one.
+func neverSucceeded(ops report.Ops) string {
+	const minAttempts = 20
+	for _, name := range ops.Names() {
+		if op := ops[name]; op.Count >= minAttempts && op.Errors == op.Count {
+			return fmt.Sprintf("%s failed all %d times", name, op.Count)
+		}
+	}
+	return ""
 }
 
 // sample builds the timeline until ctx is done.

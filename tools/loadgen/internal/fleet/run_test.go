@@ -151,6 +151,32 @@ func TestRun_ClosedSubscriptionEndsSession(t *testing.T) {
 	require.Equal(t, map[string]int64{"subscribe_eose: error: lagged": 1}, total.Failures)
 }
 
+func TestRun_TolerateOverload(t *testing.T) {
+	unavailable := reaction{status: http.StatusServiceUnavailable}
+	for name, tc := range map[string]struct {
+		relay            *fakeRelay
+		settings, reason string
+	}{
+		"timeout":        {on("AUTH", reaction{delay: never}, 1), brief, ""},
+		"unfinished":     {on("EVENT", reaction{delay: never}, 1), brief + "\n" + chatty, ""},
+		"shed event":     {on("EVENT", reaction{reject: "error: timed out, try again"}, 1), brief + "\n" + chatty, ""},
+		"shed request":   {on("/query", unavailable, 1), polling, ""},
+		"outage":         {on("/query", unavailable), polling, "agent_poll failed all"},
+		"internal error": {on("EVENT", reaction{reject: "error: internal"}, 1), brief + "\n" + chatty, "message failed 1 of"},
+		"loss":           {&fakeRelay{copies: func(int) []time.Duration { return nil }}, brief + "\n" + chatty, "were lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := tc.relay.run(t, tc.settings, "abort = {tolerate_overload = true, max_error_rate = 0}")
+			if tc.reason != "" {
+				require.ErrorContains(t, r.Err(), tc.reason)
+				return
+			}
+			require.NoError(t, r.Err())
+			require.Len(t, r.Total().Failures, 1, "the error is still reported")
+		})
+	}
+}
+
 func TestRun_Deadlines(t *testing.T) {
 	for op, tc := range map[string]struct {
 		request, settings string

@@ -79,6 +79,7 @@ func (o Ops) add(other Ops) {
 		if sum, ok := o[name]; ok {
 			op.Count += sum.Count
 			op.Errors += sum.Errors
+			op.Overloaded += sum.Overloaded
 			op.Throttled += sum.Throttled
 			op.Pending += sum.Pending
 			op.SetLatencies(expand(op.Histogram, sum.Histogram))

@@ -88,6 +88,8 @@ type Op struct {
 	P999      float64   `json:"p999_ms"`
 	Max       float64   `json:"max_ms"`
 	Histogram Histogram `json:"histogram,omitempty"`
+	// Overloaded counts the Errors that a slow but correct relay can cause.
+	Overloaded int64 `json:"overloaded,omitempty"`
 }
 
 // Histogram holds the nonempty bars of a histogram of microseconds. In JSON, it has HdrHistogram's

@@ -123,9 +123,10 @@ type Step struct {
 
 // Abort holds the limits that fail a run.
 type Abort struct {
-	MaxP99          float64 `toml:"max_p99_ms" min:"1"`
-	MaxErrorRate    float64 `toml:"max_error_rate" max:"1"`
-	DeliveryTimeout Seconds `toml:"delivery_timeout_secs" min:"1"`
+	MaxP99           float64 `toml:"max_p99_ms" min:"1"`
+	MaxErrorRate     float64 `toml:"max_error_rate" max:"1"`
+	DeliveryTimeout  Seconds `toml:"delivery_timeout_secs" min:"1"`
+	TolerateOverload bool    `toml:"tolerate_overload"`
 }
 
 func defaults() *Scenario {
