@@ -207,10 +207,16 @@ loadgen-soak: ## Hold a mixed load for 30 minutes and plot the resource usage (A
 loadgen-costs: ## Measure the cost of connections, events, deliveries and queries (ARGS)
 	@$(call run_scenario,unit-cost,idle)
 	@$(call run_scenario,unit-cost,connections) --set population.humans=2100
-	@$(call run_scenario,unit-cost,events) --set human.messages_per_hour=3600
-	@$(call run_scenario,unit-cost,deliveries) --set human.messages_per_hour=3600 --set population.channels_per_member=50
-	@$(call run_scenario,unit-cost,queries) --set agent.polls_per_hour=3600
-	@for pair in idle:connections idle:events events:deliveries idle:queries; do echo "== $${pair#*:}"; \
+	@$(call run_scenario,unit-cost,events) --set human.messages_per_hour=900
+	@$(call run_scenario,unit-cost,deliveries) --set human.messages_per_hour=900 --set population.channels_per_member=100
+	@$(call run_scenario,unit-cost,typing) --set human.typing_per_hour=900
+	@$(call run_scenario,unit-cost,presence) --set human.presence_interval_secs=4
+	@$(call run_scenario,unit-cost,queries) --set shape.history_messages_per_channel=100 --set agent.polls_per_hour=3600
+	@$(call run_scenario,unit-cost,reconnects) --set 'shape={history_messages_per_channel=100,thread_roots_per_channel=1}' \
+		--set 'population={channels_per_member=8,connect_rate_per_sec=15}' --set 'desktop={fraction=1,windows=2}' \
+		--set human.mean_session_secs=25
+	@for pair in idle:connections idle:events events:deliveries idle:typing idle:presence idle:queries idle:reconnects; do \
+		echo "== $${pair#*:}"; \
 		bin/loadgen compare $(REPORTS)/$${pair%:*}.json $(REPORTS)/$${pair#*:}.json; done
 
 loadgen-image: ## Build the load generator's image (REGISTRY, TAG; ARGS=--push publishes it)
