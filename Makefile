@@ -313,7 +313,7 @@ release-check: ## Lint the release configuration (needs goreleaser and actionlin
 
 kube-schemas: go ## Regenerate the Kubernetes schemas used by chart-test
 	@dir=$$(GOWORK=off GOFLAGS= go mod download -json k8s.io/kubernetes@$(KUBERNETES) | sed -n 's/^\t"Dir": "\(.*\)",*$$/\1/p') && rm -rf tools/kubeschema/schemas && \
-		go run ./tools/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/kubeschema/schemas ConfigMap Deployment HorizontalPodAutoscaler \
+		go run ./tools/kubeschema -swagger "$$dir/api/openapi-spec/swagger.json" -o tools/kubeschema/schemas ConfigMap CronJob Deployment HorizontalPodAutoscaler \
 		Ingress Job NetworkPolicy PersistentVolumeClaim Pod PodDisruptionBudget Secret Service ServiceAccount StatefulSet
 
 gen: $(TOOLS_STAMP) ## Regenerate protobuf code and reference pages

@@ -86,6 +86,7 @@ func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 	}
 	files, kept := map[string]definition{}, map[string]any{}
 	missing := slices.Clone(kinds)
+	var roots []string
 	for name, d := range document.Definitions {
 		for _, g := range list(d["x-kubernetes-group-version-kind"]) {
 			gvk, _ := g.(map[string]any)
@@ -103,11 +104,15 @@ func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 			files[strings.ToLower(strings.Join(append(file, version), "-"))+".json"] = definition{
 				"$ref": definitionsFile + "#/definitions/" + name,
 			}
-			collect(kept, document.Definitions, name)
+			roots = append(roots, name)
 		}
 	}
 	if len(missing) > 0 {
 		return nil, fmt.Errorf("kinds not found in the OpenAPI document: %s", strings.Join(missing, ", "))
+	}
+	// This comes last, because collect also removes the kind from each referenced definition.
+	for _, name := range roots {
+		collect(kept, document.Definitions, name)
 	}
 	files[definitionsFile] = definition{"definitions": kept}
 	return files, nil

@@ -65,3 +65,12 @@ func TestRun_WritesStrictSchemas(t *testing.T) {
 	require.Contains(t, stderr.String(), "not found in the OpenAPI document: Thin")
 	require.Equal(t, exitUsage, run([]string{"-x"}, &stderr))
 }
+
+func TestSchemas_FindsKindsThatReferToEachOther(t *testing.T) {
+	files, err := schemas([]byte(`{"definitions": {
+		"a": {"x-kubernetes-group-version-kind": [{"kind": "A", "version": "v1"}], "$ref": "#/definitions/b"},
+		"b": {"x-kubernetes-group-version-kind": [{"kind": "B", "version": "v1"}], "$ref": "#/definitions/a"}
+	}}`), []string{"A", "B"})
+	require.NoError(t, err)
+	require.Len(t, files, 3)
+}
