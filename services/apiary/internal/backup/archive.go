@@ -26,6 +26,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -40,6 +42,8 @@ const (
 	chunkSize = 4 << 20
 	// maxBuffered limits the size of the entries that are read into memory.
 	maxBuffered = 256 << 20
+	// maxSequence keeps an archive from exhausting a sequence that all communities share.
+	maxSequence = 1 << 53
 )
 
 // ErrCorrupt means that an archive cannot be read to its end.
@@ -203,15 +207,32 @@ func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 	if _, err = a.tar.Next(); err == nil {
 		err = json.NewDecoder(io.LimitReader(a.tar, maxBuffered)).Decode(&a.Manifest)
 	}
+	if err == nil {
+		err = a.validate()
+	}
 	if err != nil {
 		return nil, corrupt(err)
 	}
-	for _, c := range a.Communities {
+	return a, nil
+}
+
+func (m *Manifest) validate() error {
+	for _, c := range m.Communities {
 		if len(c.Hosts) == 0 {
-			return nil, corrupt(errors.New("a community has no hostname"))
+			return errors.New("a community has no hostname")
+		}
+		for _, host := range c.Hosts {
+			if normal, err := tenant.NormalizeHost(host); err != nil || normal != host {
+				return fmt.Errorf("invalid hostname %q", host)
+			}
 		}
 	}
-	return a, nil
+	for name, value := range m.Sequences {
+		if value > maxSequence {
+			return fmt.Errorf("sequence %q is out of range", name)
+		}
+	}
+	return nil
 }
 
 // Check reads the rest of the archive and verifies that it is complete and unmodified.
@@ -255,7 +276,7 @@ func (a *Archive) walk(visit func(entry) error) error {
 			if _, readErr := a.tar.Read(nil); readErr != nil && !errors.Is(readErr, io.EOF) {
 				return corrupt(readErr)
 			}
-			return fmt.Errorf("restore %s: %w", h.Name, err)
+			return fmt.Errorf("restore %q: %w", h.Name, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -24,8 +25,13 @@ import (
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
-// cleanupTimeout limits the removal of a failed restore's objects.
-const cleanupTimeout = 30 * time.Second
+const (
+	// cleanupTimeout limits the removal of a failed restore's objects.
+	cleanupTimeout = 30 * time.Second
+	// firstPartitionYear predates every partition that an import can create. Each partition slows
+	// down all communities, so older and future months go to the default partition.
+	firstPartitionYear = 2015
+)
 
 const (
 	// The tables grow without new statistics, so foreign key checks must not be planned as scans.
@@ -150,11 +156,11 @@ func (s *restore) prepare(ctx context.Context) error {
 	slices.Sort(months)
 	for _, month := range slices.Compact(months) {
 		start, err := time.Parse("200601", month)
-		if err == nil {
+		if err == nil && start.Year() >= firstPartitionYear && start.Before(time.Now().AddDate(1, 0, 0)) {
 			_, err = s.DB.Exec(ctx, fmt.Sprintf(sqlPartition, start.Unix()))
 		}
 		if err != nil {
-			return fmt.Errorf("create partition %s: %w", month, err)
+			return fmt.Errorf("create partition %q: %w; try again when no backup is running", month, err)
 		}
 	}
 	return nil
@@ -163,6 +169,11 @@ func (s *restore) prepare(ctx context.Context) error {
 func (s *restore) run(ctx context.Context) error {
 	if _, err := s.tx.Exec(ctx, sqlSetUpRestore); err != nil {
 		return err
+	}
+	for _, t := range tables {
+		if err := t.checkColumns(ctx, s.tx, s.archive.Columns[t.name]); err != nil {
+			return err
+		}
 	}
 	if s.archive.Full {
 		var empty bool
@@ -196,6 +207,7 @@ func (s *restore) load(ctx context.Context, e entry) error {
 	switch {
 	case !selected:
 		return nil
+	case c.ID == relayLog.ID && !strings.HasPrefix(group, "audit"): // it has only an audit log
 	case e.dir == rowsDir && i >= 0 && len(s.archive.Columns[group]) > 0:
 		return tables[i].load(ctx, s.tx, c, s.archive.Columns[group], e.data)
 	case e.dir == pendingDir && slices.Contains(consumers, group):
@@ -236,8 +248,11 @@ func (s *restore) enqueue(ctx context.Context, c Community, consumer string, dat
 func (s *restore) verify(ctx context.Context, c Community) error {
 	for _, t := range tables {
 		columns := s.archive.Columns[t.name]
-		if len(columns) == 0 || t.lingers { // a table that is newer than the archive has no columns
+		if len(columns) == 0 { // a table that is newer than the archive has no columns
 			continue
+		}
+		if t.lingers {
+			t.where += " AND xmin = pg_current_xact_id()::xid"
 		}
 		var got digest
 		if err := t.dump(ctx, s.tx, c, columns, &got); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -30,7 +31,7 @@ type table struct {
 	where string
 	// omit lists the columns that take their default values in a restore.
 	omit []string
-	// lingers is set if rows outlive a deleted community, so reading back can find additional ones.
+	// lingers is set if rows outlive a deleted community, so reading back must ignore older rows.
 	lingers bool
 }
 
@@ -43,7 +44,7 @@ const (
 // reason for each table that is left out.
 var tables = slices.Concat(
 	[]table{
-		{name: "ingest.communities", key: "id"},
+		{name: "ingest.communities", key: "id", omit: []string{"retention_started_at"}},
 		{name: "media.communities", key: "id"},
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
 		{name: "ingest.events", key: communityID, omit: []string{"commit_xid"}},
@@ -93,6 +94,21 @@ WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped AND attn
 	return names, err
 }
 
+// checkColumns rejects an archive's columns if they would set values that a restore must choose,
+// such as the prefix of an object key.
+func (t table) checkColumns(ctx context.Context, tx pgx.Tx, columns []string) error {
+	allowed, err := t.columns(ctx, tx)
+	if err != nil {
+		return fmt.Errorf("list columns of %s: %w", t.name, err)
+	}
+	for i, name := range columns {
+		if !slices.Contains(allowed, name) || name == objectKey && i > 0 {
+			return corrupt(fmt.Errorf("unexpected columns %q in %s", columns, t.name))
+		}
+	}
+	return nil
+}
+
 // dump writes a community's rows to w, one per call.
 func (t table) dump(ctx context.Context, tx pgx.Tx, c Community, columns []string, w io.Writer) error {
 	list := quote(columns)
@@ -110,6 +126,10 @@ func (t table) dump(ctx context.Context, tx pgx.Tx, c Community, columns []strin
 
 // load inserts rows that dump wrote, for a community with another ID.
 func (t table) load(ctx context.Context, tx pgx.Tx, c Community, columns []string, rows []byte) error {
+	// COPY would accept it as the start of a row, which could then name any community.
+	if bytes.ContainsRune(rows, '\r') {
+		return corrupt(errors.New("a row has an unescaped carriage return"))
+	}
 	list, prefix := quote(columns), ""
 	if t.key != "" {
 		list, prefix = slices.Insert(list, 0, t.key), fmt.Sprintf("%d\t", c.ID)

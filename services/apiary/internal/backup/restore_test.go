@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"path"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"github.com/stretchr/testify/require"
+)
+
+// forgery is a valid archive with one empty community, to which a test adds hostile content.
+type forgery struct {
+	Manifest
+
+	rows [][2]string // directory and content
+}
+
+func newForgery(n int) *forgery {
+	c := Community{UUID: fmt.Sprintf("00000000-0000-0000-0000-%012d", n), Hosts: []string{fmt.Sprint(n, ".example")}}
+	f := &forgery{Manifest: Manifest{Schema: oldestSchema, Communities: []Community{c}, Columns: map[string][]string{}}}
+	f.add("ingest.communities", "uuid", c.UUID)
+	f.add("media.communities", "blobs", "0")
+	return f
+}
+
+// add appends a row. Spaces separate the columns and the values.
+func (f *forgery) add(table, columns, values string) {
+	f.Columns[table] = strings.Fields(columns)
+	dir := path.Join(f.Communities[0].UUID, rowsDir, table)
+	f.rows = append(f.rows, [2]string{dir, strings.ReplaceAll(values, " ", "\t") + "\n"})
+}
+
+func (f *forgery) encode(t *testing.T) []byte {
+	t.Helper()
+	var buf bytes.Buffer
+	require.NoError(t, writeArchive(&buf, []age.Recipient{identity.Recipient()}, &f.Manifest, func(w *writer) error {
+		for _, row := range f.rows {
+			rows := &rowWriter{archive: w, dir: row[0]}
+			rows.buf.WriteString(row[1])
+			require.NoError(t, rows.flush())
+		}
+		return nil
+	}))
+	return buf.Bytes()
+}
+
+func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
+	relay := newSource(t)
+	require.NoError(t, relay.Objects.Put(t.Context(), "blobs/1/secret", strings.NewReader("x"), 1))
+	hash := fmt.Sprintf(`\\x%x`, sha256.Sum256([]byte("x")))
+	for i, tt := range []struct {
+		name, want string
+		forge      func(*forgery)
+	}{
+		{"file of another community", "unexpected columns", func(f *forgery) {
+			f.add("media.blobs", "sha256 object_key size quota_bytes type ext", hash+" blobs/1/secret 1 1 a b")
+		}},
+		{"path traversal", "invalid argument", func(f *forgery) {
+			f.add("media.blobs", "object_key sha256 size quota_bytes type ext", "../1/secret "+hash+" 1 1 a b")
+		}},
+		{"owner of another community", "carriage return", func(f *forgery) {
+			f.add("ingest.community_members", "pubkey role", hash+" owner\r1 "+hash+" owner")
+			f.rows[2][1] = strings.TrimSuffix(f.rows[2][1], "\n")
+		}},
+		{"job of another community", "workflow.river_job has 0 rows", func(f *forgery) {
+			f.add("workflow.river_job", "kind max_attempts args", `advance 1 {"run":"`+f.Communities[0].UUID+`"}`)
+		}},
+		{"ID from a shared sequence", "unexpected columns", func(f *forgery) {
+			f.add("commitlog.purges", "id consumer until last_batch_id", "7 media 0 0")
+		}},
+		{"exhausted sequence", "out of range", func(f *forgery) {
+			f.Sequences = map[string]int64{sequences[0]: math.MaxInt64 - 10000}
+		}},
+		{"terminal escape", "invalid hostname", func(f *forgery) { f.Communities[0].Hosts[0] = "\x1bc.example" }},
+		{"rows in the relay-wide log", "unexpected entry", func(f *forgery) {
+			f.Full, f.rows = true, append(f.rows, [2]string{"relay/rows/media.communities", "0\n"})
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := newForgery(i + 1)
+			tt.forge(f)
+			require.ErrorContains(t, relay.restore(f.encode(t)), tt.want)
+		})
+	}
+
+	f := newForgery(0)
+	f.Communities[0].Months = []string{"197001", "999901"}
+	require.NoError(t, relay.restore(f.encode(t)))
+	require.Equal(t, 1, relay.number(`count(*) FROM pg_tables WHERE tablename ~ '^events_y'`))
+	require.Equal(t, 3, relay.number(`count(*) FROM ingest.communities`))
+}
