@@ -248,6 +248,8 @@ backup:
   enabled: false
   # -- Cron schedule.
   schedule: "17 3 * * *"
+  # -- Age of the latest backup at which ApiaryBackupOverdue fires, in hours.
+  overdueHours: 36
   # -- Public keys to encrypt to, from age-keygen.
   recipients: []
   # -- PersistentVolumeClaim to write the archives to.

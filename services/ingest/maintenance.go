@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -46,6 +48,10 @@ func (s *Service) jobs() []job {
 		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
 		{name: "partitions", interval: time.Hour, step: s.ensurePartitions},
 		{name: "retention", interval: time.Minute, timeout: expiry.Lease, step: s.applyRetention},
+		{name: "age-metrics", interval: time.Minute, step: sequence(
+			sample(s.metrics.backupAge, s.store.BackupAge),
+			sample(s.metrics.sweepLag, s.expiry.Lag),
+		)},
 		{
 			name: "expired-events", interval: s.cfg.ExpiryInterval,
 			step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
@@ -255,4 +261,15 @@ func (s *Service) updateLogMetrics(ctx context.Context) (more bool, err error) {
 		s.metrics.logStats.Store(&stats)
 	}
 	return false, err
+}
+
+// sample returns a step that sets gauge to the result of read, in seconds.
+func sample(gauge metric.Float64Gauge, read func(context.Context) (time.Duration, error)) step {
+	return func(ctx context.Context) (bool, error) {
+		d, err := read(ctx)
+		if err == nil {
+			gauge.Record(ctx, d.Seconds())
+		}
+		return false, err
+	}
 }

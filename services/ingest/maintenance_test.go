@@ -81,6 +81,29 @@ INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
 	require.Equal(t, 1, h.count(`SELECT dropped_batches FROM commitlog.consumers WHERE name = 'search'`))
 }
 
+func TestMaintenance_ReportsBackupAgeAndRetentionLag(t *testing.T) {
+	h := newHarness(t)
+	_, err := h.admin.Exec(t.Context(), `
+UPDATE ingest.backup_state SET snapshot_at = now() - interval '50 hours';
+INSERT INTO ingest.communities (retention_started_at, retention_due_at)
+VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
+	require.NoError(t, err)
+	reader := sdkmetric.NewManualReader()
+	h.start("one", func(o *options) { o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("") })
+
+	require.Eventually(t, func() bool {
+		var collected metricdata.ResourceMetrics
+		require.NoError(t, reader.Collect(t.Context(), &collected))
+		hours := map[string]int{}
+		for _, m := range collected.ScopeMetrics[0].Metrics {
+			if gauge, ok := m.Data.(metricdata.Gauge[float64]); ok {
+				hours[m.Name] = int(gauge.DataPoints[0].Value / 3600)
+			}
+		}
+		return hours["apiary_ingest_backup_age"] == 50 && hours["apiary_ingest_retention_lag"] == 7
+	}, waitTimeout, 10*time.Millisecond)
+}
+
 func TestConfig_RejectsInvalidSettings(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())

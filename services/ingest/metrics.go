@@ -70,6 +70,8 @@ type metrics struct {
 	oldFiles  metric.Int64Counter
 	dropped   metric.Int64Counter
 	fallbacks metric.Int64Counter
+	backupAge metric.Float64Gauge
+	sweepLag  metric.Float64Gauge
 	streams   metric.Int64UpDownCounter
 
 	logStats atomic.Pointer[outbox.LogStats] // nil until they are first read
@@ -91,6 +93,11 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		errs = append(errs, err)
 		return h
 	}
+	age := func(name, help string) metric.Float64Gauge {
+		g, err := m.Float64Gauge("apiary_ingest_"+name, metric.WithDescription(help), metric.WithUnit("s"))
+		errs = append(errs, err)
+		return g
+	}
 	x := &metrics{
 		events:    counter("events", "Submitted events, by verdict reason and kind class."),
 		submit:    seconds("submission_duration", "Time from receiving a submission to its verdict."),
@@ -106,6 +113,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		oldFiles:  counter("retention_files", "Files deleted by retention policies."),
 		fallbacks: counter("read_token_fallbacks", "NIP-98 tokens of reads that went to Postgres instead of NATS."),
 		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
+		backupAge: age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
+		sweepLag:  age("retention_lag", "Age of the oldest unfinished retention sweep."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),

@@ -183,6 +183,21 @@ groups:
         annotations:
           summary: "The {{ $labels.consumer }} service has not finished a deletion."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarypurgestalled
+      # Remove this alert if you do not run "apiary backup". The chart sets the number of hours.
+      - alert: ApiaryBackupOverdue
+        expr: max by (relay) (apiary_ingest_backup_age_seconds{relay!=""}) / 3600 > 36
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No recent backup of all communities has succeeded."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarybackupoverdue
+      - alert: ApiaryRetentionFailing
+        expr: max by (relay) (apiary_ingest_retention_lag_seconds{relay!=""}) / 3600 > 6
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Expired history is not being deleted."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryretentionfailing
       - alert: ApiaryConnectionLimitReached
         expr: sum by (relay) (rate(apiary_gateway_upgrades_total{relay!="", outcome="connection_limit"}[5m])) > 0
         for: 10m

@@ -185,6 +185,23 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="ApiaryGitErrors", operation="push"}', value: 1}
+  - name: late backup and retention sweep
+    interval: 1m
+    input_series:
+      - {series: 'apiary_ingest_backup_age_seconds{relay="r"}', values: 126000+60x90 600+60x10}
+      - {series: 'apiary_ingest_retention_lag_seconds{relay="r"}', values: 18000+60x90 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 70m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 80m
+        exp_samples:
+          - {labels: '{alertname="ApiaryBackupOverdue"}', value: 1}
+          - {labels: '{alertname="ApiaryRetentionFailing"}', value: 1}
+      - expr: *firing
+        eval_time: 95m
+        exp_samples: []
   - name: unfinished deletion
     interval: 1m
     input_series:

@@ -42,6 +42,10 @@ spec:
         {{- $_ := set $rule "expr" (regexReplaceAll "^[0-9.]+" $rule.expr (toString .)) }}
         {{- end }}
         {{- end }}
+        {{- if eq (toString .alert) "ApiaryBackupOverdue" }}
+        {{- if not $.Values.backup.enabled }}{{ continue }}{{ end }}
+        {{- $_ := set $rule "expr" (regexReplaceAll "[0-9]+$" $rule.expr (toString (int64 $.Values.backup.overdueHours))) }}
+        {{- end }}
         {{- if not (has .alert $p.disabled) }}
         {{- list . | toYaml | nindent 8 }}
         {{- end }}

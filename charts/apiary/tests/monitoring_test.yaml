@@ -14,6 +14,14 @@ tests:
           path: spec.groups[1].rules[?(@.alert=="ApiaryServiceDown")].labels
           value: {severity: critical, team: chat, namespace: chat}
       - notExists: {path: 'spec.groups[1].rules[?(@.alert=="ApiaryDeadLetters")]'}
+      - notExists: {path: 'spec.groups[1].rules[?(@.alert=="ApiaryBackupOverdue")]'}
+  - it: alerts on scheduled backups
+    templates: [templates/monitoring.yaml]
+    set:
+      prometheusRule.enabled: true
+      backup: {enabled: true, recipients: [age1example], existingClaim: backups, overdueHours: 180}
+    asserts:
+      - matchRegex: {path: 'spec.groups[1].rules[?(@.alert=="ApiaryBackupOverdue")].expr', pattern: "/ 3600 > 180$"}
   - it: sets the label that the rules select
     templates: [templates/monitoring.yaml]
     set: {networkPolicy.enabled: false, serviceMonitor.enabled: true}

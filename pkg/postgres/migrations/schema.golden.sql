@@ -370,6 +370,7 @@ CREATE TABLE ingest.communities (
     quotas jsonb DEFAULT '{}'::jsonb NOT NULL,
     retention_days integer DEFAULT 0 NOT NULL,
     retention_due_at timestamp with time zone,
+    retention_started_at timestamp with time zone,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -532,6 +533,12 @@ CREATE TABLE ingest.archived_identities (
     community_id bigint NOT NULL,
     pubkey bytea NOT NULL,
     CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.backup_state (
+    id integer NOT NULL,
+    snapshot_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT backup_state_id_check CHECK ((id = 1))
 );
 
 CREATE TABLE ingest.banned_events (
@@ -1371,6 +1378,9 @@ ALTER TABLE ONLY ingest.api_tokens
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY ingest.backup_state
+    ADD CONSTRAINT backup_state_pkey PRIMARY KEY (id);
+
 ALTER TABLE ONLY ingest.banned_events
     ADD CONSTRAINT banned_events_pkey PRIMARY KEY (community_id, id);
 
@@ -1571,6 +1581,8 @@ CREATE INDEX channels_ttl_deadline ON ingest.channels USING btree (ttl_deadline)
 CREATE INDEX commands_expiry ON ingest.commands USING btree (expires_at);
 
 CREATE INDEX communities_members_due ON ingest.communities USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
+
+CREATE INDEX communities_retention_due ON ingest.communities USING btree (retention_due_at) WHERE (retention_due_at IS NOT NULL);
 
 CREATE INDEX community_deletions_open ON ingest.community_deletions USING btree (requested_at) WHERE (finished_at IS NULL);
 
@@ -1977,6 +1989,8 @@ GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.archived_identities TO apiary_ingest;
+
+GRANT SELECT ON TABLE ingest.backup_state TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.banned_events TO apiary_search;

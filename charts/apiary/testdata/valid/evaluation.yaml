@@ -7,3 +7,4 @@ evaluation:
   tolerations: [{operator: Exists}]
   postgres: {runAsUser: 1000650000, password: "12 3+4/5:@?#%&"}
   nats: {password: "0x\"1\" $HOME"}
+backup: {enabled: true, recipients: [age1example], existingClaim: backups}

@@ -6,6 +6,7 @@ nats: {existingSecret: nats, urlKey: NATS_URL, caKey: ca.crt}
 auth: {existingSecret: apiary-auth}
 relayKey: {existingSecret: relay-key}
 communities: [{host: a.example, access: open, description: 'of "all", for: all # of us'}]
+backup: {enabled: true, recipients: [age1example], existingClaim: backups}
 defaults:
   autoscaling: {enabled: true, targetCPU: null, metrics: [{type: External, external: {metric: {name: queue}, target: {type: Value, value: "30"}}}]}
   podLabels: {team: other}

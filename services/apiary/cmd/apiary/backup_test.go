@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -174,6 +175,24 @@ func (s *site) whileBusy(fn func()) (ids []string) {
 	return ids
 }
 
+// killRestore kills a restore that has loaded the rows and has started to write a file.
+func (s *site) killRestore(archive, identity string) {
+	data, err := os.ReadFile(archive)
+	require.NoError(s, err)
+	cmd := command(s.Context(), s.dir, "restore", "-", "--identity", identity, "--data", "data")
+	stdin, err := cmd.StdinPipe()
+	require.NoError(s, err)
+	require.NoError(s, cmd.Start())
+	_, err = stdin.Write(data[:len(data)-1])
+	require.NoError(s, err)
+	require.Eventually(s, func() bool {
+		_, err := os.Stat(filepath.Join(s.dir, "data", "media", "blobs"))
+		return err == nil
+	}, startTimeout, 50*time.Millisecond)
+	require.NoError(s, cmd.Process.Kill())
+	require.ErrorContains(s, cmd.Wait(), "killed")
+}
+
 // "make test-backup" runs this test at full size.
 func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	t.Parallel()
@@ -189,7 +208,9 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	}
 	source.run("import localhost %s --merge --widen-access", source.write("history.jsonl", history.String()))
 	var picture bytes.Buffer
-	require.NoError(t, png.Encode(&picture, image.NewGray(image.Rect(0, 0, 600, 400))))
+	noise := image.NewGray(image.Rect(0, 0, 800, 600))
+	_, _ = rand.Read(noise.Pix) // spans several blocks of the archive, for killRestore
+	require.NoError(t, png.Encode(&picture, noise))
 	blob := source.field("sha256", source.run("client upload %s", source.write("a.png", picture.String())))
 	token := source.field("token", source.run("client token create script --scope messages:read"))
 	source.run("git create hive --channel den")
@@ -212,8 +233,11 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 		source.run("backup archive --recipient %s", identity.Recipient())
 		backupTime = time.Since(start)
 	})
-	restore := fmt.Sprintf("restore %s/archive --identity %s", source.dir, source.write("age.key", identity.String()))
-	fresh, start := newSite(t, ""), time.Now()
+	archive, key := filepath.Join(source.dir, "archive"), source.write("age.key", identity.String())
+	restore := fmt.Sprintf("restore %s --identity %s", archive, key)
+	fresh := newSite(t, "")
+	fresh.killRestore(archive, key)
+	start := time.Now()
 	fresh.run("%s", restore)
 	restoreTime := time.Since(start)
 	fresh.start()

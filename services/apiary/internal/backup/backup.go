@@ -81,6 +81,15 @@ func (r *Relay) Backup(
 	})
 }
 
+// Confirm records that the archive of m has been stored. That resets ingest's backup age metric,
+// if the archive has all communities. A failure is only a warning.
+func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
+	const sql = `UPDATE ingest.backup_state SET snapshot_at = $1 WHERE $2 AND snapshot_at < $1`
+	if _, err := r.DB.Exec(ctx, sql, m.Time, m.Full); err != nil {
+		r.Warnf("the backup is complete, but monitoring will report it as overdue: %v", err)
+	}
+}
+
 func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err error) {
 	err = tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RelayKeys, &m.RetiredHosts, &m.Sequences)
 	if err != nil {

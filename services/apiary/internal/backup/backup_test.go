@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
@@ -34,6 +35,7 @@ var excluded = map[string]string{
 	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
 	"refers to deleted data":       "ingest.community_deletions media.garbage",
 	"cannot be processed":          "commitlog.dead_letters",
+	"describes this database":      "ingest.backup_state",
 	"expires within minutes":       "ingest.operator_tokens",
 }
 
@@ -52,7 +54,7 @@ WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^(pg_|informa
 
 	latest, err := migrations.Latest()
 	require.NoError(t, err)
-	require.EqualValues(t, 22, latest,
+	require.EqualValues(t, 23, latest,
 		"if the new migration rewrites rows, or drops or renames an archived column, raise oldestSchema; then "+
 			"update this number")
 }
@@ -244,4 +246,13 @@ func TestBackup_ReportsDamagedObjects(t *testing.T) {
 	require.ErrorContains(t, source.backupTo(io.Discard, ""), "is missing")
 	source.AllowDamaged = true
 	require.NoError(t, source.backupTo(io.Discard, ""))
+}
+
+func TestConfirm_RecordsLatestFullBackup(t *testing.T) {
+	r := newRelay(t, pgtest.URL(t))
+	r.exec(`UPDATE ingest.backup_state SET snapshot_at = to_timestamp(0)`)
+	r.Confirm(t.Context(), &Manifest{Time: time.Unix(2, 0), Full: true})
+	r.Confirm(t.Context(), &Manifest{Time: time.Unix(1, 0), Full: true})
+	r.Confirm(t.Context(), &Manifest{Time: time.Unix(3, 0)})
+	require.Equal(t, 2, r.number(`extract(epoch FROM snapshot_at)::integer FROM ingest.backup_state`))
 }

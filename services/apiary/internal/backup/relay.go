@@ -57,7 +57,7 @@ func (r *Relay) schema(ctx context.Context) (int64, error) {
 	want, err := migrations.Latest()
 	if err == nil && have != want {
 		err = fmt.Errorf("the database has schema version %d instead of %d; "+
-			"use the version of apiary that last migrated it", have, want)
+			"use the version of apiary that last migrated it, or finish an interrupted migration", have, want)
 	}
 	return have, err
 }

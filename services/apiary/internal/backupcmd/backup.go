@@ -23,6 +23,9 @@ import (
 // nameLayout is the end of a generated file name, as a time layout.
 const nameLayout = "20060102T150405Z.tar.zst.age"
 
+// abandonedAge is how long a partial file must be unchanged before its backup counts as killed.
+const abandonedAge = 12 * time.Hour
+
 // Backup is the "apiary backup" command.
 type Backup struct {
 	File       string        `arg:"" help:"File to write, a directory for a dated file, or - for standard output."`
@@ -45,33 +48,40 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
+	if err := c.removeAbandoned(); err != nil {
+		env.Notef("warning: remove partial archives: %v", err)
+	}
 	var keys map[string]string
 	if !c.NoKeys {
 		if keys, err = c.keys(); err != nil {
 			return err
 		}
 	}
-	var m *backup.Manifest
-	write := func(out io.Writer) error {
-		return c.with(ctx, env, false, func(relay *backup.Relay) (err error) {
-			if !c.NoKeys && (keys[backup.RelayKey] == "" || keys[backup.AuditKey] == "") {
-				relay.Warnf("the archive lacks a key; set --ingest.relay-key and --audit.signing-key, or --no-keys")
-			}
+	return c.with(ctx, env, false, func(relay *backup.Relay) (err error) {
+		if !c.NoKeys && (keys[backup.RelayKey] == "" || keys[backup.AuditKey] == "") {
+			relay.Warnf("the archive lacks a key; set --ingest.relay-key and --audit.signing-key, or --no-keys")
+		}
+		if !c.NoKeys && c.Community != "" {
+			relay.Warnf("the archive holds the keys of the whole relay; use --no-keys for a tenant's copy")
+		}
+		var m *backup.Manifest
+		write := func(out io.Writer) (err error) {
 			bar := progress.Bytes(env.Progress(), "backing up", 0)
 			defer bar.Close()
 			m, err = relay.Backup(ctx, io.MultiWriter(out, bar), to, string(c.Community), keys)
 			return err
-		})
-	}
-	if file == "-" {
-		err, env.Out = write(env.Out), env.Err
-	} else {
-		err = command.WriteFile(file, write)
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(report(env, m, "created", file), c.prune())
+		}
+		if file == "-" {
+			err, env.Out = write(env.Out), env.Err
+		} else {
+			err = command.WriteFile(file, write)
+		}
+		if err != nil {
+			return err
+		}
+		relay.Confirm(ctx, m)
+		return errors.Join(report(env, m, "created", file), c.prune(m))
+	})
 }
 
 func (c *Backup) recipients() ([]age.Recipient, error) {
@@ -100,17 +110,37 @@ func (c *Backup) destination(env command.Env) (string, error) {
 
 func (c *Backup) namePrefix() string { return cmp.Or(string(c.Community), "all_communities") + "-" }
 
-// prune deletes the oldest dated files of the same scope.
-func (c *Backup) prune() error {
+// removeAbandoned deletes the files of killed backups, which could leave no space for the next one.
+func (c *Backup) removeAbandoned() error {
 	if c.Keep == 0 {
 		return nil
 	}
+	files, err := os.ReadDir(c.File)
+	for _, f := range files {
+		name, _, partial := strings.Cut(f.Name(), command.PartialSuffix)
+		info, statErr := f.Info()
+		if partial && c.isDated(name) && statErr == nil && time.Since(info.ModTime()) > abandonedAge {
+			err = errors.Join(err, os.Remove(filepath.Join(c.File, f.Name())))
+		}
+	}
+	return err
+}
+
+// isDated reports whether name is a generated file name of the same scope.
+func (c *Backup) isDated(name string) bool {
+	date, ok := strings.CutPrefix(name, c.namePrefix())
+	_, err := time.Parse(nameLayout, date)
+	return ok && err == nil
+}
+
+// prune deletes the oldest dated files. It keeps them if the newest archive is empty, because the
+// database may have been lost.
+func (c *Backup) prune(newest *backup.Manifest) error {
+	if c.Keep == 0 || len(newest.Communities) == 0 {
+		return nil
+	}
 	files, err := os.ReadDir(c.File) // sorted by name, and therefore by date
-	files = slices.DeleteFunc(files, func(f os.DirEntry) bool {
-		date, ok := strings.CutPrefix(f.Name(), c.namePrefix())
-		_, err := time.Parse(nameLayout, date)
-		return !ok || err != nil
-	})
+	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return !c.isDated(f.Name()) })
 	for ; err == nil && uint(len(files)) > c.Keep; files = files[1:] {
 		err = os.Remove(filepath.Join(c.File, files[0].Name()))
 	}

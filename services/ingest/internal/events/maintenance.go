@@ -55,6 +55,15 @@ func (s *Store) BackupRunning(ctx context.Context) (running bool, err error) {
 	return running, nil
 }
 
+// BackupAge returns the age of the latest backup of all communities, or of the installation if
+// there is none.
+func (s *Store) BackupAge(ctx context.Context) (age time.Duration, err error) {
+	if err := s.Pool.QueryRow(ctx, `SELECT now() - snapshot_at FROM ingest.backup_state`).Scan(&age); err != nil {
+		return 0, fmt.Errorf("read backup age: %w", err)
+	}
+	return age, nil
+}
+
 // UnsafeSettings returns the Postgres settings that could lose committed data.
 func (s *Store) UnsafeSettings(ctx context.Context) ([]string, error) {
 	return postgres.UnsafeSettings(ctx, s.Pool)

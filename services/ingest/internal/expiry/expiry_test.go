@@ -159,13 +159,48 @@ func TestSweep_HonorsChangesAfterSurvey(t *testing.T) {
 	}))
 }
 
+func TestPolicy_AllowsForBackdatedGiftWraps(t *testing.T) {
+	p := &policy{now: 10 * retention.Day, days: 1}
+	require.True(t, p.expires(&event{kind: nostr.KindText, createdAt: 8 * retention.Day}))
+	require.False(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7 * retention.Day}))
+	require.True(t, p.expires(&event{kind: nostr.KindGiftWrap, createdAt: 7*retention.Day - 1}))
+}
+
+func TestLag_GrowsUntilSweepFinishes(t *testing.T) {
+	f := newFixture(t)
+	lag := func() time.Duration {
+		d, err := f.server.Lag(t.Context())
+		require.NoError(t, err)
+		return d
+	}
+	require.Zero(t, lag())
+	f.set("", 30, false)
+	require.Zero(t, lag())
+	for range 2 { // each attempt crashes
+		f.makeDue()
+		_, err := f.server.begin(t.Context())
+		require.NoError(t, err)
+		f.exec(`UPDATE ingest.communities SET retention_started_at = retention_started_at - interval '1 hour'`)
+	}
+	require.GreaterOrEqual(t, lag(), 2*time.Hour)
+	f.sweep()
+	require.Zero(t, lag())
+}
+
 func TestSweep_DropsEmptyPartitions(t *testing.T) {
 	f := newFixture(t)
 	january := time.Date(2020, time.January, 5, 0, 0, 0, 0, time.UTC)
 	f.exec(`SELECT ingest.ensure_event_partitions($1, 2), ingest.ensure_event_partitions(now(), 1)`, january)
 	f.MustAccept(f.Candidate("alice", nostrtest.Kind(nostr.KindContacts), nostrtest.CreatedAt(january.Unix())))
+	f.MustAccept(f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(january.AddDate(0, 1, 0).Unix())))
 	const partitions = `SELECT count(*) FROM pg_tables WHERE tablename ~ '^event(s|_tags)_y'`
 	f.set("", 30, false)
+	require.EqualValues(t, 1, f.sweep().Events)
+	require.Eventually(t, func() bool { // a concurrent snapshot can delay the truncation
+		f.exec(`VACUUM ingest.events_y2020m02, ingest.event_tags_y2020m02`)
+		return f.Count(`SELECT pg_relation_size('ingest.events_y2020m02') +
+    pg_relation_size('ingest.event_tags_y2020m02')`) == 0
+	}, time.Minute, 50*time.Millisecond)
 
 	backup, err := f.Admin.Begin(t.Context())
 	require.NoError(t, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/retention"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -111,7 +112,11 @@ func (p *policy) latestCutoff() int64 {
 }
 
 func (p *policy) expires(e *event) bool {
-	return e.createdAt < p.cutoff(e.channel) && !retention.Keeps(e.kind)
+	sentAt := e.createdAt
+	if e.kind.IsGiftWrap() { // senders backdate them (NIP-17)
+		sentAt += int64(kind.Of(e.kind).MaxAge.Seconds())
+	}
+	return sentAt < p.cutoff(e.channel) && !retention.Keeps(e.kind)
 }
 
 // UpdateRetention implements ingestv1.RetentionServiceServer.

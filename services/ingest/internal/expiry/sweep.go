@@ -26,28 +26,36 @@ const (
 )
 
 const (
+	// Index: communities_retention_due.
 	sqlLease = `
-UPDATE ingest.communities SET retention_due_at = now() + $1::interval
+UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
+    retention_started_at = coalesce(retention_started_at, now())
 WHERE id = (SELECT id FROM ingest.communities WHERE retention_due_at <= now() AND archived_at IS NULL
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
 RETURNING id, retention_due_at`
 
-	// Every deletion checks this under the community lock, so a policy change applies immediately.
-	leaseHeld = `EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
-
+	// Both deletions check lease $2 under the community lock, so a policy change applies immediately.
 	// Index: events_time.
 	sqlExpiredEvents = `
 SELECT 1::bigint, $1::bigint, e.raw FROM unnest($3::bigint[], $4::bytea[]) AS q (created_at, id), LATERAL (
     SELECT raw FROM ingest.events WHERE community_id = $1 AND created_at = q.created_at AND id = q.id OFFSET 0
-) AS e WHERE ` + leaseHeld
+) AS e
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
 
 	sqlExpireFiles = `
 SELECT count(*) FILTER (WHERE media.expire_blob($1, hash, at))
-FROM unnest($3::bytea[], $4::bigint[]) AS q (hash, at) WHERE ` + leaseHeld
+FROM unnest($3::bytea[], $4::bigint[]) AS q (hash, at)
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
 
 	sqlFinish = `
-UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END
+UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END,
+    retention_started_at = NULL
 WHERE id = $1 AND retention_due_at = $2`
+
+	// Index: communities_retention_due.
+	sqlLag = `
+SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
+WHERE retention_due_at IS NOT NULL AND archived_at IS NULL`
 
 	// Keeps the previous month, which the partitions job would create again.
 	sqlDropPartition = `SELECT ingest.drop_empty_partition(least(to_timestamp($1::bigint), now() - interval '1 month'))`
@@ -78,6 +86,14 @@ func (s *Server) Sweep(ctx context.Context) (_ Deleted, found bool, err error) {
 		err = fmt.Errorf("apply retention to community %d: %w", w.community, err)
 	}
 	return w.deleted, true, err
+}
+
+// Lag returns how long the oldest unfinished sweep has been waiting, running or failing.
+func (s *Server) Lag(ctx context.Context) (lag time.Duration, err error) {
+	if err := s.DB.Pool.QueryRow(ctx, sqlLag).Scan(&lag); err != nil {
+		return 0, fmt.Errorf("read retention lag: %w", err)
+	}
+	return lag, nil
 }
 
 func (s *Server) begin(ctx context.Context) (*sweep, error) {
