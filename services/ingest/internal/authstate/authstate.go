@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -106,7 +107,7 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		Vanished:        map[policy.EventKey]bool{},
 		Stored:          map[policy.EventKey]bool{},
 	}
-	b.Queue(sqlForceGenericPlans)
+	b.Queue(genericplan.Enable)
 	q.queueDirectory(b, st)
 	q.queueModeration(b, st)
 	if withStored {
@@ -114,13 +115,7 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		q.queueTombstones(b, st)
 		q.queueCommands(b, st)
 	}
-	// An import keeps generic plans until it commits. It runs many statements against many partitions,
-	// and would spend most of its time planning them.
-	if len(q.all) == 0 || q.all[0].Import == nil {
-		b.Queue(sqlResetPlanner)
-	}
-	// The remaining tables have several indexes, and a plan cached while they are empty could pick the
-	// wrong one.
+	b.Queue(genericplan.Reset)
 	q.queueChannels(b, st)
 	if withStored {
 		q.queueAttachments(b, st)

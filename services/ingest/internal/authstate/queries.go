@@ -112,16 +112,3 @@ FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[], $5::bigint[],
 WHERE EXISTS (SELECT FROM ingest.addresses a
     WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
         AND (a.created_at > q.created_at OR a.created_at = q.created_at AND a.id < q.event_id) OFFSET 0)`
-
-// For small batches, replanning the queries above took as long as the rest of the transaction.
-// These statements switch to cached generic plans and back. A cached plan must not depend on table
-// statistics, so they also force index lookups, and the queries fix their join order with OFFSET 0.
-const (
-	sqlForceGenericPlans = `
-SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
-    set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)`
-
-	sqlResetPlanner = `
-SELECT set_config('plan_cache_mode', NULL, true), set_config('enable_seqscan', NULL, true),
-    set_config('enable_hashjoin', NULL, true), set_config('enable_mergejoin', NULL, true)`
-)

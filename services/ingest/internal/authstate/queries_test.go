@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 )
 
 // scanPattern matches a plan that filters on a key instead of looking it up.
@@ -22,7 +23,7 @@ func TestGenericPlans_LookUpByKey(t *testing.T) {
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
 	defer tx.Rollback(context.WithoutCancel(t.Context()))
-	_, err = tx.Exec(t.Context(), `ANALYZE; `+sqlForceGenericPlans)
+	_, err = tx.Exec(t.Context(), `ANALYZE; `+genericplan.Enable)
 	require.NoError(t, err)
 	for _, text := range []string{
 		sqlCommunities, sqlMembers, sqlDisallowedKinds, sqlBannedPubKeys, sqlTimedOut, sqlOwners,

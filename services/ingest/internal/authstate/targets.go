@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -88,7 +89,7 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	if len(candidates) == 0 {
 		return
 	}
-	b.Queue(sqlReadTargets, communities, ids, own, writers, roots, authors).Query(func(rows pgx.Rows) error {
+	genericplan.Queue(b, sqlReadTargets, communities, ids, own, writers, roots, authors).Query(func(rows pgx.Rows) error {
 		for rows.Next() {
 			var r targetRow
 			if err := r.scan(rows); err != nil {

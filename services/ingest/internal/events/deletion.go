@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -135,8 +136,8 @@ func queueDeletionTargets(b *pgx.Batch, deletions []*entry, limit int64) {
 		)
 		if len(e.Deletion.IDs) > 0 {
 			communities, ids, pubkeys := deletionColumns(e)
-			b.Queue(sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
-			b.Queue(sqlVisibleTargets, e.Community, e.Event.PubKey[:], ids, e.Forwarded).Query(e.authorizeIDs)
+			genericplan.Queue(b, sqlDeletionTargets, communities, ids, pubkeys, limit).Query(collect)
+			genericplan.Queue(b, sqlVisibleTargets, e.Community, e.Event.PubKey[:], ids, e.Forwarded).Query(e.authorizeIDs)
 		}
 		if len(e.Deletion.Addresses) > 0 {
 			a := deletionAddresses(e)
@@ -205,7 +206,7 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 	}
 	a := deletionAddresses(e)
 	_, ids, _ := deletionColumns(e)
-	b.Queue(sqlDeletionChannel, e.Community, a.pubkeys, ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
+	genericplan.Queue(b, sqlDeletionChannel, e.Community, a.pubkeys, ids, a.kinds, a.ds).Query(func(rows pgx.Rows) error {
 		var h string
 		var channel policy.Channel
 		var acl int64

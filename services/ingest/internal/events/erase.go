@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -16,11 +17,12 @@ import (
 )
 
 const (
-	// Index: events_time.
+	// The time range lets the planner skip other partitions. Index: events_time.
 	sqlEraseEvents = `
 DELETE FROM ingest.events e
 USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, created_at, id)
-WHERE e.community_id = q.community_id AND e.created_at = q.created_at AND e.id = q.id`
+WHERE e.community_id = q.community_id AND e.created_at = q.created_at AND e.id = q.id
+    AND e.created_at BETWEEN $4 AND $5`
 
 	// Index: event_ids_pkey.
 	sqlEraseIDs = `
@@ -36,7 +38,7 @@ DELETE FROM ingest.event_tags t
 USING unnest($1::bigint[], $2::text[], $3::bytea[], $4::bigint[], $5::bytea[])
     AS q (community_id, name, value, created_at, id)
 WHERE t.community_id = q.community_id AND t.name = q.name AND t.value = q.value
-    AND t.created_at = q.created_at AND t.id = q.id`
+    AND t.created_at = q.created_at AND t.id = q.id AND t.created_at BETWEEN $6 AND $7`
 
 	// Expires the events of kinds $3 that refer to the given events. That hides them immediately, and
 	// SweepExpired erases them in pages, however many there are. The whole key comes from d, or the
@@ -167,9 +169,10 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	queueEraseReplies(b, list)
 	queueCancel(b, list)
 	b.Queue(sqlEraseIDs, communities, ids)
-	b.Queue(sqlEraseEvents, communities, created, ids)
+	oldest, newest := slices.Min(created), slices.Max(created)
+	b.Queue(sqlEraseEvents, communities, created, ids, oldest, newest)
 	if len(tags.names) > 0 {
-		b.Queue(sqlEraseTags, tags.communities, tags.names, tags.values, tags.created, tags.ids)
+		b.Queue(sqlEraseTags, tags.communities, tags.names, tags.values, tags.created, tags.ids, oldest, newest)
 	}
 }
 

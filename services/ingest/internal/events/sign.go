@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -92,13 +93,9 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 		at.Kind = d.Kind // a regular kind matches no row
 		a.add(addressAt(tx.Community, tx.Key.PubKey(), at))
 	}
-	rows, err := tx.Conn.Query(ctx, sqlSignedVersions, a.communities, a.kinds, a.pubkeys, a.ds)
-	if err != nil {
-		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
-	}
 	var n, createdAt, channel int64
 	var raw []byte
-	if _, err := pgx.ForEachRow(rows, []any{&n, &createdAt, &channel, &raw}, func() error {
+	collect := func() error {
 		v := &list[n-1]
 		v.createdAt, v.channel = max(v.createdAt, createdAt), channel
 		if raw == nil {
@@ -110,7 +107,13 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 		}
 		v.foreign = append(v.foreign, newStoredEvent(tx.Community, ev))
 		return nil
-	}); err != nil {
+	}
+	b := &pgx.Batch{}
+	genericplan.Queue(b, sqlSignedVersions, a.communities, a.kinds, a.pubkeys, a.ds).Query(func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, []any{&n, &createdAt, &channel, &raw}, collect)
+		return err
+	})
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read versions of relay-signed events: %w", err)
 	}
 	return list, nil

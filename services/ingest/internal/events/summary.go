@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -75,7 +76,7 @@ func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 	for i, r := range roots {
 		communities[i], ids[i] = r.Community, bytesOf(r.ID)
 	}
-	b.Queue(sqlThreads, communities, ids, t.begunAt/1e6).Query(func(rows pgx.Rows) error {
+	genericplan.Queue(b, sqlThreads, communities, ids, t.begunAt/1e6).Query(func(rows pgx.Rows) error {
 		for rows.Next() {
 			var n, id, acl int64
 			var replies, descendants int

@@ -3,6 +3,7 @@ package events
 import (
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -69,11 +70,13 @@ func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
 	}
 	keys, exclusive := locks.Columns()
 	t.locked = make(map[int64]bool, len(keys)+len(inheriting))
-	query, args := sqlTryLock, []any{keys}
+	var query *pgx.QueuedQuery
 	if len(inheriting) > 0 {
-		query, args = sqlLockWithTargets, []any{keys, exclusive, communities, ids, t.noWait}
+		query = genericplan.Queue(b, sqlLockWithTargets, keys, exclusive, communities, ids, t.noWait)
+	} else {
+		query = b.Queue(sqlTryLock, keys)
 	}
-	b.Queue(query, args...).Query(func(rows pgx.Rows) error {
+	query.Query(func(rows pgx.Rows) error {
 		var key int64
 		var granted bool
 		_, err := pgx.ForEachRow(rows, []any{&key, &granted}, func() error {

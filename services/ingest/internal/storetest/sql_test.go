@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -86,6 +87,23 @@ func TestStatements_Prepare(t *testing.T) {
 	for name, text := range all {
 		_, err := conn.Conn().Prepare(t.Context(), name, text)
 		require.NoError(t, err, name)
+	}
+}
+
+// A plan that is cached while next month's partition is empty is still in use when it fills.
+func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
+	tx, err := pgtest.New(t).Begin(t.Context())
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	_, err = tx.Exec(t.Context(), `ANALYZE; `+genericplan.Enable)
+	require.NoError(t, err)
+	all := statements(t)
+	for _, name := range []string{
+		"authstate.sqlReadTargets", "events.sqlThreads", "events.sqlLockWithTargets", "events.sqlSignedVersions",
+		"events.sqlDeletionTargets", "events.sqlVisibleTargets", "events.sqlDeletionChannel",
+	} {
+		require.Contains(t, pgtest.Scans(t, tx, all[name]),
+			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_time"}, name)
 	}
 }
 
