@@ -325,6 +325,8 @@ func ensureDatabase(ctx context.Context, adminURL, name string) error {
 	if _, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0"); err != nil {
 		return fmt.Errorf("create database %s: %w", name, err)
 	}
+	// Best effort, because Postgres may be built without lz4. As a server flag, that would be fatal.
+	_, _ = conn.Exec(ctx, "ALTER DATABASE "+pgx.Identifier{name}.Sanitize()+" SET wal_compression = lz4")
 	return nil
 }
 
