@@ -1600,7 +1600,7 @@ CREATE UNIQUE INDEX event_tags_default_community_id_name_value_created_at_id_idx
 
 CREATE INDEX event_tags_default_community_id_value_created_at_id_idx ON ingest.event_tags_default USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
 
-CREATE INDEX events_author ON ONLY ingest.events USING btree (community_id, pubkey, created_at DESC, id);
+CREATE INDEX events_author ON ONLY ingest.events USING btree (community_id, pubkey, created_at DESC, id) WHERE (pubkey IS NOT NULL);
 
 CREATE INDEX events_channel ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
 
@@ -1614,11 +1614,11 @@ CREATE UNIQUE INDEX events_time ON ONLY ingest.events USING btree (community_id,
 
 CREATE UNIQUE INDEX events_default_community_id_created_at_id_idx ON ingest.events_default USING btree (community_id, created_at DESC, id);
 
-CREATE INDEX events_kind ON ONLY ingest.events USING btree (community_id, kind, created_at DESC, id);
+CREATE INDEX events_kind ON ONLY ingest.events USING btree (community_id, kind, created_at DESC, id) WHERE (kind IS NOT NULL);
 
-CREATE INDEX events_default_community_id_kind_created_at_id_idx ON ingest.events_default USING btree (community_id, kind, created_at DESC, id);
+CREATE INDEX events_default_community_id_kind_created_at_id_idx ON ingest.events_default USING btree (community_id, kind, created_at DESC, id) WHERE (kind IS NOT NULL);
 
-CREATE INDEX events_default_community_id_pubkey_created_at_id_idx ON ingest.events_default USING btree (community_id, pubkey, created_at DESC, id);
+CREATE INDEX events_default_community_id_pubkey_created_at_id_idx ON ingest.events_default USING btree (community_id, pubkey, created_at DESC, id) WHERE (pubkey IS NOT NULL);
 
 CREATE INDEX events_expiry ON ONLY ingest.events USING btree (expires_at) WHERE (expires_at IS NOT NULL);
 
@@ -1636,13 +1636,13 @@ CREATE UNIQUE INDEX relay_keys_current ON ingest.relay_keys USING btree (state) 
 
 CREATE INDEX reminders_due ON ingest.reminders USING btree (due_at);
 
-CREATE INDEX replies_depth ON ingest.replies USING btree (community_id, root_id, depth, created_at);
+CREATE INDEX replies_depth ON ingest.replies USING btree (community_id, root_id, depth, created_at) WHERE (root_id IS NOT NULL);
 
 CREATE INDEX replies_expiring ON ingest.replies USING btree (community_id, root_id, expires_at) WHERE (expires_at IS NOT NULL);
 
-CREATE INDEX replies_newest ON ingest.replies USING btree (community_id, root_id, created_at DESC, id);
+CREATE INDEX replies_newest ON ingest.replies USING btree (community_id, root_id, created_at DESC, id) WHERE (root_id IS NOT NULL);
 
-CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, created_at, id);
+CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, created_at, id) WHERE (root_id IS NOT NULL);
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
