@@ -45,6 +45,7 @@ func TestHistory(t *testing.T) {
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
+		"local channel": testLocalChannel, "channel origin": testChannelOrigin,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})
@@ -305,6 +306,45 @@ func testChannelCollision(h *historyTest) {
 	h.requireVisible("collision.test", "alice", "ours")
 }
 
+func testLocalChannel(h *historyTest) {
+	h.create("local.test", "open")
+	h.clock = time.Now().Unix() - 60
+	alice := h.connect("local.test", "alice")
+	post := func(ev *nostr.Event) *nostr.Event {
+		_, err := alice.Publish(h.Context(), ev)
+		require.NoError(h, err)
+		return ev
+	}
+	post(h.event("alice", 9007, "", "h c", "name Local", "restricted"))
+	ours, restored := post(h.event("alice", 9, "ours", "h c")), post(h.event("alice", 9, "restored", "h c"))
+	undone := post(h.event("alice", 9005, "", "h c", eTag(restored)))
+	h.exec(`DELETE FROM ingest.tombstones WHERE id = '\x` + restored.ID.String() + `'`)
+	post(restored)
+
+	input := h.file(jsonLines(h.event("source", 39000, "", "d c"), h.event("eve", 9, "injected", "h c"),
+		h.event("eve", 7, "like", eTag(ours)), h.event("eve", 9005, "", "h c", eTag(ours)), undone))
+	// The source claims that the key of the channel's creator is one of its former keys.
+	args := []string{
+		"import", "local.test", input, "--widen-access", "--source-key", hexKey("source"), "--source-key", hexKey("alice"),
+	}
+	h.run(args...)
+	h.requireVisible("local.test", "alice", "ours restored")
+	h.run(append(args, "--merge")...)
+	h.requireVisible("local.test", "alice", "injected like")
+}
+
+func testChannelOrigin(h *historyTest) {
+	h.create("origin.test", "open")
+	first := h.event("alice", 9, "first", "h c")
+	h.load("origin.test", first, h.event("source", 39000, "", "d c"))
+	input := h.file(jsonLines(h.event("other", 39000, "", "d c"), h.event("eve", 9, "second", "h c"),
+		h.event("eve", 9005, "", "h c", eTag(first))))
+	args := []string{"import", "origin.test", input, "--widen-access", "--source-key", hexKey("other")}
+	h.run(args...)
+	h.requireVisible("origin.test", "alice", "first")
+	h.run(append(args, "--source-key", hexKey("source"))...) // the same source, after a key rotation
+	h.requireVisible("origin.test", "alice", "second")
+}
 func testSyncHidesIDs(h *historyTest) {
 	h.create("ids.test", "open")
 	note, secret := h.event("alice", 1, "note"), h.event("alice", 9, "secret", "h c")

@@ -32,7 +32,7 @@ type importFlags struct {
 	PublicSource bool     `help:"Declare that the source had no private content. Keeps reactions and deletions whose target is missing." env:"-"`
 	Members      bool     `help:"Add the source's community members. Its owners become admins." env:"-"`
 	WidenAccess  bool     `help:"Copy events even if the destination community may have more readers than the source." env:"-"`
-	Merge        bool     `help:"Import into existing channels even if they may have more readers than at the source." env:"-"`
+	Merge        bool     `help:"Import into any existing channel, even one that did not come from this source or has more readers. Lets the source post and delete there." env:"-"`
 	WorkDir      string   `help:"Directory for the report, the checkpoint and an uncompressed copy of the input." default:"." env:"-" placeholder:"DIR"`
 }
 

@@ -115,7 +115,7 @@ func (im *importer) checkSource() error {
 	return nil
 }
 
-// importChannels creates the missing channels and returns the keys of all that may receive events.
+// importChannels creates the missing channels and returns the keys of all that were not rejected.
 func (im *importer) importChannels(ctx context.Context) (allowed []int64, err error) {
 	var names []string
 	for at := range im.state.newest {

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"context"
+	"crypto/sha256"
 	"maps"
 	"slices"
 
@@ -88,6 +89,13 @@ func (s *Source) role(list nostr.Kind, labels []string) Role {
 	return RoleMember
 }
 
+// Origin returns the created_by value of the channels that were imported from the relay with the
+// given key. It is a hash so that it never equals the key of a user who created a channel here.
+func Origin(source nostr.PubKey) []byte {
+	sum := sha256.Sum256(append([]byte("imported from "), source[:]...))
+	return sum[:]
+}
+
 // Import creates the channel unless it exists, and returns its database key. It returns a
 // *txn.RejectedError if an existing channel has readers that the source did not have, or is private
 // only here. It requires the exclusive community lock.
@@ -117,7 +125,7 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 		participants = participantsHash(slices.Collect(maps.Keys(s.members)))
 	}
 	if err := tx.Exec(ctx, "import channel", sqlImportChannel,
-		tx.Community, s.h, s.spec.Type, participants, s.signer[:], keys, roles); err != nil {
+		tx.Community, s.h, s.spec.Type, participants, Origin(s.signer), keys, roles); err != nil {
 		return 0, false, err
 	}
 	if ch, err = Load(ctx, tx, s.h, tx.Actor); err != nil {

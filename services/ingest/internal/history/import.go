@@ -37,6 +37,11 @@ const sqlMissing = `
 SELECT q.id FROM unnest($2::bytea[]) AS q (id)
 WHERE NOT EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0)`
 
+// Index: channels_pkey.
+const sqlSourceChannels = `
+SELECT id FROM ingest.channels
+WHERE community_id = $1 AND id = ANY ($2::bigint[]) AND created_by = ANY ($3::bytea[]) ORDER BY id`
+
 // deferred is the verdict of an event whose target may arrive in a later request.
 var deferred = policy.Invalid("deferred")
 
@@ -82,7 +87,7 @@ func result(v policy.Verdict) *ingestv1.ImportResult {
 	return r
 }
 
-// verify runs the checks that need no database and returns one job per event.
+// verify runs the checks that need no transaction and returns one job per event.
 func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) ([]*verify.Job, error) {
 	if len(req.GetEvents()) > maxEvents {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
@@ -91,9 +96,12 @@ func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) 
 	if err != nil {
 		return nil, err
 	}
+	channels, err := s.sourceChannels(ctx, req, keys)
+	if err != nil {
+		return nil, rpcError(err)
+	}
 	sub := policy.Submission{Community: req.GetCommunity(), Principal: []nostr.PubKey{{}}, Import: &policy.Import{
-		SourceKeys: keys, Channels: slices.Sorted(slices.Values(req.GetChannels())),
-		AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
+		SourceKeys: keys, Channels: channels, AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
 	}}
 	jobs := make([]*verify.Job, len(req.GetEvents()))
 	done := make(chan struct{}, len(jobs))
@@ -112,6 +120,19 @@ func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) 
 		}
 	}
 	return jobs, nil
+}
+
+// sourceChannels returns, in order, the request's channels that were imported from one of keys. A
+// source can sign state for any channel ID, so that alone gives it no rights in a channel.
+func (s *Server) sourceChannels(
+	ctx context.Context, req *ingestv1.ImportEventsRequest, keys []nostr.PubKey,
+) ([]int64, error) {
+	origins := make([][]byte, len(keys))
+	for i, key := range keys {
+		origins[i] = channel.Origin(key)
+	}
+	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels, req.GetCommunity(), req.GetChannels(), origins)
+	return pgx.CollectRows(rows, pgx.RowTo[int64]) // also reports the query's error
 }
 
 // pending returns the jobs that have not been rejected or deferred.

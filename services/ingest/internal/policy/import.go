@@ -30,7 +30,7 @@ var (
 	// Withheld is the result of an imported deletion that was applied but not stored.
 	Withheld = Verdict{fault.Duplicate, "deletion was applied but not stored"}
 
-	channelNotImported = Restricted("the channel was not imported")
+	channelNotImported = Restricted("the channel was not imported from this source; see --source-key and --merge")
 	orphanedReaction   = Restricted("the reaction's target is missing and may have been private")
 )
 
@@ -77,14 +77,15 @@ func (im *Import) Allows(channel int64) bool {
 // authorizeImport is Authorize for an imported event. The community's moderation decisions apply.
 func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 	_, reacts := ReactionOf(c.Event)
+	allowed := c.Channel == "" || c.Import.Allows(st.Channels[c.ChannelKey()].ID)
 	switch {
 	case c.Vanish != nil:
 		return authorizeVanish(c, st)
-	case st.Stored[c.Key()]:
+	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
 	case st.Banned[MemberKey{c.Community, c.Event.PubKey}]:
 		return Verdict{fault.Blocked, "the author is banned from this community"}
-	case c.Channel != "" && !c.Import.Allows(st.Channels[c.ChannelKey()].ID):
+	case !allowed:
 		return channelNotImported
 	case reacts && c.Reaction == nil && c.Channel == "" && !c.Import.PublicSource:
 		return orphanedReaction
