@@ -14,6 +14,7 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
@@ -98,8 +99,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	shared := partition.Deps{
 		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
-		Journal: deps.Search, Metrics: m, ReplaySlots: make(chan struct{}, cfg.MaxReplays),
-		ClientReplaySlots: make(chan struct{}, cfg.MaxReplays),
+		Journal: deps.Search, Metrics: m, ReplaySlots: limit.NewFairSemaphore(cfg.MaxReplays, nil),
+		ClientReplaySlots: limit.NewFairSemaphore(cfg.MaxReplays, nil),
 	}
 	s := &Service{
 		cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining,

@@ -192,6 +192,8 @@ func resume(c position.Cursor) subOption {
 	return func(s *fanoutv1.Subscribe) { s.ResumeAfter = c.Proto() }
 }
 
+func clientReplay(s *fanoutv1.Subscribe) { s.ClientReplay = true }
+
 func inCommunity(id int64) subOption {
 	return func(s *fanoutv1.Subscribe) { s.Community = id }
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
@@ -141,9 +142,7 @@ func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
 	}
 	gated := oldReplayGate{&gatedBus{Bus: c.bus, gate: make(chan struct{})}, events[1].at.Sequence}
 	g := c.startNode(func(cfg *Config, d *Deps) { cfg.MaxReplays, d.Bus = 1, gated }).attach()
-	client := subscribe(1, "hive", chats, resume(c.cursorAfter(events[0])))
-	client.GetSubscribe().ClientReplay = true
-	g.send(client)
+	g.send(subscribe(1, "hive", chats, resume(c.cursorAfter(events[0])), clientReplay))
 	g.requireAttached(1)
 	<-gated.replaying()
 
@@ -162,6 +161,34 @@ func TestResume_FailoverDoesNotWaitForClientReplay(t *testing.T) {
 	g.requireDelivery(live, 1)
 	g.requireCaughtUp(1)
 	g.requireQuiet()
+}
+
+func TestResume_ClientDoesNotWaitForOtherCommunity(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	other := int64(community + 1)
+	for placement.Partition(other, "hive", testPartitions) != placement.Partition(community, "hive", testPartitions) {
+		other++
+	}
+	events := []*event{c.event("hive"), c.event("hive"), c.event("hive"), c.event("hive", ofCommunity(other))}
+	for _, e := range events {
+		c.publish(e)
+	}
+	gated := oldReplayGate{&gatedBus{Bus: c.bus, gate: make(chan struct{})}, events[1].at.Sequence}
+	g := c.startNode(func(_ *Config, d *Deps) { d.Bus = gated }).attach()
+	g.send(subscribe(1, "hive", chats, resume(c.cursorAfter(events[0])), clientReplay))
+	g.requireAttached(1)
+	<-gated.replaying()
+
+	g.send(subscribe(2, "hive", chats, resume(c.cursorAfter(events[2])), clientReplay, inCommunity(other)))
+	g.requireAttached(2)
+	g.requireDelivery(events[3], 2)
+	g.requireCaughtUp(2)
+
+	close(gated.gate)
+	g.requireDelivery(events[1], 1)
+	g.requireDelivery(events[2], 1)
+	g.requireCaughtUp(1)
 }
 
 func TestWatermark_ListsHandleWithNothingToReplay(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
 
@@ -56,5 +57,5 @@ type Deps struct {
 	Metrics *Metrics
 	// ReplaySlots and ClientReplaySlots are semaphores that limit the node's concurrent replays for
 	// failovers and for clients' cursors, respectively.
-	ReplaySlots, ClientReplaySlots chan struct{}
+	ReplaySlots, ClientReplaySlots *limit.FairSemaphore
 }

@@ -5,8 +5,8 @@
 // # Concurrency
 //
 // The Run goroutine owns the subscriptions, indexes, cached verdicts and cursor. It never blocks on
-// I/O. Worker goroutines do the I/O and report over channels: one consumer per stream, at most two
-// replays per gateway, and at most one access check.
+// I/O. Worker goroutines do the I/O and report over channels: one consumer per stream, one replay
+// per replay queue, and at most one access check.
 //
 // The two consumers form the feed, which runs only on demand:
 //

@@ -42,7 +42,7 @@ type Subscribe struct {
 	Keys []nostr.PubKey
 	// ResumeAfter is the cursor to replay from, or nil to start at the current position.
 	ResumeAfter *commonv1.Cursor
-	// ClientReplay selects the replay queue for clients instead of the one for failovers.
+	// ClientReplay selects the community's replay queue instead of the one for failovers.
 	ClientReplay bool
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
@@ -34,9 +35,14 @@ type replay struct {
 	bytes    int
 }
 
-// replayQueue runs one class of a gateway's replays, one at a time.
+// failoverKey is the key of the replay queue for failovers. Community IDs are positive.
+const failoverKey int64 = 0
+
+// replayQueue runs one class of a gateway's replays, one at a time. Any client can request a long
+// replay with an old cursor, so each community's clients have their own queue.
 type replayQueue struct {
-	slots chan struct{} // node-wide semaphore
+	key   int64                // community ID or failoverKey
+	slots *limit.FairSemaphore // node-wide; rotates among keys
 	// Subscriptions that resume after running has begun join queued.
 	running, queued *replay
 }
@@ -52,9 +58,14 @@ type bufferedDelivery struct {
 
 // queueReplay adds s to its gateway's queued replay, creating one if necessary.
 func (p *Partition) queueReplay(ctx context.Context, s *subscription) {
-	q := &s.peer.failovers
+	key, slots := failoverKey, p.deps.ReplaySlots
 	if s.ClientReplay {
-		q = &s.peer.clients
+		key, slots = s.Community, p.deps.ClientReplaySlots
+	}
+	q := s.peer.replays[key]
+	if q == nil {
+		q = &replayQueue{key: key, slots: slots}
+		s.peer.replays[key] = q
 	}
 	if q.queued == nil {
 		r := &replay{
@@ -84,12 +95,10 @@ func (p *Partition) launchQueued(q *replayQueue) {
 func (p *Partition) runReplay(r *replay) {
 	// The deadline includes the wait for a slot so that failing replays do not pile up.
 	deadline := time.Now().Add(p.cfg.ReplayTimeout)
-	select {
-	case r.queue.slots <- struct{}{}:
-		defer func() { <-r.queue.slots }()
-	case <-r.ctx.Done():
+	if r.queue.slots.Acquire(r.ctx, 1, r.queue.key) != nil {
 		return
 	}
+	defer r.queue.slots.Release(1)
 	send := func(ctx context.Context, in input) error {
 		in.replay = r
 		select {
@@ -265,6 +274,9 @@ func (p *Partition) closeReplay(r *replay) {
 	case r.queue.running:
 		r.queue.running = nil
 		p.launchQueued(r.queue)
+	}
+	if r.queue.running == nil && r.queue.queued == nil {
+		delete(r.peer.replays, r.queue.key)
 	}
 }
 

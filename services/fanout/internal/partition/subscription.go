@@ -49,18 +49,16 @@ type peer struct {
 	cursor position.Cursor
 	// caughtUp holds the resumed handles that the next watermark must list.
 	caughtUp []*deliver.Handle
-	// Any client can request a long replay with an old cursor. Those replays have their own queue, so
-	// that failovers do not wait for them.
-	failovers, clients replayQueue
-	batch              batch
+	// replays holds the non-empty replay queues by key.
+	replays map[int64]*replayQueue
+	batch   batch
 }
 
 func (p *Partition) subscribe(ctx context.Context, c *Subscribe) {
 	link := c.Handle.Link()
 	gw := p.peers[link]
 	if gw == nil {
-		gw = &peer{link: link, subs: make(map[*deliver.Handle]*subscription)}
-		gw.failovers.slots, gw.clients.slots = p.deps.ReplaySlots, p.deps.ClientReplaySlots
+		gw = &peer{link: link, subs: make(map[*deliver.Handle]*subscription), replays: make(map[int64]*replayQueue)}
 		p.peers[link] = gw
 	}
 	s := &subscription{Subscribe: *c, peer: gw, createdAt: time.Now()}
