@@ -37,8 +37,13 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
     await chooseFromMenu(button(page, "Manage Dale Deals"), "Time out");
     await submitDialog(page, "Time out");
     await link(page, "Moderation").click();
+    const otherTab = await openAs(await newPage(), owner);
+    await link(otherTab, "random").click();
+    await expect(message(otherTab, "Dale Deals")).toBeVisible();
     await button(page, "Delete content").click();
     await submitDialog(page, "Confirm");
+    await expect(otherTab.getByText("No messages yet")).toBeVisible();
+    await otherTab.close();
     await page.getByText("Restricted").click();
     await button(page, "Lift").click();
     await expect(page.getByText("No bans or timeouts")).toBeVisible();

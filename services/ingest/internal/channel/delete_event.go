@@ -135,6 +135,21 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		tx.Community, ev.ID[:], "deleted in channel "+ch.H, actor[:])
 }
 
+// AnnounceRemoval tells the readers of channel h that a community moderator deleted ev, without
+// naming the moderator. It announces only content that all of them could read. It requires the
+// exclusive community lock.
+func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event) error {
+	rules := kind.Of(ev.Kind)
+	if rules.Readers != kind.Public || rules.Sender == kind.Relay || rules.Sender == kind.Command {
+		return nil
+	}
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err == nil && ch.Exists {
+		emitNotice(tx, ch, notice{Type: "message_deleted", TargetEvent: ev.ID.String()})
+	}
+	return err
+}
+
 // readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
 func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
 	var raw []byte

@@ -12,16 +12,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Indexes: event_ids_pkey, events_time.
+// Indexes: event_ids_pkey, events_time, channels_pkey.
 const sqlEvent = `
-SELECT e.raw FROM ingest.event_ids i
+SELECT e.raw, coalesce(c.h, '') FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+LEFT JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
 WHERE i.community_id = $1 AND i.id = $2`
 
 const (
@@ -195,24 +197,29 @@ func BanEvent(id nostr.ID) Change {
 }
 
 func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error {
+	var raw []byte
+	var h string
 	b := &pgx.Batch{}
 	b.Queue(sqlEvent, tx.Community, id[:]).Query(func(rows pgx.Rows) error {
-		var raw []byte
-		_, err := pgx.ForEachRow(rows, []any{&raw}, func() error {
-			ev, err := wire.DecodeEvent(raw, wire.Limits{})
-			if err == nil {
-				tx.Erase(ev)
-			}
-			return err
-		})
-		return err
+		if !rows.Next() {
+			return rows.Err()
+		}
+		return rows.Scan(&raw, &h)
 	})
 	b.Queue(sqlBanEvent, tx.Community, id[:], reason, tx.Actor[:])
 	b.Queue(sqlDecideReports, tx.Community, id[:], tx.Actor[:])
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("ban event: %w", err)
 	}
-	return nil
+	if raw == nil {
+		return nil
+	}
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return fmt.Errorf("decode stored event: %w", err)
+	}
+	tx.Erase(ev)
+	return channel.AnnounceRemoval(ctx, tx, h, ev)
 }
 
 // AllowEvent lifts an event's ban and closes the reports about it.

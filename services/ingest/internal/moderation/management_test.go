@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -168,6 +169,28 @@ func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.decided_reports WHERE decided_at > now() - interval '1 hour' AND target_id = $1`,
 		kept.Event.ID[:]))
+}
+
+func TestBanEvent_AnnouncesRemovalInChannel(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.CreateChannel("hive")
+	message, note := f.Chat("bob", "hive", "spam"), f.Candidate("bob")
+	f.MustAccept(message, note)
+	reaction := f.Candidate("bob", nostrtest.Kind(7), storetest.E(message)) // inherits the channel
+	f.MustAccept(reaction)
+	published := 0
+	f.OnPublish(func(row *outbox.Row) { published += f.CountPublished(row, nostr.KindSystemMessage) })
+
+	for _, c := range []*policy.Candidate{note, reaction, message, message} {
+		f.Moderate(moderation.BanEvent(c.Event.ID))
+	}
+	require.Equal(t, 2, published)
+	for _, c := range []*policy.Candidate{reaction, message} {
+		require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM ingest.events e JOIN ingest.channels c ON c.id = e.channel_id
+WHERE c.h = 'hive' AND convert_from(e.raw, 'UTF8')::jsonb ->> 'content' = $1`,
+			`{"type":"message_deleted","target_event_id":"`+storetest.HexID(c)+`"}`))
+	}
 }
 
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {

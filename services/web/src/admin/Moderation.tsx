@@ -7,7 +7,6 @@ import { MessageBody } from "../chat/Message";
 import { type Event, isHex32, Kind, oldestFirst, tagValue } from "../relay/events";
 import { get, query } from "../relay/http";
 import { publish } from "../relay/socket";
-import { removeMessage } from "../state/messages";
 import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
@@ -90,7 +89,6 @@ function ReportCard({ report, onChange }: { report: Case; onChange(): Promise<un
       ["action", action],
       ["reason", reason],
     ]);
-    if (action === "delete" && report.message) removeMessage(report.message);
     await onChange();
   };
   const confirm = (action: string, label: string) =>

@@ -38,6 +38,7 @@ export const Kind = {
   ThreadBounds: 39007,
   RichMessage: 40002,
   Edit: 40003,
+  SystemMessage: 40099,
   OpenConversation: 41010,
   AddedToChannel: 44100,
   RemovedFromChannel: 44101,

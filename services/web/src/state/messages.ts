@@ -1,7 +1,7 @@
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind, tagValue } from "../relay/events";
+import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import { refreshChannels } from "./channels";
@@ -19,6 +19,7 @@ const liveKinds = [
   Kind.Edit,
   Kind.Deletion,
   Kind.RemoveMessage,
+  Kind.SystemMessage,
   Kind.ThreadSummary,
   Kind.ApprovalGranted,
   Kind.ApprovalDenied,
@@ -61,11 +62,6 @@ function update(channel: string, changes: Partial<Feed>) {
 
 export function addEvents(channel: string, events: Event[]) {
   update(channel, { timeline: applyEvents(feedOf(channel).timeline, events) });
-}
-
-/** Removes a message that a moderator has banned, which the relay does not announce. */
-export function removeMessage(message: Event) {
-  addEvents(tagValue(message, "h"), [{ ...message, kind: Kind.Deletion, tags: [["e", message.id]] }]);
 }
 
 export const useAnnotations = (channel: string, target: string) =>

@@ -5,6 +5,7 @@ import {
   Kind,
   messageKinds,
   oldestFirst,
+  parseObject,
   tagValue,
   tagValues,
   threadRoot,
@@ -47,6 +48,13 @@ function targetOf(event: Event): string | undefined {
   }
 }
 
+function deletedBy(event: Event): string[] {
+  if (event.kind === Kind.Deletion || event.kind === Kind.RemoveMessage) return tagValues(event, "e");
+  if (event.kind !== Kind.SystemMessage) return [];
+  const { type, target_event_id: id } = parseObject<Record<string, string>>(event.content);
+  return type === "message_deleted" && id ? [id] : [];
+}
+
 /** Adds events to a timeline. The relay has already authorized edits and deletions. */
 export function applyEvents(timeline: Timeline, events: Event[]): Timeline {
   const deleted = new Set(timeline.deleted);
@@ -54,9 +62,7 @@ export function applyEvents(timeline: Timeline, events: Event[]): Timeline {
   for (const event of events) {
     const target = targetOf(event);
     if (target) annotations.set(target, merge(annotations.get(target) ?? [], [event]));
-    if (event.kind === Kind.Deletion || event.kind === Kind.RemoveMessage) {
-      for (const id of tagValues(event, "e")) deleted.add(id);
-    }
+    for (const id of deletedBy(event)) deleted.add(id);
   }
   const rows = merge(
     timeline.rows,
