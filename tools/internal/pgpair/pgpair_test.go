@@ -20,6 +20,9 @@ import (
 
 func TestPgBouncer_KeepsRoleAndTimeoutsAcrossFailover(t *testing.T) {
 	if _, err := pgpair.FindPgBouncer(); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatal(err)
+		}
 		t.Skip(err)
 	}
 	ctx := t.Context()
