@@ -87,7 +87,6 @@ func (p *Plan) All() []Process {
 
 type planner struct {
 	cfg         Config
-	ports       ports
 	env         []string
 	keys        serviceauth.Keyring
 	relayPubkey string
@@ -107,7 +106,7 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 	if cfg.Via == nil {
 		cfg.Via = func(_, _, address string) (string, error) { return address, nil }
 	}
-	p := &planner{cfg: cfg, ports: ports{taken: map[int]bool{}}, replicas: map[string][]Process{}}
+	p := &planner{cfg: cfg, replicas: map[string][]Process{}}
 	const databaseVariable = "APIARY_POSTGRES_URL"
 	for _, variable := range cfg.Environment {
 		if !strings.HasPrefix(variable, databaseVariable) { // also drops the _FILE variant
@@ -220,11 +219,11 @@ func (p *planner) replica(ctx context.Context, d boot.Descriptor, name string) (
 	if err != nil {
 		return Process{}, err
 	}
-	address, err := p.ports.address(ctx)
+	address, err := reserveAddress(ctx)
 	if err != nil {
 		return Process{}, err
 	}
-	admin, err := p.ports.address(ctx)
+	admin, err := reserveAddress(ctx)
 	if err != nil {
 		return Process{}, err
 	}
