@@ -29,6 +29,9 @@ func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 		clients[i].Send(`["REQ","s",{"limit":0}]`)
 		clients[i].ExpectEOSE("s")
 	}
+	// This client does not answer its close frame, which keeps the drain running.
+	straggler, err := gw.LoginWithBuffer(t.Context(), "bob", 64<<10)
+	require.NoError(t, err)
 	e := gatewaytest.Envelope(t, "", 1)
 	for range 50 {
 		gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
@@ -45,12 +48,13 @@ func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 		require.Equal(t, websocket.StatusServiceRestart, code)
 		require.Equal(t, "service restart", reason)
 		last = max(last, time.Since(start))
-		if i == 0 { // the other clients have not answered their close frames, so the drain is still running
+		if i == 0 {
 			resp := gw.DialRejected(gatewaytest.OpenHost)
 			require.Equal(t, http.StatusServiceUnavailable, resp.StatusCode)
 			require.NotEmpty(t, resp.Header.Get("Retry-After"))
 		}
 	}
+	straggler.Close()
 	require.NoError(t, gatewaytest.Receive(t, drained))
 	require.Greater(t, last, 500*time.Millisecond, "closes should be spread over the drain window")
 }

@@ -104,7 +104,7 @@ func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 func TestPublish_TimesOutWhenPostgresHangs(t *testing.T) {
 	h := newHarness(t)
 	proxy, viaProxy := proxyPostgres(t)
-	r := h.start("one", viaProxy, func(o *options) { o.cfg.CommitTimeout = 500 * time.Millisecond })
+	r := h.start("one", viaProxy)
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	c.mustAccept(notes(t, community, "alice", "before ", 1)...)

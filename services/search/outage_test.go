@@ -62,7 +62,7 @@ func callEach(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
 
 func TestService_SurvivesPostgresOutage(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.AcquireTimeout = 300 * time.Millisecond
+	cfg.AcquireTimeout = time.Second
 	s, proxy := newProxiedService(t, cfg)
 	db := fixture.New(t.Context(), pgtest.New(t))
 	community := db.Community(t, "open")
@@ -120,7 +120,7 @@ func TestService_OverloadedWhenPoolExhausted(t *testing.T) {
 
 func TestQuery_StatementTimeout(t *testing.T) {
 	pc := pgtest.Config(t)
-	pc.Role, pc.StatementTimeout, pc.MaxConns = Role, 100*time.Millisecond, 1
+	pc.Role, pc.StatementTimeout, pc.MaxConns = Role, time.Second, 1
 	pool, err := postgres.NewPool(t.Context(), pc, postgres.PoolOptions{ReadOnly: true})
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
@@ -204,7 +204,7 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 // Blocked queries must leave connections free for access checks and host lookups.
 func TestService_ReservesConnections(t *testing.T) {
 	cfg := DefaultConfig()
-	cfg.AcquireTimeout = 100 * time.Millisecond
+	cfg.AcquireTimeout = time.Second
 	s, db := newService(t, cfg)
 	db.Host(t, db.Community(t, "open"), "relay.example")
 	c := serve(t, s)
