@@ -112,9 +112,18 @@ test: postgres web ## Run every test: Go with -race -shuffle=on, the interop sui
 	@$(MAKE) interop
 	@$(MAKE) test-web
 
-# make lint runs go vet.
-test-go: postgres nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres
-	@go run ./tools/pgtmp -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- $(RACE) -vet=off -shuffle=on -timeout=20m $(ARGS) work
+# Many tests wait on timers, so one package more than there are CPUs runs at a time.
+JOBS ?= $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1)))
+# Packages start in the order listed. These would otherwise start last and finish alone.
+SLOW_PACKAGES := ./tools/e2e ./tools/cluster ./tools/loadgen ./tools/conformance
+# Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
+pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
+
+# Several packages run the binaries in bin/, and each would relink stale ones. GOGC applies only to
+# the compiler and linker. make lint runs go vet.
+test-go: postgres build nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres (JOBS, ARGS)
+	@bin/pgtmp $(pg_in_memory) -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- \
+		$(RACE) -toolexec 'env GOGC=400' -vet=off -p $(JOBS) -shuffle=on -timeout=20m $(ARGS) $(SLOW_PACKAGES) work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work
@@ -259,7 +268,7 @@ chaos-ha: postgres build nats-server ## Verify NATS and Postgres failovers and a
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
 bench-go: postgres ## Run the Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
-	@go run ./tools/pgtmp -- go test -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
+	@go run ./tools/pgtmp -- go test -vet=off -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
 		$$(grep -rl --include='*_test.go' '^func Benchmark' $(MODULES) | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
 fuzz-short: go ## Run every fuzz target for FUZZTIME
@@ -342,8 +351,9 @@ tidy: ## Tidy every module and the workspace
 	@go work sync
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy); done
 
+# go list -export compiles the packages without linking the commands.
 check: ## Verify that each module is tidy and builds outside the workspace
-	@for m in $(MODULES); do (cd $$m && GOWORK=off go build ./...); done
+	@for m in $(MODULES); do (cd $$m && GOWORK=off go list -export ./... >/dev/null); done
 	@for m in $(MODULES); do (cd $$m && GOWORK=off go mod tidy -diff); done
 
 clean: ## Remove build output

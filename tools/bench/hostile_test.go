@@ -39,7 +39,8 @@ func allInOne(t *testing.T) string {
 	t.Helper()
 	built.once.Do(func() {
 		// Use the same flags as `make test` to share its build cache.
-		args := append([]string{"build", "-o", built.path}, strings.Fields(cmp.Or(os.Getenv("RACE"), "-race"))...)
+		race := strings.Fields(cmp.Or(os.Getenv("RACE"), "-race"))
+		args := append([]string{"build", "-ldflags=-s", "-o", built.path}, race...)
 		build := exec.CommandContext(t.Context(), "go", append(args, "./services/apiary/cmd/apiary")...)
 		build.Dir = filepath.Join("..", "..")
 		built.output, built.err = build.CombinedOutput()

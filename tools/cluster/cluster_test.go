@@ -151,6 +151,7 @@ func (r *testCluster) listen() <-chan string {
 }
 
 func TestCluster_SurvivesKilledProcesses(t *testing.T) {
+	t.Parallel()
 	r := start(t)
 	r.publish("first")
 	lines := r.listen()

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -9,13 +11,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // Each reminder (NIP-ER) must fire exactly once, even if ingest is killed while processing it.
 func TestReminders_SurviveKilledIngest(t *testing.T) {
+	t.Parallel()
 	r := start(t)
+	key := []byte(nostrtest.Key("alice").Hex())
+	require.NoError(t, os.WriteFile(filepath.Join(r.opts.data, "client.key"), key, 0o600))
 	r.publish("first")
 	lines := r.listen()
 	next := func() string {
@@ -28,11 +36,14 @@ func TestReminders_SurviveKilledIngest(t *testing.T) {
 			return ""
 		}
 	}
+	// On a busy machine, starting a client process for each reminder would take too long.
+	alice := e2e.DialWithRetry(t, r.state().URL, "alice")
 	remind := func(name string, at time.Time) {
 		t.Helper()
-		output, err := r.client("publish", name, "--kind", "30300", "--tag", "d="+name, "--tag",
-			"not_before="+strconv.FormatInt(at.Unix(), 10)).CombinedOutput()
-		require.NoError(t, err, string(output))
+		event := alice.Sign(nostrtest.Kind(nostr.KindReminder), nostrtest.Content(name), nostrtest.Tag("d", name),
+			nostrtest.Tag("not_before", strconv.FormatInt(at.Unix(), 10)))
+		_, err := alice.PublishWithRetry(func() string { return r.state().URL }, event)
+		require.NoError(t, err)
 		require.Equal(t, name, next(), "a reminder is also delivered when it is published")
 		// Within 5 seconds of the due time, the listener treats both deliveries as the same one.
 		require.Greater(t, time.Until(at), 6*time.Second, "test setup was too slow")

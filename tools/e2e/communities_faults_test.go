@@ -27,6 +27,7 @@ func deletionStage(t *testing.T, c *e2e.Cluster, request string) string {
 }
 
 func TestCommunityDeletion_SurvivesIngestCrashes(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Ingests(2))
 	host := c.CreateCommunity(t, "deleted.example", user(t, "alice"))
 	other := c.CreateCommunity(t, "spared.example", user(t, "alice"))
@@ -58,6 +59,7 @@ func TestCommunityDeletion_SurvivesIngestCrashes(t *testing.T) {
 // Without NATS, archival takes effect immediately but reports that propagation is pending.
 // Connections close once NATS returns.
 func TestArchive_DuringNATSOutage(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t)
 	host := c.CreateCommunity(t, "quiet.example", user(t, "alice"))
 	alice := e2e.DialHost(t, c.Gateway(0), host, user(t, "alice"))

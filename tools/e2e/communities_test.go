@@ -389,6 +389,7 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 }
 
 func TestOperatorAPI_AuditsOperatorKey(t *testing.T) {
+	t.Parallel()
 	c, db := e2e.New(t), pgtest.New(t)
 	callOperator(t, c, 0, http.StatusOK, http.MethodPost, "",
 		fmt.Sprintf(`{"host":"audited.example","initial_owner_pubkey":%q}`, pubkeyHex(t, "owner")))

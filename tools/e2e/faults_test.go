@@ -105,6 +105,7 @@ func requireNoLossOnKill(t *testing.T, c *e2e.Cluster, victim string) {
 }
 
 func TestCluster_SurvivesKillOfAnyReplica(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2))
 	for _, victim := range c.Nodes() {
 		t.Run(victim, func(t *testing.T) { requireNoLossOnKill(t, c, victim) })
@@ -112,6 +113,7 @@ func TestCluster_SurvivesKillOfAnyReplica(t *testing.T) {
 }
 
 func TestCluster_SurvivesKillOfOnlyReplica(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2))
 	for _, victim := range []string{"ingest-1", "fanout-1", "search-1"} {
 		t.Run(victim, func(t *testing.T) { requireNoLossOnKill(t, c, victim) })
@@ -119,6 +121,7 @@ func TestCluster_SurvivesKillOfOnlyReplica(t *testing.T) {
 }
 
 func TestCluster_SurvivesNATSRestart(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2))
 	requireNoLoss(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
 		witness := e2e.Dial(t, c.Gateway(1), user(t, "witness"))
@@ -128,6 +131,7 @@ func TestCluster_SurvivesNATSRestart(t *testing.T) {
 }
 
 func TestCluster_SurvivesNATSDataLoss(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	requireNoLoss(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
 		c.NATS().RestartEmpty(t)
@@ -136,6 +140,7 @@ func TestCluster_SurvivesNATSDataLoss(t *testing.T) {
 
 // NATS loses an event before any fan-out node has consumed it.
 func TestCluster_RecoversLostEventsFromPostgres(t *testing.T) {
+	t.Parallel()
 	c, db := e2e.New(t), pgtest.New(t)
 	await := func(condition string) {
 		require.Eventually(t, func() (ok bool) {
@@ -159,6 +164,7 @@ func TestCluster_RecoversLostEventsFromPostgres(t *testing.T) {
 }
 
 func TestAllInOne_KeepsEventsAcrossCrash(t *testing.T) {
+	t.Parallel()
 	c := e2e.AllInOne(t)
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	var accepted []string
@@ -177,6 +183,7 @@ func TestAllInOne_KeepsEventsAcrossCrash(t *testing.T) {
 }
 
 func TestTrace_FollowsEventThroughServices(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))

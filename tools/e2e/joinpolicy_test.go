@@ -13,6 +13,7 @@ import (
 )
 
 func TestJoinPolicy_MustBeAcceptedBeforeJoining(t *testing.T) {
+	t.Parallel()
 	terms := e2e.JoinTerms("# Be <kind>")
 	t.Run("all in one", func(t *testing.T) { testJoinPolicy(t, e2e.AllInOne(t, terms)) })
 	t.Run("split", func(t *testing.T) { testJoinPolicy(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), terms)) })

@@ -246,6 +246,7 @@ func testReports(t *testing.T, c *e2e.Cluster) {
 
 // The revocation message is lost, so gateways must revalidate their connections when NATS returns.
 func TestBan_DuringNATSOutage(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2))
 	host := c.CreateCommunity(t, "outage.example", user(t, "alice"))
 	c.PutMember(t, host, user(t, "bob"))

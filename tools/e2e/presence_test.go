@@ -284,6 +284,7 @@ func testTyping(t *testing.T, c *e2e.Cluster) {
 }
 
 func TestPresence_ExpiresAfterGatewayCrash(t *testing.T) {
+	// Not parallel: the surviving gateways must report within the TTL.
 	c := e2e.New(t, e2e.Gateways(3), e2e.Ingests(2))
 	alice, carol := user(t, "alice"), user(t, "carol")
 	watcher := e2e.Dial(t, c.Gateway(1), user(t, "bob"))
@@ -308,6 +309,7 @@ func TestPresence_ExpiresAfterGatewayCrash(t *testing.T) {
 // During the outage, queries must fail rather than report users as offline. Afterward, gateways
 // restore the lost state.
 func TestPresence_RecoversFromNATSOutage(t *testing.T) {
+	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	alice := user(t, "alice")
 	watcher := e2e.Dial(t, c.Gateway(1), user(t, "bob"))

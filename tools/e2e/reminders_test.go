@@ -93,6 +93,7 @@ func testReminders(t *testing.T, c *e2e.Cluster) {
 
 // Each reminder must fire exactly once, even if it becomes due while no ingest replica is running.
 func TestReminders_SurviveIngestCrashes(t *testing.T) {
+	// Not parallel: all reminders must be published before the first is due.
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(1), user(t, "alice")).Subscribe(nostr.Filter{

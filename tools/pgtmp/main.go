@@ -1,6 +1,6 @@
 // Command pgtmp runs a command with a temporary Postgres server:
 //
-//	pgtmp [-v] [-- command arguments...]
+//	pgtmp [-v] [-dir directory] [-- command arguments...]
 //
 // It passes the server's URL in APIARY_TEST_POSTGRES and exits with the command's exit code.
 // Without a command, it prints the URL and waits for a signal. The server's data is deleted on
@@ -26,7 +26,7 @@ import (
 const (
 	envURL = "APIARY_TEST_POSTGRES"
 	// maxConns allows several test packages to run concurrently.
-	maxConns = 300
+	maxConns = 500
 	// stopTimeout limits Postgres's fast shutdown, after which it is stopped immediately.
 	stopTimeout = 10 * time.Second
 	// killAfter is the command's grace period after a signal.
@@ -43,8 +43,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags := flag.NewFlagSet("pgtmp", flag.ContinueOnError)
 	flags.SetOutput(stderr)
 	verbose := flags.Bool("v", false, "print the Postgres log")
+	parent := flags.String("dir", "", "parent of the data directory (default $TMPDIR)")
 	flags.Usage = func() {
-		fmt.Fprintln(stderr, "usage: pgtmp [-v] [-- command arguments...]")
+		fmt.Fprintln(stderr, "usage: pgtmp [-v] [-dir directory] [-- command arguments...]")
 		flags.PrintDefaults()
 	}
 	if err := flags.Parse(args); err != nil {
@@ -54,7 +55,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	code, err := withServer(ctx, *verbose, flags.Args(), signals, stdout, stderr)
+	code, err := withServer(ctx, *parent, *verbose, flags.Args(), signals, stdout, stderr)
 	if err != nil {
 		fmt.Fprintln(stderr, "pgtmp:", err)
 		return max(code, 1)
@@ -64,9 +65,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // withServer starts a server, runs the command, and then removes the server and its data.
 func withServer(
-	ctx context.Context, verbose bool, command []string, signals <-chan os.Signal, stdout, stderr io.Writer,
+	ctx context.Context, parent string, verbose bool, command []string, signals <-chan os.Signal,
+	stdout, stderr io.Writer,
 ) (code int, err error) {
-	dir, err := os.MkdirTemp("", "pgtmp-")
+	dir, err := os.MkdirTemp(parent, "pgtmp-")
 	if err != nil {
 		return 1, fmt.Errorf("create data directory: %w", err)
 	}

@@ -63,6 +63,7 @@ func TestRun_PropagatesExitCode(t *testing.T) {
 		"failure":      {[]string{"--", "sh", "-c", "exit 7"}, 7},
 		"killed":       {[]string{"--", "sh", "-c", "kill -9 $$"}, 137},
 		"not found":    {[]string{"--", "/no/such/command"}, 127},
+		"missing -dir": {[]string{"-dir", "/no/such/directory", "--", "true"}, 1},
 		"unknown flag": {[]string{"-nonsense"}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
