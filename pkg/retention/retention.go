@@ -28,9 +28,10 @@ func Keeps(k nostr.Kind) bool {
 		return true
 	case nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval:
 		return false
+	default:
+		return k.IsReplaceable() || k.IsAddressable() || kind.Of(k).Sender == kind.Command ||
+			nostr.KindGitPatch <= k && k <= nostr.KindGitStatusDraft
 	}
-	return k.IsReplaceable() || k.IsAddressable() || kind.Of(k).Sender == kind.Command ||
-		nostr.KindGitPatch <= k && k <= nostr.KindGitStatusDraft
 }
 
 // KeptRanges returns the kinds that Keeps accepts, as inclusive ranges. Do not modify the result.

@@ -118,7 +118,7 @@ func (s *site) request(method, path, token, body string) string {
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Timeout: startTimeout}).Do(req)
 	require.NoError(s, err)
 	defer resp.Body.Close()
 	content, err := io.ReadAll(resp.Body)
@@ -254,7 +254,7 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 			mismatched++
 		}
 	}
-	fmt.Printf(`RESULT {"events":%d,"mismatched":%d,"backup_s":%.1f,"restore_s":%.1f}`+"\n",
+	fmt.Fprintf(os.Stdout, `RESULT {"events":%d,"mismatched":%d,"backup_s":%.1f,"restore_s":%.1f}`+"\n",
 		len(got), mismatched, backupTime.Seconds(), restoreTime.Seconds())
 	require.Zero(t, mismatched)
 	require.Greater(t, len(got), *backupEvents)

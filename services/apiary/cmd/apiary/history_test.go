@@ -345,6 +345,7 @@ func testChannelOrigin(h *historyTest) {
 	h.run(append(args, "--source-key", hexKey("source"))...) // the same source, after a key rotation
 	h.requireVisible("origin.test", "alice", "second")
 }
+
 func testSyncHidesIDs(h *historyTest) {
 	h.create("ids.test", "open")
 	note, secret := h.event("alice", 1, "note"), h.event("alice", 9, "secret", "h c")

@@ -67,7 +67,7 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 		var m *backup.Manifest
 		write := func(out io.Writer) (err error) {
 			bar := progress.Bytes(env.Progress(), "backing up", 0)
-			defer bar.Close()
+			defer func() { _ = bar.Close() }()
 			m, err = relay.Backup(ctx, io.MultiWriter(out, bar), to, string(c.Community), keys)
 			return err
 		}

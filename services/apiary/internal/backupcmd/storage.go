@@ -135,7 +135,7 @@ func withLocalPostgres(ctx context.Context, path string, create bool, do func(ur
 	} else if err != nil {
 		return err
 	}
-	defer dir.Close()
+	defer func() { _ = dir.Close() }()
 	server, err := local.Start(ctx, local.Config{DataDir: pgDir})
 	if err != nil {
 		return err

@@ -98,7 +98,7 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 	switch adding := a.Channel != current.channel; {
 	case err != nil && !errors.Is(err, pgx.ErrNoRows):
 		return policy.Verdict{}, fmt.Errorf("read channel: %w", err)
-	case err != nil, adding && role == "":
+	case errors.Is(err, pgx.ErrNoRows), adding && role == "":
 		return policy.NotChannelMember, nil
 	case adding && !role.AtLeast(gitrepo.Member):
 		return policy.Restricted("guests cannot add repositories to a channel"), nil

@@ -44,7 +44,7 @@ func TestRepack_BacksOff(t *testing.T) {
 		require.NoError(t, err)
 		var delay time.Duration
 		require.NoError(t, f.db.QueryRow(t.Context(), `SELECT repack_at - now() FROM media.repositories`).Scan(&delay))
-		require.EqualValues(t, hours, delay.Round(time.Hour).Hours())
+		require.EqualValues(t, hours, delay.Round(time.Hour)/time.Hour)
 	}
 	for _, hours := range []int{1, 2, 4, 8, 16, 32, 32} {
 		requireDelay(hours)

@@ -69,6 +69,7 @@ func (s *socket) read(ctx context.Context) {
 	defer u.run.catchPanic()
 	defer close(s.done)
 	defer u.run.ledger.unsubscribe(s, u.channels)
+	//nolint:contextcheck // killing the run must interrupt the read
 	defer context.AfterFunc(u.run.killed, func() { s.close(errUnfinished) })()
 	for {
 		frame, err := s.conn.Read(ctx)
