@@ -222,8 +222,8 @@ loadgen-costs: ## Measure the cost of connections, events, deliveries and querie
 	@$(call run_scenario,unit-cost,presence) --set human.presence_interval_secs=4
 	@$(call run_scenario,unit-cost,queries) --set shape.history_messages_per_channel=100 --set agent.polls_per_hour=3600
 	@$(call run_scenario,unit-cost,reconnects) --set 'shape={history_messages_per_channel=100,thread_roots_per_channel=1}' \
-		--set 'population={channels_per_member=8,connect_rate_per_sec=15}' --set 'desktop={fraction=1,windows=2}' \
-		--set human.mean_session_secs=25
+		--set 'population={channels_per_member=8,connect_rate_per_sec=5}' --set 'desktop={fraction=1,windows=2}' \
+		--set human.mean_session_secs=40
 	@for pair in idle:connections idle:events events:deliveries idle:typing idle:presence idle:queries idle:reconnects; do \
 		echo "== $${pair#*:}"; \
 		bin/loadgen compare $(REPORTS)/$${pair%:*}.json $(REPORTS)/$${pair#*:}.json; done

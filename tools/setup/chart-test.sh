@@ -37,6 +37,12 @@ done
 conforms "load generator" deploy/k8s/loadgen-job.yaml
 conforms "NATS policy" "$chart/examples/nats-policy.yaml"
 
+for size in "$chart"/examples/users-*.yaml; do
+	render -f "$chart/examples/apiary-values.yaml" -f "$size" >"$work/size.yaml" || fail "$size was rejected"
+	conforms "$size" "$work/size.yaml"
+	passed=$((passed + 1))
+done
+
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$chart"/examples/*-values.yaml; do
 	render -f "$values" >"$work/valid.yaml" || fail "$values was rejected"

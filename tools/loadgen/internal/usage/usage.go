@@ -74,9 +74,12 @@ func Process(pid int) Source {
 // ProcessTree is like Process but includes child processes. It counts their shared memory once if
 // it has permission to read their memory maps, and otherwise omits it.
 func ProcessTree(pid int) Source {
-	return func(context.Context) (u report.Usage, cpuSeconds float64, err error) {
+	return func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error) {
 		all, err := procfs.AllProcs()
 		for _, p := range all {
+			if ctx.Err() != nil { // on an overloaded machine, the scan can outlast several samples
+				return u, 0, ctx.Err()
+			}
 			stat, err := p.Stat()
 			if err != nil || stat.PID != pid && stat.PPID != pid {
 				continue

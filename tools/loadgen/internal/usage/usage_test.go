@@ -35,6 +35,13 @@ apiary_ingest_outbox_backlog_rows{scope="a b"} 3
 	require.ErrorContains(t, err, "no process metrics")
 }
 
+func TestProcessTree_StopsWhenCanceled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _, err := ProcessTree(1)(ctx)
+	require.Error(t, err)
+}
+
 func TestSampler_ComputesRatesAcrossRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cpu float64
