@@ -88,11 +88,10 @@ type Commands struct {
 // New returns the grammar with its defaults set. args is os.Args, and in is standard input.
 func New(args []string, in io.Reader) *Commands {
 	c := &Commands{args: args, in: in}
-	defaults := serve.DefaultConfig()
 	for _, settings := range []*serve.Config{
 		&c.Serve.Settings, &c.Config.Print.Settings, &c.Config.Check.Settings, &c.Config.Reference.Settings,
 	} {
-		*settings = defaults
+		*settings = serve.DefaultConfig()
 	}
 	return c
 }
