@@ -90,7 +90,7 @@ defaults:
     targetCPU: 70
     # -- Target memory utilization, in percent of the request. null disables this metric.
     targetMemory: null
-    # -- Target value per pod of the component's own gauges, such as apiary_gateway_connections: 10000.
+    # -- Target value per pod of the component's own gauges, such as apiary_gateway_connections: 5000.
     # Requires KEDA or prometheus-adapter.
     targetGauges: {}
     # -- Additional autoscaling/v2 metrics.

@@ -12,7 +12,7 @@ gateway:
   config: {gateway.trusted-proxies: [10.0.0.0/8]}
   autoscaling:
     enabled: true
-    targetGauges: {apiary_gateway_connections: 10000}
+    targetGauges: {apiary_gateway_connections: 5000}
 fanout:
   autoscaling:
     enabled: true
