@@ -29,24 +29,25 @@ type Thread struct {
 }
 
 // threads selects the counts and newest replies of each readable root in $3. The stored counts
-// include expired replies until they are purged, so those are subtracted.
+// include expired replies until they are purged, so those are subtracted. The counts are read
+// first, because most messages have no replies.
 //
-// Index: event_ids_pkey, events_time, reply_counts_pkey, replies_expiring, replies_root.
+// Index: reply_counts_pkey, event_ids_pkey, events_time, replies_expiring, replies_root.
 var threads = strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
 SELECT e.id, c.replies - x.replies, c.descendants - x.descendants, c.summary_at, r.created_at, r.pubkey
 FROM unnest($3::bytea[]) AS q (id)
 CROSS JOIN LATERAL (
-    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = @community AND i.id = q.id OFFSET 0
+    SELECT c.id, c.replies, c.descendants, c.summary_at FROM ingest.reply_counts c
+    WHERE c.community_id = @community AND c.id = q.id AND c.descendants > 0 OFFSET 0
+) AS c
+CROSS JOIN LATERAL (
+    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = @community AND i.id = c.id OFFSET 0
 ) AS i
 CROSS JOIN LATERAL (
     SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id FROM ingest.events e
     WHERE e.community_id = @community AND e.created_at = i.created_at AND e.id = q.id
         AND (e.expires_at IS NULL OR e.expires_at > $4) OFFSET 0
 ) AS e
-CROSS JOIN LATERAL (
-    SELECT c.replies, c.descendants, c.summary_at FROM ingest.reply_counts c
-    WHERE c.community_id = @community AND c.id = e.id AND c.descendants > 0 OFFSET 0
-) AS c
 CROSS JOIN LATERAL (
     SELECT count(*) FILTER (WHERE x.parent_id = e.id) AS replies, count(*) AS descendants FROM ingest.replies x
     WHERE x.community_id = @community AND x.root_id = e.id AND x.expires_at <= $4 OFFSET 0
