@@ -112,18 +112,14 @@ test: postgres web ## Run every test: Go with -race -shuffle=on, the interop sui
 	@$(MAKE) interop
 	@$(MAKE) test-web
 
-# Many tests wait on timers, so one package more than there are CPUs runs at a time.
-JOBS ?= $(shell echo $$(($$(nproc 2>/dev/null || sysctl -n hw.ncpu) + 1)))
-# Packages start in the order listed. These would otherwise start last and finish alone.
-SLOW_PACKAGES := ./tools/e2e ./tools/cluster ./tools/loadgen ./tools/conformance
 # Each test copies a database of several hundred files. Keep them in memory if 4 GiB are free.
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
 
 # Several packages run the binaries in bin/, and each would relink stale ones. GOGC applies only to
-# the compiler and linker. make lint runs go vet.
-test-go: postgres build nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres (JOBS, ARGS)
+# the compiler and linker. tools/e2e is the slowest package, so it starts first. make lint runs go vet.
+test-go: postgres build nats-server versitygw gotestsum ## Run the Go tests against a temporary Postgres (ARGS)
 	@bin/pgtmp $(pg_in_memory) -- gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg -- \
-		$(RACE) -toolexec 'env GOGC=400' -vet=off -p $(JOBS) -shuffle=on -timeout=20m $(ARGS) $(SLOW_PACKAGES) work
+		$(RACE) -toolexec 'env GOGC=400' -vet=off -shuffle=on -timeout=20m $(ARGS) ./tools/e2e work
 
 test-short: postgres nats-server ## Run the Go tests without the race detector
 	@go run ./tools/pgtmp -- go test -short $(ARGS) work

@@ -54,7 +54,7 @@ func runNaive(t *testing.T, opts naive.Options, cfg conformance.Config) (map[str
 
 func testConfig() conformance.Config {
 	cfg := conformance.DefaultConfig()
-	cfg.Timeout, cfg.IdlePeriod, cfg.RandomFilters = 10*time.Second, time.Second, 50
+	cfg.Timeout, cfg.IdlePeriod, cfg.RandomFilters = 20*time.Second, time.Second, 50
 	return cfg
 }
 

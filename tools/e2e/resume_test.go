@@ -68,6 +68,9 @@ func TestResume(t *testing.T) {
 	const queue = 8
 	c := e2e.New(t, e2e.Gateways(2), e2e.Fanouts(2), e2e.Configure(func(cfg *apiary.Config) {
 		cfg.Gateway.SendQueueFrames = queue
+		// With the race detector, subscribing to 2,048 channels can starve the services for seconds.
+		cfg.Gateway.AttachTimeout, cfg.Fanout.OpenTimeout, cfg.Fanout.BusTimeout = time.Minute, time.Minute, time.Minute
+		cfg.Fanout.AccessTimeout, cfg.Fanout.AccessRetryTimeout = 30*time.Second, time.Minute
 	}))
 	chats := func(channels ...string) nostr.Filter {
 		return nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}}
