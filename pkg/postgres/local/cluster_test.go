@@ -96,7 +96,6 @@ func TestCluster_PersistsAcrossRestarts(t *testing.T) {
 
 // When the suite runs as root, this test repeats the main cases as an unprivileged user.
 func TestCluster_UnprivilegedUser(t *testing.T) {
-	t.Parallel()
 	if os.Geteuid() != 0 {
 		return // the other tests already run unprivileged
 	}
@@ -107,6 +106,7 @@ func TestCluster_UnprivilegedUser(t *testing.T) {
 	dir := tempDir(t)
 	copied := filepath.Join(dir, "test")
 	require.NoError(t, os.WriteFile(copied, binary, 0o755))
+	t.Parallel() // not earlier: a concurrent fork would inherit the open file, and exec would fail with ETXTBSY
 	temp := filepath.Join(dir, "tmp")
 	require.NoError(t, os.Mkdir(temp, 0o700))
 	require.NoError(t, os.Chown(temp, fallbackID, fallbackID))

@@ -308,7 +308,9 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	alone := f.Chat("bob", "general", "alone")
 	f.MustAccept(alone)
 	f.Moderate(moderation.BanEvent(alone.Event.ID))
-	require.Len(t, rows, 1, "a message outside a thread causes no summary")
+	require.Len(t, rows, 2, "each ban publishes a notice")
+	ev, _ = summaryOf(t, rows[1], local)
+	require.Nil(t, ev, "a message outside a thread causes no summary")
 
 	// A thread whose root is deleted gets no summary.
 	another := f.Chat("bob", "general", "another", reply(first))

@@ -91,10 +91,10 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	}
 	stop(errAbandoned)
 	result.Shutdown = r.shutdown(killed, kill)
+	background.Wait()
 	if s.Abort.TolerateOverload && result.Err() == nil {
 		result.Shutdown.AbortReason = neverSucceeded(result.Total().Ops)
 	}
-	background.Wait()
 	result.Warnings = append(result.Warnings, r.warnings(result.Steps)...)
 	return result
 }
