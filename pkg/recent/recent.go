@@ -1,49 +1,68 @@
-// Package recent provides a fixed-size FIFO map for deduplicating events. Unlike an LRU cache, it
-// does not allocate per entry, which matters on the delivery path.
+// Package recent keeps recent state in bounded memory: a fixed-size FIFO map for deduplicating
+// events, and the last error of an operation.
 package recent
 
-// Map holds the most recently added keys and their values. It is not safe for concurrent use.
+import "hash/maphash"
+
+// Map holds the values of the most recently added keys. It allocates all of its memory in New: 20
+// bytes per entry plus the value. It is not safe for concurrent use.
+//
+// Keys are stored as 64-bit hashes, so Map mistakes a new key for a present one with probability
+// size/2⁶⁴. The seed is random, which prevents deliberate collisions.
 type Map[K comparable, V any] struct {
-	size   int
-	values map[K]V
-	ring   []K
-	oldest int // index in ring
+	seed maphash.Seed
+	// Entries are numbered from 1 in insertion order, and entry n is ring[n%len(ring)]. Each bucket
+	// starts a chain from newest to oldest. A chain ends at the first entry that has been overwritten,
+	// so eviction does not need to unlink it.
+	ring    []entry[V]
+	buckets []uint64
+	newest  uint64
 }
 
-// New returns a map that grows to at most max(size, 1) entries.
+type entry[V any] struct {
+	hash  uint64
+	older uint64 // number of the next entry in the chain, or 0
+	value V
+}
+
+// New returns a map that holds max(size, 1) entries.
 func New[K comparable, V any](size int) *Map[K, V] {
-	return &Map[K, V]{size: max(size, 1), values: make(map[K]V)}
+	size = max(size, 1)
+	return &Map[K, V]{seed: maphash.MakeSeed(), ring: make([]entry[V], size), buckets: make([]uint64, (size+1)/2)}
 }
 
 // Get returns the value of key and whether it is present.
-func (m *Map[K, V]) Get(key K) (V, bool) {
-	v, ok := m.values[key]
-	return v, ok
+func (m *Map[K, V]) Get(key K) (value V, ok bool) {
+	if e := m.find(maphash.Comparable(m.seed, key)); e != nil {
+		return e.value, true
+	}
+	return value, false
 }
 
-// Add inserts key, evicting the oldest entry if the map is full. If key is already present, it
-// changes nothing and returns false.
-func (m *Map[K, V]) Add(key K, value V) bool {
-	if _, ok := m.values[key]; ok {
-		return false
+// Add inserts key if it is absent, evicting the oldest entry of a full map. It returns a pointer to
+// the key's value, which is valid until the next call, and reports whether it inserted the key.
+func (m *Map[K, V]) Add(key K, value V) (stored *V, added bool) {
+	hash := maphash.Comparable(m.seed, key)
+	if e := m.find(hash); e != nil {
+		return &e.value, false
 	}
-	if len(m.ring) < m.size {
-		m.ring = append(m.ring, key)
-	} else {
-		delete(m.values, m.ring[m.oldest])
-		m.ring[m.oldest] = key
-		m.oldest = (m.oldest + 1) % m.size
-	}
-	m.values[key] = value
-	return true
+	m.newest++
+	e, bucket := &m.ring[m.newest%uint64(len(m.ring))], m.bucket(hash)
+	*e = entry[V]{hash: hash, older: *bucket, value: value}
+	*bucket = m.newest
+	return &e.value, true
 }
 
-// Set is like Add but replaces the value of a present key, without changing its age.
-func (m *Map[K, V]) Set(key K, value V) {
-	if !m.Add(key, value) {
-		m.values[key] = value
-	}
-}
+func (m *Map[K, V]) bucket(hash uint64) *uint64 { return &m.buckets[hash%uint64(len(m.buckets))] }
 
-// Len returns the number of entries.
-func (m *Map[K, V]) Len() int { return len(m.values) }
+func (m *Map[K, V]) find(hash uint64) *entry[V] {
+	size := uint64(len(m.ring))
+	for n := *m.bucket(hash); n != 0 && m.newest-n < size; {
+		e := &m.ring[n%size]
+		if e.hash == hash {
+			return e
+		}
+		n = e.older
+	}
+	return nil
+}

@@ -120,11 +120,11 @@ func (p *Partition) isNew(ctx context.Context, w *work, envelope *commonv1.Envel
 	key := position.Key{
 		Community: envelope.GetHeader().GetCommunity(), ID: nostr.ID(raw), DueAt: envelope.GetHeader().GetDueAt(),
 	}
-	if p.recent.Add(key, at) {
+	first, added := p.recent.Add(key, at)
+	if added {
 		return true
 	}
-	first, _ := p.recent.Get(key)
-	if w.replay != nil && !at.IsAfter(first) {
+	if w.replay != nil && !at.IsAfter(*first) {
 		return true // a replay of the original, not a duplicate
 	}
 	p.deps.Metrics.drop(ctx, dropDuplicate, 1)

@@ -1,7 +1,6 @@
 package live
 
 import (
-	"hash/maphash"
 	"slices"
 	"sync"
 
@@ -32,11 +31,7 @@ type eventKey struct {
 // outbox republishes beyond JetStream's deduplication window, or after a lost stream is recreated.
 // Fan-out nodes drop duplicates too, but a node that took over between the copies has seen only the
 // second.
-type dedupCache struct {
-	// Keys are stored as 64-bit hashes. The random seed prevents deliberate collisions.
-	seed       maphash.Seed
-	partitions []partitionDedup
-}
+type dedupCache []partitionDedup
 
 type partitionDedup struct {
 	mu        sync.Mutex
@@ -49,12 +44,10 @@ type sourceCache struct {
 	epoch     uint64
 	recovered bool
 
-	first *recent.Map[uint64, position] // allocated on first use
+	first *recent.Map[eventKey, position] // allocated on first use
 }
 
-func newDedupCache(partitions uint32) dedupCache {
-	return dedupCache{seed: maphash.MakeSeed(), partitions: make([]partitionDedup, partitions)}
-}
+func newDedupCache(partitions uint32) dedupCache { return make(dedupCache, partitions) }
 
 // record records a delivery at p and reports whether it is a duplicate for all attachments. The
 // copy with the lowest position never is, even if a replay delivers it last.
@@ -62,11 +55,11 @@ func newDedupCache(partitions uint32) dedupCache {
 // earlier lists the event's positions in lost epochs. It is a duplicate only for attachments that
 // had reached one of them.
 func (r dedupCache) record(from origin, h *commonv1.Header, p position) (duplicate bool, earlier []position) {
-	if from.partition >= uint32(len(r.partitions)) || len(h.GetId()) != len(eventKey{}.id) {
+	if from.partition >= uint32(len(r)) || len(h.GetId()) != len(eventKey{}.id) {
 		return false, nil
 	}
-	key := maphash.Comparable(r.seed, eventKey{community: h.GetCommunity(), id: [32]byte(h.GetId()), dueAt: h.GetDueAt()})
-	part := &r.partitions[from.partition]
+	key := eventKey{community: h.GetCommunity(), id: [32]byte(h.GetId()), dueAt: h.GetDueAt()}
+	part := &r[from.partition]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	if from.stream == ephemeral {
@@ -100,13 +93,14 @@ func (r *partitionDedup) source(epoch uint64, recovered bool) *sourceCache {
 	return m
 }
 
-func (m *sourceCache) isDuplicate(key uint64, p position) bool {
+func (m *sourceCache) isDuplicate(key eventKey, p position) bool {
 	if m.first == nil {
-		m.first = recent.New[uint64, position](dedupEvents)
+		m.first = recent.New[eventKey, position](dedupEvents)
 	}
-	if first, ok := m.first.Get(key); ok && p.compare(first) > 0 {
+	first, _ := m.first.Add(key, p)
+	if p.compare(*first) > 0 {
 		return true
 	}
-	m.first.Set(key, p)
+	*first = p
 	return false
 }

@@ -50,9 +50,11 @@ func TestDedup_IsBounded(t *testing.T) {
 		for i := range n {
 			require.False(t, r.isDuplicate(0, header(1, i), position{epoch: 1, sequence: uint64(i)}))
 		}
-		require.Equal(t, min(n, dedupEvents), r.partitions[0].ephemeral.first.Len())
 		for i := max(0, n-dedupEvents); i < n; i++ {
 			require.True(t, r.isDuplicate(0, header(1, i), position{epoch: 1, sequence: uint64(n)}))
+		}
+		if n > dedupEvents {
+			require.False(t, r.isDuplicate(0, header(1, n-dedupEvents-1), position{epoch: 1, sequence: uint64(n)}))
 		}
 	})
 }
