@@ -29,13 +29,18 @@ const (
 	queryTimeout = 10 * time.Second
 )
 
-// sqlBegin starts a bookkeeping transaction. It overrides read-only pools. It commits
-// asynchronously because losing it only causes a redelivery. It forces index scans because the
-// tables are usually empty when plans are cached, but large after an outage.
-const sqlBegin = `
-BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE;
-SET LOCAL synchronous_commit = off; SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off;
-SET LOCAL jit = off`
+const (
+	// sqlBegin starts a bookkeeping transaction. It overrides read-only pools.
+	sqlBegin = `BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`
+
+	// sqlConfigure makes the transaction commit asynchronously, because losing it only causes a
+	// redelivery. It reuses plans, because planning takes longer than the statements do. It forces
+	// index scans because the tables are usually empty when plans are cached, but large after an outage.
+	sqlConfigure = `
+SELECT set_config('synchronous_commit', 'off', true), set_config('plan_cache_mode', 'force_generic_plan', true),
+    set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
+    set_config('jit', 'off', true)`
+)
 
 // Consumer is one replica of a durable consumer. Its three callbacks run on separate goroutines,
 // and each is called serially. Do not change its fields after calling Run.
@@ -155,13 +160,17 @@ func (c *Consumer) checkGap(ctx context.Context) (more bool, err error) {
 	return false, c.send(ctx, b)
 }
 
-// send runs b in a bookkeeping transaction.
+// send runs b in a bookkeeping transaction, in one round trip. If a statement fails, the pool
+// discards the connection, which rolls back the transaction.
 func (c *Consumer) send(ctx context.Context, b *pgx.Batch) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	return pgx.BeginTxFunc(ctx, c.DB, pgx.TxOptions{BeginQuery: sqlBegin}, func(tx pgx.Tx) error {
-		return tx.SendBatch(ctx, b).Close()
-	})
+	tx := &pgx.Batch{}
+	tx.Queue(sqlBegin)
+	tx.Queue(sqlConfigure)
+	tx.QueuedQueries = append(tx.QueuedQueries, b.QueuedQueries...)
+	tx.Queue(`COMMIT`)
+	return c.DB.SendBatch(ctx, tx).Close()
 }
 
 // queryRow scans one row in a bookkeeping transaction. It returns pgx.ErrNoRows if there is none.

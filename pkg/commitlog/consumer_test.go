@@ -239,7 +239,7 @@ func TestLease_CachedPlanDoesNotScanBacklog(t *testing.T) {
 	require.NoError(t, err)
 	defer tx.Rollback(context.WithoutCancel(t.Context()))
 	const execute = `EXECUTE lease('audit', '1s', 32)`
-	_, err = tx.Exec(t.Context(), `SET LOCAL plan_cache_mode = force_generic_plan; PREPARE lease AS `+sqlLease+`;`+execute)
+	_, err = tx.Exec(t.Context(), sqlConfigure+`; PREPARE lease AS `+sqlLease+`;`+execute)
 	require.NoError(t, err)
 
 	f.exec(`SELECT commitlog.append_audit('') FROM generate_series(1, 200)`)
