@@ -208,26 +208,27 @@ func render(s Shape) string {
 			"\n) AS x LIMIT @limit"
 	case outRows, outKeys, outHits:
 	}
-	newest := newestEvent
+	// Selecting the columns that the scan is ordered by saves Postgres from sorting its rows again.
+	key, newest := "e.created_at, e.id", newestEvent
 	if src.byKey {
-		newest = newestKey
+		key, newest = "k.created_at, k.id", newestKey
 	}
 	if s.out == outKeys {
 		return access.ReaderCTE + "\nSELECT " + distinctIf(s.MultiValue) + "x.created_at, x.id FROM (" +
-			candidates(s, src, "e.created_at, e.id", newest) + "\n) AS x ORDER BY x.created_at DESC, x.id LIMIT @limit"
+			candidates(s, src, key, newest) + "\n) AS x ORDER BY x.created_at DESC, x.id LIMIT @limit"
 	}
 	if s.Stepped {
-		return access.ReaderCTE + stepped(s.limitClause(), candidates(s, src, "e.created_at, e.id, e.raw", newest))
+		return access.ReaderCTE + stepped(s.limitClause(), candidates(s, src, key+", e.raw", newest))
 	}
 	if !s.MultiValue {
 		return access.ReaderCTE + withinBytes("\n        SELECT x.created_at, x.id, x.raw FROM ("+
-			candidates(s, src, "e.created_at, e.id, e.raw", newest)+
+			candidates(s, src, key+", e.raw", newest)+
 			"\n        ) AS x\n        ORDER BY x.created_at DESC, x.id "+s.limitClause())
 	}
 	// An event can match several values, so deduplicate the keys before fetching the JSON.
 	return access.ReaderCTE + withinBytes(`
         SELECT k.created_at, k.id, e.raw FROM (
-            SELECT DISTINCT x.created_at, x.id FROM (`+candidates(s, src, "e.created_at, e.id", newest)+`
+            SELECT DISTINCT x.created_at, x.id FROM (`+candidates(s, src, key, newest)+`
             ) AS x
             ORDER BY x.created_at DESC, x.id `+s.limitClause()+`
         ) AS k`+lookup+lookupEnd)
