@@ -42,15 +42,16 @@ type fanout struct {
 
 // workload describes how subscribers are distributed over topics.
 type workload struct {
-	name                                     string
+	name, key                                string // for the table and the RESULT line
 	subscribers, topics, topicsPerSubscriber int
 }
 
-// workloads are the defaults. The RESULT line reports the first one that runs.
+// workloads are the defaults. The RESULT line has each one's results under its key, and repeats
+// those of the first at the top level.
 var workloads = []workload{
-	{"200 on one topic", 200, 1, 1},
-	{"2,000 on one topic", 2_000, 1, 1},
-	{"2,000 topics, 10 on each", 2_000, 2_000, 10},
+	{"200 on one topic", "one_topic", 200, 1, 1},
+	{"2,000 on one topic", "wide_topic", 2_000, 1, 1},
+	{"2,000 topics, 10 on each", "many_topics", 2_000, 2_000, 10},
 }
 
 func (f *fanout) flags(name string) *flag.FlagSet {
@@ -69,10 +70,15 @@ func (f *fanout) flags(name string) *flag.FlagSet {
 	return flags
 }
 
-const fanoutPublishers = 4
+const (
+	fanoutPublishers = 4
+	// fanoutTimeout ends the measurement of a server that stops responding.
+	fanoutTimeout = 10 * time.Minute
+)
 
-// fanoutResult is one server's entry in the RESULT line. P50 and P99 are measured at half the
-// server's maximum throughput. PacedP50 and PacedP99 use the same fixed rate for every server.
+// fanoutResult is one server's entry for one workload in the RESULT line, which has null for a server
+// that failed. P50 and P99 are measured at half the server's maximum throughput. PacedP50 and
+// PacedP99 use the same fixed rate for every server.
 type fanoutResult struct {
 	PerSecond    float64 `json:"deliveries_per_s"`
 	CPU          float64 `json:"cpu_us"` // per delivery, including the database
@@ -103,9 +109,11 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			"LOST, DUPLICATES\tDISCONNECTED")
 	}
 	for _, load := range f.workloads {
-		if !strings.Contains(load.name, f.workloadFilter) {
+		if len(servers) == 0 || !strings.Contains(load.name, f.workloadFilter) {
 			continue
 		}
+		byServer := map[string]*fanoutResult{}
+		result[load.key] = byServer
 		for _, name := range servers {
 			fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, load.name)
 			cfg := pubsub.Config{
@@ -116,6 +124,7 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			if err != nil && name != "apiary" && ctx.Err() == nil {
 				fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", name, err)
 				fmt.Fprintf(table, "%s\t%s\tfailed\t-\t-\t-\t-\t-\n", name, load.name)
+				byServer[name] = nil
 				continue
 			}
 			if err != nil {
@@ -127,6 +136,9 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 				faults = append(faults, fmt.Errorf("%s: %d deliveries lost, %d duplicated, %d subscribers disconnected",
 					load.name, got.Lost, got.Duplicates, got.Disconnected))
 			}
+			byServer[name] = &got
+		}
+		for name, got := range byServer {
 			if _, known := result[name]; !known {
 				result[name] = got
 			}
@@ -231,6 +243,8 @@ func centrifugoConfig(addr string) (path string, err error) {
 
 // measure finds one server's maximum throughput and then measures its latency at two lower rates.
 func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (got fanoutResult, err error) {
+	ctx, cancel := context.WithTimeout(ctx, fanoutTimeout)
+	defer cancel()
 	server, err := f.start(ctx, name, &cfg)
 	if err != nil {
 		return got, err

@@ -2,6 +2,10 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,23 +16,56 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
+// measureFanout runs one short workload and returns the table and the results by server.
+func measureFanout(t *testing.T, f fanout, load workload) (string, map[string]*fanoutResult) {
+	t.Helper()
+	f.duration, f.maxMessages, f.rate, f.maxInFlight, f.workloads = time.Second, 400, 400, 200, []workload{load}
+	var out strings.Builder
+	require.NoError(t, runFanout(t.Context(), f, &out), out.String())
+	table, line, _ := strings.Cut(out.String(), "RESULT ")
+	var topLevel, res map[string]*fanoutResult
+	var keys map[string]json.RawMessage
+	require.NoError(t, errors.Join(json.Unmarshal([]byte(line), &topLevel), json.Unmarshal([]byte(line), &keys)))
+	require.NoError(t, json.Unmarshal(keys[load.key], &res))
+	delete(topLevel, load.key)
+	require.Equal(t, res, topLevel)
+	return table, res
+}
+
 func TestFanout_DeliversExactlyOnce(t *testing.T) {
-	for _, load := range []workload{{"one topic", 20, 1, 1}, {"two topics per subscriber", 20, 8, 2}} {
+	for _, load := range []workload{{"one topic", "one", 20, 1, 1}, {"two topics per subscriber", "two", 20, 8, 2}} {
 		t.Run(load.name, func(t *testing.T) {
-			var out strings.Builder
-			f := fanout{
-				binary: allInOne(t), only: "apiary", duration: time.Second, maxMessages: 400, rate: 400, maxInFlight: 200,
-				workloads: []workload{load},
-			}
-			require.NoError(t, runFanout(t.Context(), f, &out), out.String())
-			line := out.String()[strings.Index(out.String(), "RESULT ")+len("RESULT "):]
-			var res map[string]fanoutResult
-			require.NoError(t, json.Unmarshal([]byte(line), &res))
+			_, res := measureFanout(t, fanout{binary: allInOne(t), only: "apiary"}, load)
 			require.Positive(t, res["apiary"].PerSecond)
 			require.Positive(t, res["apiary"].PacedP99)
 			require.Zero(t, res["apiary"].Lost+res["apiary"].Duplicates)
 		})
 	}
+}
+
+// brokenPeer is the name under which the test binary runs serveBrokenPeer.
+const brokenPeer = "broken-peer"
+
+// serveBrokenPeer closes every connection that it accepts.
+func serveBrokenPeer(addr string) error {
+	listener, err := net.Listen("tcp", addr)
+	for err == nil {
+		var conn net.Conn
+		if conn, err = listener.Accept(); err == nil {
+			_ = conn.Close()
+		}
+	}
+	return err
+}
+
+func TestFanout_ReportsPeerFailures(t *testing.T) {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	peers := t.TempDir()
+	require.NoError(t, os.Symlink(self, filepath.Join(peers, brokenPeer)))
+	table, res := measureFanout(t, fanout{peers: peers, only: brokenPeer + ",missing"}, workload{"load", "load", 2, 1, 1})
+	require.Regexp(t, `broken-peer +load +failed .*\nmissing +load +failed`, table)
+	require.Equal(t, map[string]*fanoutResult{brokenPeer: nil, "missing": nil}, res)
 }
 
 func TestFanout_SpreadsLoadAcrossNodes(t *testing.T) {

@@ -24,6 +24,9 @@ var built struct {
 }
 
 func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == brokenPeer {
+		panic(serveBrokenPeer(os.Args[1]))
+	}
 	dir, err := os.MkdirTemp("", "bench-test-")
 	if err != nil {
 		panic(err)

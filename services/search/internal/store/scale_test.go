@@ -21,34 +21,38 @@ import (
 var scale = flag.Int("scale", 0, "number of events for TestPlans_AtScale; see make bench-scale")
 
 // No statement may scan sequentially on a large database with 36 monthly partitions. The test also
-// reports each statement's median latency there and on 20,000 events.
+// reports each statement's median latency there, relative to 20,000 events in one partition and in
+// 36. The two ratios separate the cost of rows from the cost of partitions.
 func TestPlans_AtScale(t *testing.T) {
 	if *scale == 0 {
 		t.Skip("run make bench-scale")
 	}
-	seed := func(n, years int) *Store {
+	seed := func(n, months int) *Store {
 		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute) // one database per TB
-		fixture.New(t.Context(), s.pool).SeedYears(t, n, years)
+		fixture.New(t.Context(), s.pool).SeedMonths(t, n, months)
 		return s
 	}
-	oneYear, small, large := seed(20_000, 1), seed(20_000, 3), seed(*scale, 3)
+	oneMonth, small, large := seed(20_000, 1), seed(20_000, 36), seed(*scale, 36)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "P50\t20000, 12 MONTHS\t20000, 36 MONTHS\t%d, 36 MONTHS\tRATIO\n", *scale)
-	var ratios []float64
+	fmt.Fprintf(table, "P50\tA: 20000, 1 MONTH\tB: 20000, 36 MONTHS\tC: %d, 36 MONTHS\tC/A\tC/B\n", *scale)
+	var total, rowsOnly []float64
 	for _, c := range statements(t) {
 		tree, _ := large.explain(t, c.plan, true)
 		require.NotContains(t, tree.scanTypes(), "Seq Scan", c.name)
 		if isFullText(&c.plan) {
 			continue // measured by make bench-search
 		}
-		p50 := medianLatencies(t, c.plan, oneYear, small, large)
-		ratio := float64(p50[2]) / float64(p50[1])
-		ratios = append(ratios, ratio)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.1f\n", c.name, p50[0], p50[1], p50[2], ratio)
+		p50 := medianLatencies(t, c.plan, oneMonth, small, large)
+		ca, cb := float64(p50[2])/float64(p50[0]), float64(p50[2])/float64(p50[1])
+		total, rowsOnly = append(total, ca), append(rowsOnly, cb)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.1f\t%.1f\n", c.name, p50[0], p50[1], p50[2], ca, cb)
 	}
-	slices.Sort(ratios)
-	fmt.Fprintf(table, `RESULT {"events":%d,"median_ratio":%.2f,"max_ratio":%.2f}`+"\n",
-		*scale, ratios[len(ratios)/2], slices.Max(ratios))
+	summary := func(ratios []float64) string {
+		slices.Sort(ratios)
+		return fmt.Sprintf(`{"median":%.2f,"max":%.2f}`, ratios[len(ratios)/2], slices.Max(ratios))
+	}
+	fmt.Fprintf(table, `RESULT {"events":%d,"ratio":%s,"ratio_with_same_partitions":%s}`+"\n",
+		*scale, summary(total), summary(rowsOnly))
 	require.NoError(t, table.Flush())
 }
 

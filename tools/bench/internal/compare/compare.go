@@ -42,6 +42,7 @@ type candidate struct {
 	start   func(context.Context) (*relay, error)
 	peer    bool                 // a failure is reported but does not fail the benchmark
 	samples map[string][]float64 // by row
+	failed  int                  // runs
 }
 
 // Run runs "bench compare" with the given arguments and writes the results to out.
@@ -108,6 +109,7 @@ func round(
 		}
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", c.name, err)
+			c.failed++
 		}
 	}
 	return nil
@@ -120,7 +122,7 @@ func (c *candidate) record(values map[string]float64) {
 }
 
 func (c *candidate) measureSpeed(ctx context.Context, r *relay, d *dataset) error {
-	n := len(d.ids)
+	n := len(d.events)
 	rate, cpu, err := r.ingest(ctx, d)
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
@@ -154,7 +156,7 @@ func (c *candidate) measureStorage(ctx context.Context, r *relay, d *dataset) er
 	if err != nil {
 		return err
 	}
-	n := float64(len(d.ids))
+	n := float64(len(d.events))
 	c.record(map[string]float64{
 		largeRate: rate, dbBytes: float64(stored-storedBefore) / n, walBytes: float64(wal-walBefore) / n,
 	})
@@ -175,6 +177,10 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 		for _, c := range all {
 			fmt.Fprint(table, "\t", summarize(c.samples[row]))
 		}
+	}
+	fmt.Fprint(table, "\nfailed runs")
+	for _, c := range all {
+		fmt.Fprint(table, "\t", c.failed)
 	}
 	ratios := map[string]float64{}
 	for key, row := range map[string]string{

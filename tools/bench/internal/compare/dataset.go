@@ -2,8 +2,10 @@ package compare
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +28,7 @@ const (
 // searchable channel messages. Event i is signed by key i mod authors.
 type dataset struct {
 	keys   []*nostr.SecretKey
-	ids    []nostr.ID
+	events []*nostr.Event
 	frames [][]byte
 }
 
@@ -44,7 +46,7 @@ func newDataset(size int) (*dataset, error) {
 	words := rand.NewZipf(random, 1.1, 2, vocabularySize-1)
 	start := time.Now().Unix() - int64(size/eventsPerSecond)
 	for i := range size {
-		event := nostr.Event{
+		event := &nostr.Event{
 			Kind: kindApplication, CreatedAt: start + int64(i/eventsPerSecond), Content: sentence(words),
 			Tags: nostr.Tags{{"p", pubkeys[random.IntN(authors)]}},
 		}
@@ -52,13 +54,13 @@ func newDataset(size int) (*dataset, error) {
 			event.Kind = nostr.KindChat
 			event.Tags = append(event.Tags, nostr.Tag{"h", channelName(random.IntN(channels))})
 		} else {
-			recent := d.ids[i-1-random.IntN(min(i, 1000))]
+			recent := d.events[i-1-random.IntN(min(i, 1000))].ID
 			event.Tags = append(event.Tags, nostr.Tag{"t", topicName(random.IntN(topics))}, nostr.Tag{"e", recent.String()})
 		}
 		if err := event.Sign(d.keys[i%authors]); err != nil {
 			return nil, err
 		}
-		d.ids = append(d.ids, event.ID)
+		d.events = append(d.events, event)
 		d.frames = append(d.frames, wire.AppendClientEvent(nil, event.AppendJSON(nil)))
 	}
 	return d, nil
@@ -66,8 +68,8 @@ func newDataset(size int) (*dataset, error) {
 
 // last returns the newest n events. It keeps their assignment to keys by rounding n up.
 func (d *dataset) last(n int) *dataset {
-	from := (len(d.ids) - n) / authors * authors
-	return &dataset{keys: d.keys, ids: d.ids[from:], frames: d.frames[from:]}
+	from := (len(d.events) - n) / authors * authors
+	return &dataset{keys: d.keys, events: d.events[from:], frames: d.frames[from:]}
 }
 
 func channelName(i int) string { return fmt.Sprintf("channel-%d", i%channels) }
@@ -89,7 +91,7 @@ func sentence(words *rand.Zipf) string {
 
 // pointFilter selects one event by ID.
 func (d *dataset) pointFilter(i int) nostr.Filter {
-	return nostr.Filter{IDs: []nostr.ID{d.ids[i*7919%len(d.ids)]}}
+	return nostr.Filter{IDs: []nostr.ID{d.events[i*7919%len(d.events)].ID}}
 }
 
 // mixedFilter rotates through five typical filters.
@@ -106,4 +108,42 @@ func (d *dataset) mixedFilter(i int) nostr.Filter {
 		{Kinds: chat, Tags: tag('p', user.String()), Limit: new(20)},
 		{Tags: tag('t', topicName(n)), Limit: new(20)},
 	}[i%5]
+}
+
+// newest returns the number of events that a relay must return for f, and the created_at of the
+// oldest. Relays may choose among the events of that second.
+func (d *dataset) newest(f *nostr.Filter) (n int, oldest int64) {
+	for _, e := range slices.Backward(d.events) {
+		if f.Limit != nil && n == *f.Limit {
+			break
+		}
+		if f.Match(e) {
+			n, oldest = n+1, e.CreatedAt
+		}
+	}
+	return n, oldest
+}
+
+// check verifies the EVENT frames that a relay sent for f.
+func (d *dataset) check(f *nostr.Filter, frames [][]byte) error {
+	want, oldest := d.newest(f)
+	seen := map[nostr.ID]bool{}
+	for _, frame := range frames {
+		var parts [3]json.RawMessage // label, subscription ID and event
+		if err := json.Unmarshal(frame, &parts); err != nil {
+			return err
+		}
+		e, err := wire.DecodeEvent(parts[2], wire.Limits{})
+		if err != nil {
+			return err
+		}
+		if !f.Match(e) || e.CreatedAt < oldest || seen[e.ID] {
+			return fmt.Errorf("unexpected event %s", e.ID)
+		}
+		seen[e.ID] = true
+	}
+	if len(frames) != want {
+		return fmt.Errorf("got %d events, want %d", len(frames), want)
+	}
+	return nil
 }

@@ -113,17 +113,18 @@ func share[T any](all []T, publisher int) (part []T) {
 	return part
 }
 
-// query runs n REQs and also returns their median latency in microseconds.
+// query runs n REQs and also returns their median latency in microseconds. It verifies the results
+// afterward, so that the client does not limit the rate.
 func (r *relay) query(
 	ctx context.Context, d *dataset, n, clients int, filter func(int) nostr.Filter,
 ) (rate, cpu, p50 float64, err error) {
-	latencies := make([]float64, n)
+	latencies, results := make([]float64, n), make([][][]byte, n)
 	rate, cpu, err = r.measure(ctx, n, clients, func(ctx context.Context, client int) error {
 		conn, err := r.dial(ctx, d.keys[client])
 		for i := client; err == nil && i < n; i += clients {
 			id := strconv.Itoa(i)
 			req, start := wire.AppendReq(nil, id, filter(i)), time.Now()
-			if err := request(conn, req); err != nil {
+			if results[i], err = request(conn, req); err != nil {
 				return err
 			}
 			latencies[i] = float64(time.Since(start).Microseconds())
@@ -131,22 +132,32 @@ func (r *relay) query(
 		}
 		return err
 	})
-	return rate, cpu, median(latencies), err
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	for i, frames := range results {
+		f := filter(i)
+		if err := d.check(&f, frames); err != nil {
+			return 0, 0, 0, fmt.Errorf("%s: %w", wire.AppendReq(nil, strconv.Itoa(i), f), err)
+		}
+	}
+	return rate, cpu, median(latencies), nil
 }
 
-// request sends a REQ and requires at least one event before the EOSE.
-func request(conn *rawws.Conn, req []byte) error {
+// request sends a REQ and returns the EVENT frames that precede its EOSE.
+func request(conn *rawws.Conn, req []byte) (events [][]byte, err error) {
 	if err := conn.WriteText(req); err != nil {
-		return err
+		return nil, err
 	}
-	for events := 0; ; events++ {
+	for {
 		frame, err := conn.Next()
-		if err != nil || (events > 0 && bytes.HasPrefix(frame, []byte(`["EOSE"`))) {
-			return err
+		if err != nil || bytes.HasPrefix(frame, []byte(`["EOSE"`)) {
+			return events, err
 		}
 		if !bytes.HasPrefix(frame, []byte(`["EVENT"`)) {
-			return fmt.Errorf("%s: got %s after %d events", req, frame, events)
+			return nil, fmt.Errorf("%s: got %s after %d events", req, frame, len(events))
 		}
+		events = append(events, bytes.Clone(frame))
 	}
 }
 

@@ -4,6 +4,7 @@ package pubsub
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -400,6 +401,7 @@ func (p *Pool) run(
 	group, gctx := errgroup.WithContext(ctx)
 	for first, s := range p.publishers {
 		group.Go(func() error {
+			defer context.AfterFunc(gctx, s.Close)() // interrupts a write to a server that stopped reading
 			for i := first; i < maxMessages; i += len(p.publishers) {
 				if ok, err := next(gctx, i); !ok || err != nil {
 					return err
@@ -413,7 +415,7 @@ func (p *Pool) run(
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return Result{}, err
+		return Result{}, cmp.Or(ctx.Err(), err)
 	}
 	res := Result{Messages: int(sent.Load())}
 	if err := r.wait(ctx, sent.Load()*r.subscribersPerTopic); err != nil {

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"context"
 	"net"
 	"testing"
 
@@ -21,4 +22,20 @@ func TestPool_CountsDisconnectWithoutFailing(t *testing.T) {
 	p.readers.Wait()
 	require.Equal(t, 1, p.Disconnected())
 	require.Nil(t, p.failed.Load())
+}
+
+func TestPaced_StopsWhenServerStopsReading(t *testing.T) {
+	local, remote := net.Pipe()
+	defer remote.Close()
+	p := &Pool{
+		cfg:    Config{Protocol: Centrifugo{}, Subscribers: 1, Topics: 1, PerSubscriber: 1},
+		topics: []string{"topic"}, publishers: []*Socket{{Conn: rawws.NewConn(local)}},
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		_, _ = remote.Read(make([]byte, 1)) // the rest of the first message stays unread
+	}()
+	_, err := p.Paced(ctx, 1, 1)
+	require.ErrorIs(t, err, context.Canceled)
 }
