@@ -66,8 +66,6 @@ type Policy struct {
 	MaxBody int
 	// Anonymous skips the token checks and applies only the size and concurrency limits.
 	Anonymous bool
-	// ReadOnly marks a POST that changes nothing. Like a GET, it needs no database write.
-	ReadOnly bool
 	// CheckKey, if set, can reject a key before the body is read. It must not block.
 	CheckKey func(nostr.PubKey) error
 	// Authorize, if set, can reject the request before its token is consumed. It may set Owner.
@@ -174,7 +172,7 @@ func (a *Authenticator) Do(
 		if !signed {
 			return nil
 		}
-		return a.consume(ctx, req, p.ReadOnly || r.Method == http.MethodGet)
+		return a.consume(ctx, req)
 	})
 	if p.Authorize != nil {
 		if err := p.Authorize(ctx, req); err != nil {
@@ -315,10 +313,10 @@ func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Calle
 }
 
 // consume marks the token as used and fails if it already was.
-func (a *Authenticator) consume(ctx context.Context, req *Request, readOnly bool) error {
+func (a *Authenticator) consume(ctx context.Context, req *Request) error {
 	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
 	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
-		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires), ReadOnly: readOnly,
+		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
 	})
 	switch fault.ReasonOf(err) {
 	case fault.Accepted, fault.Canceled:

@@ -58,7 +58,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			},
 			Subscribe: []string{subject.AllStatusReplies, subject.RolledBack},
 			Manage:    []string{subject.StreamEvents, subject.StreamEphemeral},
-			Buckets:   []string{subject.BucketPresence, subject.BucketReadTokens},
+			Buckets:   []string{subject.BucketPresence},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed: "apiary_ingest_events_total",

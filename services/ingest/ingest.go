@@ -175,9 +175,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			OnPurgePending: s.vanished.fire, Imported: x.imported,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
-		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{
-			Store: s.moderation, Bus: s.bus, Now: s.now, Fallbacks: x.fallbacks,
-		})
+		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)

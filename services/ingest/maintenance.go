@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
-	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 )
 
@@ -118,7 +116,7 @@ func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Tim
 	}
 }
 
-// ensureStreams creates the streams and buckets, which NATS may have lost.
+// ensureStreams creates the streams and the presence bucket, which NATS may have lost.
 func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
 	if !s.bus.Connected() {
 		return false, nil
@@ -138,10 +136,7 @@ func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
 		return false, err
 	}
 	_, err = s.eventStream.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
-	return false, errors.Join(err, s.bus.EnsureBucket(ctx, bus.BucketOptions{
-		Name: subject.BucketReadTokens, Description: "Used NIP-98 tokens of read-only requests.",
-		TTL: moderation.ReadTokenTTL, MaxBytes: moderation.ReadTokenBytes, Replicas: s.cfg.StreamReplicas,
-	}))
+	return false, err
 }
 
 // checkDurability warns about unsafe Postgres settings. They are not an error, because test servers

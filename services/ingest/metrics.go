@@ -69,7 +69,6 @@ type metrics struct {
 	oldEvents metric.Int64Counter
 	oldFiles  metric.Int64Counter
 	dropped   metric.Int64Counter
-	fallbacks metric.Int64Counter
 	backupAge metric.Float64Gauge
 	sweepLag  metric.Float64Gauge
 	streams   metric.Int64UpDownCounter
@@ -111,7 +110,6 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		purged:    counter("purged_rows", "Rows purged from deleted communities."),
 		oldEvents: counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:  counter("retention_files", "Files deleted by retention policies."),
-		fallbacks: counter("read_token_fallbacks", "NIP-98 tokens of reads that went to Postgres instead of NATS."),
 		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
 		backupAge: age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:  age("retention_lag", "Age of the oldest unfinished retention sweep."),

@@ -1,19 +1,15 @@
 package ingest_test
 
 import (
-	"crypto/rand"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
-	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -276,59 +272,17 @@ func TestPublish_AcceptsProtectedEventOnlyFromAuthor(t *testing.T) {
 		c.submit(submitAs(community, repost, "bob")))
 }
 
-func TestConsumeToken_ReadsUsePostgresOnlyAsFallback(t *testing.T) {
-	h, reader := newHarness(t), sdkmetric.NewManualReader()
-	one := h.start("one", func(o *options) {
-		o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("")
-	})
-	two := h.start("two")
+// A replay can make the attacker the signer's owner, so no outage may allow one.
+func TestConsumeToken_RejectsReplayDuringNATSOutage(t *testing.T) {
+	h := newHarness(t)
+	one, two := h.start("one"), h.start("two")
 	req := &ingestv1.ConsumeTokenRequest{
-		Community: h.createCommunity(one, "one.example", open), EventId: make([]byte, 32), ReadOnly: true,
+		Community: h.createCommunity(one, "one.example", open), EventId: make([]byte, 32),
+		ExpiresAt: timestamppb.New(time.Now().Add(2 * time.Minute)),
 	}
-	fallbacks := 0
-	// replay uses a new token on both replicas. It returns the number of rows for the token after each
-	// use, and the second result.
-	replay := func() (rows [2]int, err error) {
-		_, _ = rand.Read(req.GetEventId())
-		req.ExpiresAt = timestamppb.New(time.Now().Add(2 * time.Minute))
-		for i, r := range []*replica{one, two} {
-			require.NoError(t, err)
-			_, err = r.moderator.ConsumeToken(t.Context(), req)
-			rows[i] = h.count(`SELECT count(*) FROM ingest.http_tokens WHERE event_id = $1`, req.GetEventId())
-		}
-		fallbacks += rows[0]
-		return rows, err
-	}
-
-	// Requests also fall back until the bucket exists, and whenever NATS is slow.
-	rows, err := replay()
-	for deadline := time.Now().Add(time.Minute); rows != [2]int{} && time.Now().Before(deadline); {
-		rows, err = replay()
-	}
-	require.Zero(t, rows)
+	_, err := one.moderator.ConsumeToken(t.Context(), req)
+	require.NoError(t, err)
+	h.nats.Stop(t)
+	_, err = two.moderator.ConsumeToken(t.Context(), req)
 	require.ErrorContains(t, err, "token was already used")
-
-	for _, fail := range []func(){
-		func() { h.nats.ShrinkStream(t, "KV_"+subject.BucketReadTokens, 1) },
-		func() { h.nats.Stop(t) },
-	} {
-		// Ingest can restore the bucket's size at any time.
-		rows = [2]int{}
-		for attempt := 0; attempt < 5 && (rows[0] == 0 || err == nil); attempt++ {
-			fail()
-			rows, err = replay()
-		}
-		require.Equal(t, [2]int{1, 1}, rows)
-		require.ErrorContains(t, err, "token was already used")
-	}
-
-	var collected metricdata.ResourceMetrics
-	require.NoError(t, reader.Collect(t.Context(), &collected))
-	var counted int64
-	for _, m := range collected.ScopeMetrics[0].Metrics {
-		if m.Name == "apiary_ingest_read_token_fallbacks" {
-			counted = m.Data.(metricdata.Sum[int64]).DataPoints[0].Value
-		}
-	}
-	require.EqualValues(t, fallbacks, counted)
 }

@@ -21,9 +21,6 @@ const (
 // BucketPresence is the key-value bucket of online users.
 const BucketPresence = "presence"
 
-// BucketReadTokens is the key-value bucket of NIP-98 tokens that read-only requests have used.
-const BucketReadTokens = "read-tokens"
-
 const (
 	eventsPrefix    = "apiary.v1.ev."
 	ephemeralPrefix = "apiary.v1.eph."

@@ -194,9 +194,3 @@ func decodeMessage(err error) string {
 	}
 	return err.Error()
 }
-
-// readOnly marks the policy of a POST route that changes nothing.
-func readOnly(p httpauth.Policy) httpauth.Policy {
-	p.ReadOnly = true
-	return p
-}

@@ -25,7 +25,7 @@ const threadWindowTimeout = 8 * time.Second
 // Query takes an array of filters and returns an array of stored events. Plain filters run
 // together, as in a REQ. The results of each filter with extensions follow, in order.
 func (a *API) Query(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, readOnly(a.members(a.cfg.Wire.Frame)), func(ctx context.Context, req request) (any, error) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
 		body, exts, err := splitExtensions(req.Body)
 		if err != nil {
 			return nil, err
@@ -164,7 +164,7 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 
 // Count takes an array of filters and returns {"count", "hll"?}, as in NIP-45.
 func (a *API) Count(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, readOnly(a.members(a.cfg.Wire.Frame)), func(ctx context.Context, req request) (any, error) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
 		filters, err := a.filters(req, req.Body)
 		if err != nil {
 			return nil, err

@@ -47,7 +47,7 @@ type fragment struct {
 
 // SearchText returns a page of full-text matches with highlighted snippets.
 func (a *API) SearchText(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, readOnly(a.members(maxSearchBody)), func(ctx context.Context, req request) (any, error) {
+	a.serve(w, r, a.members(maxSearchBody), func(ctx context.Context, req request) (any, error) {
 		var body searchRequest
 		if err := httpjson.Decode(req.Body, &body); err != nil {
 			return nil, err

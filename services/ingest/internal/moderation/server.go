@@ -10,9 +10,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"go.opentelemetry.io/otel/metric"
-
-	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
@@ -33,10 +30,6 @@ const (
 type Server struct {
 	ingestv1.UnimplementedModerationServiceServer
 	Store *Store
-	// Bus records the tokens of read-only requests.
-	Bus *bus.Bus
-	// Fallbacks counts the tokens of read-only requests that Bus could not record.
-	Fallbacks metric.Int64Counter
 	// Now is the clock used to validate token expirations.
 	Now func() time.Time
 }
@@ -78,17 +71,7 @@ func (s *Server) ConsumeToken(
 	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
 		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
 	}
-	inMemory := req.GetReadOnly() && s.Bus.Connected() && expires.AsTime().Before(s.Now().Add(ReadTokenTTL))
-	if inMemory {
-		err = s.consumeInMemory(ctx, req.GetCommunity(), id)
-	}
-	if !inMemory || (err != nil && !errors.Is(err, ErrTokenUsed)) { // reads must survive a NATS outage
-		if req.GetReadOnly() {
-			s.Fallbacks.Add(ctx, 1)
-		}
-		err = s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime())
-	}
-	if err != nil {
+	if err := s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime()); err != nil {
 		return nil, rpcError(err)
 	}
 	return &ingestv1.ConsumeTokenResponse{}, nil

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -40,29 +38,6 @@ USING (
     FOR UPDATE SKIP LOCKED) AS q
 WHERE t.event_id = q.event_id`
 )
-
-// Limits of subject.BucketReadTokens, which holds about 250,000 tokens.
-const (
-	ReadTokenTTL   = 4 * time.Minute
-	ReadTokenBytes = 32 << 20
-)
-
-// bucketTimeout is how long a request waits for NATS before it falls back to Postgres.
-const bucketTimeout = 500 * time.Millisecond
-
-// consumeInMemory is like Store.ConsumeToken but records the token in NATS for ReadTokenTTL.
-func (s *Server) consumeInMemory(ctx context.Context, community int64, id nostr.ID) error {
-	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
-	defer cancel()
-	future, err := s.Bus.UpdateKey(ctx, subject.BucketReadTokens, fmt.Sprintf("%d.%s", community, id), nil, 0)
-	if err == nil {
-		_, err = future.Wait(ctx)
-	}
-	if errors.Is(err, bus.ErrRevision) {
-		return ErrTokenUsed
-	}
-	return err
-}
 
 // ErrTokenUsed means that a NIP-98 token was replayed.
 var ErrTokenUsed = errors.New("token already used")

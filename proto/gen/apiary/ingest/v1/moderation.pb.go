@@ -404,10 +404,7 @@ type ConsumeTokenRequest struct {
 	// event_id is the token's event ID, 32 bytes.
 	EventId []byte `protobuf:"bytes,2,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
 	// expires_at is when the token expires and its record can be deleted.
-	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// read_only is true if the request changes nothing. Its token is then recorded in NATS memory
-	// instead of Postgres, so a NATS failure can allow it to be used once more.
-	ReadOnly      bool `protobuf:"varint,4,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -461,13 +458,6 @@ func (x *ConsumeTokenRequest) GetExpiresAt() *timestamppb.Timestamp {
 		return x.ExpiresAt
 	}
 	return nil
-}
-
-func (x *ConsumeTokenRequest) GetReadOnly() bool {
-	if x != nil {
-		return x.ReadOnly
-	}
-	return false
 }
 
 // ConsumeTokenResponse is the response for ConsumeToken.
@@ -540,13 +530,12 @@ const file_apiary_ingest_v1_moderation_proto_rawDesc = "" +
 	"\vacl_version\x18\x01 \x01(\x04R\n" +
 	"aclVersion\x12\x1f\n" +
 	"\vadmitted_by\x18\x02 \x01(\fR\n" +
-	"admittedBy\"\xa6\x01\n" +
+	"admittedBy\"\x89\x01\n" +
 	"\x13ConsumeTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
 	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x1b\n" +
-	"\tread_only\x18\x04 \x01(\bR\breadOnly\"\x16\n" +
+	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"\x16\n" +
 	"\x14ConsumeTokenResponse2\xc5\x01\n" +
 	"\x11ModerationService\x12Q\n" +
 	"\bModerate\x12!.apiary.ingest.v1.ModerateRequest\x1a\".apiary.ingest.v1.ModerateResponse\x12]\n" +
