@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net"
@@ -48,7 +49,7 @@ const brokenPeer = "broken-peer"
 
 // serveBrokenPeer closes every connection that it accepts.
 func serveBrokenPeer(addr string) error {
-	listener, err := net.Listen("tcp", addr)
+	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", addr)
 	for err == nil {
 		var conn net.Conn
 		if conn, err = listener.Accept(); err == nil {
