@@ -93,7 +93,7 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	result.Shutdown = r.shutdown(killed, kill)
 	background.Wait()
 	if s.Abort.TolerateOverload && result.Err() == nil {
-		result.Shutdown.AbortReason = neverSucceeded(result.Total().Ops)
+		result.Shutdown.AbortReason = neverSucceeded(result.Total())
 	}
 	result.Warnings = append(result.Warnings, r.warnings(result.Steps)...)
 	return result
@@ -211,11 +211,13 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 }
 
 // neverSucceeded distinguishes a broken relay from a slow one. It describes a frequent operation
-// that always failed, if there is one.
-func neverSucceeded(ops report.Ops) string {
+// that always failed, if there is one. A client that reconnected with failed requests does not
+// count, because those requests are operations of their own.
+func neverSucceeded(total report.Step) string {
 	const minAttempts = 20
-	for _, name := range ops.Names() {
-		if op := ops[name]; op.Count >= minAttempts && op.Errors == op.Count {
+	for _, name := range total.Ops.Names() {
+		op, incomplete := total.Ops[name], total.Failures[name+": "+errIncomplete.Error()]
+		if op.Count >= minAttempts && op.Errors-incomplete == op.Count {
 			return fmt.Sprintf("%s failed all %d times", name, op.Count)
 		}
 	}

@@ -277,6 +277,20 @@ func TestRun_RejectedReadsAreNotARecovery(t *testing.T) {
 	require.InEpsilon(t, 1000, recovery.Max, 0.01)
 }
 
+func TestRun_ToleratesStormThatShedsReadsOfAllClients(t *testing.T) {
+	const clients = 20
+	var allButFirst []int
+	for i := range 5 * clients {
+		allButFirst = append(allButFirst, i+2)
+	}
+	r := on("[30030]", reaction{status: http.StatusServiceUnavailable}, allButFirst...).run(t, desktopApp, legacyMode,
+		"abort.tolerate_overload = true",
+		"ramp = [{users = 19, hold_secs = 9}, {users = 20, hold_secs = 9, reconnect_all = true}]")
+	recovery := r.Total().Ops["storm_recovery"]
+	require.Equal(t, []int64{clients, clients}, []int64{recovery.Count, recovery.Errors})
+	require.NoError(t, r.Err())
+}
+
 func TestRun_NoisyTenantIsExemptFromLimits(t *testing.T) {
 	noisyChannel := (&scenario.Scenario{RunID: "test"}).ChannelID(0, 0)
 	r := on(noisyChannel, reaction{reject: "error: no"}).run(t, "human.messages_per_hour = 720", "population.humans = 2",
