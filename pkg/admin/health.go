@@ -170,7 +170,8 @@ func (h *Health) Run(ctx context.Context, ready func()) error {
 // checkAll runs all checks concurrently and waits for them.
 func (h *Health) checkAll(ctx context.Context) {
 	h.mu.Lock()
-	checks, started := maps.Clone(h.checks), h.ready
+	checks := maps.Clone(h.checks)
+	started := h.ready
 	h.mu.Unlock()
 	var wg sync.WaitGroup
 	var failed atomic.Bool

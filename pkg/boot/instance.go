@@ -173,7 +173,9 @@ func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
 
 func (i *Instance) addReporter(d Descriptor, h Host) {
 	r := clusterstatus.NewReporter(d.Name, i.env.Bus)
-	r.Health, r.Metrics, r.Stats = h.Health, h.Metrics, d.Stats
+	r.Health = h.Health
+	r.Metrics = h.Metrics
+	r.Stats = d.Stats
 	for name, value := range map[string]any{
 		"max-content-size": h.Shared.MaxContentSize, "max-clock-skew": h.Shared.MaxClockSkew,
 		"max-limit": h.Shared.MaxLimit, "partitions": h.Shared.Partitions,

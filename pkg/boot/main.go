@@ -72,7 +72,9 @@ func Main(d Descriptor, db Connector) {
 		sections = append(sections, config.Section{Config: host.Peers[peer], Prefix: peer + ".", Group: network})
 	}
 	build := func(p *Process) (_ lifecycle.Service, err error) {
-		host.RPC, host.Health, host.Metrics = p.RPC(), p.Health, p.Telemetry.Registry
+		host.RPC = p.RPC()
+		host.Health = p.Health
+		host.Metrics = p.Telemetry.Registry
 		if d.UsesDataDir {
 			if host.DataDir, err = data.Dir(); err != nil {
 				return nil, err
@@ -186,7 +188,8 @@ func withSignals(ctx context.Context, forceExit func()) (_ context.Context, stop
 	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		signal.Notify(signals, syscall.SIGHUP)
 	}
-	quit, done := make(chan struct{}), make(chan struct{})
+	quit := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for first := true; ; first = false {

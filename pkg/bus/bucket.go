@@ -169,7 +169,8 @@ func (b *Bus) watchOnce(ctx context.Context, bucket string, f Watcher) error {
 		if err != nil {
 			return fmt.Errorf("read entry's revision: %w", err)
 		}
-		if received++; meta.Sequence.Consumer != received {
+		received++
+		if meta.Sequence.Consumer != received {
 			return errRestart
 		}
 		op := msg.Header.Get(headerOperation)

@@ -58,7 +58,8 @@ func (b *Bus) incrementEpoch(ctx context.Context, reported string) error {
 	if err != nil {
 		return translate(err)
 	}
-	cfg, epoch := stream.CachedInfo().Config, createdAt(stream.CachedInfo()).UnixNano()
+	cfg := stream.CachedInfo().Config
+	epoch := createdAt(stream.CachedInfo()).UnixNano()
 	if strconv.FormatInt(epoch, 10) != reported {
 		return nil
 	}

@@ -188,7 +188,9 @@ func (o *ordered) run(ctx context.Context) error {
 
 func newBackoff() *backoff.ExponentialBackOff {
 	b := backoff.NewExponentialBackOff()
-	b.InitialInterval, b.MaxInterval, b.Multiplier = initialBackoff, maxBackoff, 2
+	b.InitialInterval = initialBackoff
+	b.MaxInterval = maxBackoff
+	b.Multiplier = 2
 	return b
 }
 
@@ -233,8 +235,11 @@ func (o *ordered) session(ctx context.Context) error {
 func (b *Bus) createConsumer(
 	ctx context.Context, stream string, cfg jetstream.ConsumerConfig,
 ) (jetstream.Consumer, error) {
-	cfg.AckPolicy, cfg.MaxDeliver = jetstream.AckNonePolicy, 1
-	cfg.MemoryStorage, cfg.Replicas, cfg.InactiveThreshold = true, 1, inactiveThreshold
+	cfg.AckPolicy = jetstream.AckNonePolicy
+	cfg.MaxDeliver = 1
+	cfg.MemoryStorage = true
+	cfg.Replicas = 1
+	cfg.InactiveThreshold = inactiveThreshold
 	for attempt := 1; ; attempt++ {
 		timeout := time.Duration(attempt) * createTimeoutStep
 		last := attempt == createAttempts || b.conn.ConnectedClusterName() == ""
@@ -295,7 +300,9 @@ func (o *ordered) syncPosition(ctx context.Context, state State) error {
 		if err := o.reportRecreated(r); err != nil {
 			return fatalError{err}
 		}
-		o.epoch, o.next, o.verified = r.NewEpoch, r.Next, r.Next-1
+		o.epoch = r.NewEpoch
+		o.next = r.Next
+		o.verified = r.Next - 1
 	}
 	if o.until > state.LastSeq {
 		return fatalError{fmt.Errorf("replay %s to %d: stream %s ends at %d", o.subject, o.until, o.stream, state.LastSeq)}

@@ -109,7 +109,8 @@ func (s *session) checkGap(ctx context.Context) error {
 		return errRestart // the next session reports the gap
 	}
 	s.verified = s.candidate
-	s.candidate, s.candidateAt = s.next-1, time.Now()
+	s.candidate = s.next - 1
+	s.candidateAt = time.Now()
 	return nil
 }
 

@@ -214,6 +214,7 @@ func (b *Bus) stateSince(ctx context.Context, stream string, since time.Time) (S
 	if err != nil {
 		return State{}, err
 	}
-	cache.at, cache.state = at, state
+	cache.at = at
+	cache.state = state
 	return state, nil
 }

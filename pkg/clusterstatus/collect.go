@@ -51,7 +51,8 @@ func (r *Reporter) GetStatus(ctx context.Context, req *statusv1.GetStatusRequest
 		byID[r.id] = reply{Report: own}
 	}
 	replies := slices.SortedFunc(maps.Values(byID), func(a, b reply) int {
-		x, y := a.GetReplica(), b.GetReplica()
+		x := a.GetReplica()
+		y := b.GetReplica()
 		return cmp.Or(cmp.Compare(Name(x), Name(y)), cmp.Compare(x.GetId(), y.GetId()))
 	})
 	resp := &statusv1.GetStatusResponse{}
@@ -73,7 +74,9 @@ func (r *Reporter) collect(ctx context.Context, req *statusv1.GetStatusRequest) 
 	defer listener.Wait()
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	to, sent, received := subject.StatusRequest(rand.Text()), r.now(), make(chan reply)
+	to := subject.StatusRequest(rand.Text())
+	sent := r.now()
+	received := make(chan reply)
 	listener.Go(func() {
 		// GetStatus detects a failure to listen or send by the absence of its own reply.
 		_ = r.bus.Listen(ctx, subject.StatusReply(to), func(ctx context.Context, m bus.Msg) {
@@ -92,7 +95,8 @@ func (r *Reporter) collect(ctx context.Context, req *statusv1.GetStatusRequest) 
 	if req.GetDiagnose() {
 		window = time.After(diagnoseWindow)
 	}
-	replies, pending := map[string]reply{}, map[string]bool{}
+	replies := map[string]reply{}
+	pending := map[string]bool{}
 	for (window != nil || len(pending) > 0) && len(replies) < maxReplicas {
 		select {
 		case reply := <-received:
@@ -100,7 +104,8 @@ func (r *Reporter) collect(ctx context.Context, req *statusv1.GetStatusRequest) 
 			if ack, ok := replies[id]; ok {
 				reply.skew = ack.skew // the shorter round trip is more precise
 			}
-			replies[id], pending[id] = reply, true
+			replies[id] = reply
+			pending[id] = true
 			if reply.GetReplica().GetState() != unresponsive {
 				delete(pending, id)
 			}

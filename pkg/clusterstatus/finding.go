@@ -54,7 +54,8 @@ func CheckSkew(remote, local string, skew time.Duration) []*Finding {
 	if skew.Abs() < warnSkew {
 		return nil
 	}
-	finding, direction := Warning, "ahead of"
+	finding := Warning
+	direction := "ahead of"
 	if skew.Abs() >= errorSkew {
 		finding = Error
 	}
@@ -84,16 +85,19 @@ func dependencyRemedy(name string) string {
 // replicas. collector names the replica whose clock is the reference.
 func merge(replies []reply, collector string) []*Finding {
 	var findings []*Finding
-	versions, settings := usage{}, map[string]usage{}
+	versions := usage{}
+	settings := map[string]usage{}
 	for _, r := range replies {
-		name, found := Name(r.GetReplica()), r.GetFindings()
+		name := Name(r.GetReplica())
+		found := r.GetFindings()
 		if r.GetReplica().GetState() == unresponsive {
 			found = label("replicas", Error("the replica did not finish its report", "Check its CPU usage and its log."))
 		}
 		for _, f := range found {
 			i := slices.IndexFunc(findings, func(g *Finding) bool { return compare(f, g) == 0 })
 			if i < 0 {
-				i, findings = len(findings), append(findings, f)
+				i = len(findings)
+				findings = append(findings, f)
 			}
 			findings[i].Replicas = slices.Compact(append(findings[i].Replicas, name))
 		}

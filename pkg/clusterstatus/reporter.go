@@ -139,7 +139,8 @@ func (r *Reporter) report(ctx context.Context, diagnose bool) *statusv1.Report {
 		report.Consumers = r.Consumers()
 	}
 	if diagnose {
-		report.Findings, report.Settings = r.diagnose(ctx), r.Settings
+		report.Findings = r.diagnose(ctx)
+		report.Settings = r.Settings
 	}
 	return report
 }
@@ -167,8 +168,10 @@ func (r *Reporter) readStats() map[string]float64 {
 func (r *Reporter) diagnose(ctx context.Context) []*Finding {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	checks, probes := slices.Collect(maps.Keys(r.Checks)), slices.Collect(maps.Keys(r.Probes))
-	down, found := make([][]*Finding, len(checks)), make([][]*Finding, len(probes))
+	checks := slices.Collect(maps.Keys(r.Checks))
+	probes := slices.Collect(maps.Keys(r.Probes))
+	down := make([][]*Finding, len(checks))
+	found := make([][]*Finding, len(probes))
 	errs := make([]error, len(probes))
 	var wg sync.WaitGroup
 	for i, name := range checks {

@@ -135,7 +135,9 @@ func (c *Consumer) isolatePanics(ctx context.Context, messages []*Message) error
 		return nil
 	}
 	for _, m := range messages {
-		m.err, m.dead = nil, false // discard the results of the interrupted call
+		// Discard the results of the interrupted call.
+		m.err = nil
+		m.dead = false
 	}
 	half := len(messages) / 2
 	if err := c.isolatePanics(ctx, messages[:half]); err != nil {
@@ -192,7 +194,8 @@ func (c *Consumer) recordResults(ctx context.Context, leased []*delivery, retryA
 				// The error may contain client input. Quoting escapes the bytes that Postgres rejects.
 				b.Queue(sqlDeadLetter, c.Name, d.BatchID, d.Attempt, m.item, fmt.Sprintf("%.500q", m.err))
 			case retryAll || m.err != nil:
-				retry, retryErr = append(retry, m.item), m.err
+				retry = append(retry, m.item)
+				retryErr = m.err
 			}
 		}
 		if len(retry) > 0 {

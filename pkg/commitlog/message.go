@@ -30,11 +30,17 @@ type Message struct {
 
 // Retry asks for the message to be redelivered with backoff. Retries never turn into dead letters,
 // however long an outage lasts. err must not be nil.
-func (m *Message) Retry(err error) { m.err, m.dead = err, false }
+func (m *Message) Retry(err error) {
+	m.err = err
+	m.dead = false
+}
 
 // DeadLetter records the message in commitlog.dead_letters and stops delivering it. Use it only if
 // the message itself can never be processed. err must not be nil.
-func (m *Message) DeadLetter(err error) { m.err, m.dead = err, true }
+func (m *Message) DeadLetter(err error) {
+	m.err = err
+	m.dead = true
+}
 
 // delivery is a leased batch. Its exported fields are the columns of sqlLease.
 type delivery struct {
@@ -85,7 +91,8 @@ func (d *delivery) decode() {
 
 func (d *delivery) add(m *Message) {
 	if d.Items == nil || slices.Contains(d.Items, m.item) {
-		m.Key, m.Time = fmt.Sprintf("%d.%d.%d", d.CreatedAt.UnixMicro(), d.BatchID, m.item), d.CreatedAt
+		m.Key = fmt.Sprintf("%d.%d.%d", d.CreatedAt.UnixMicro(), d.BatchID, m.item)
+		m.Time = d.CreatedAt
 		d.messages = append(d.messages, m)
 	}
 }

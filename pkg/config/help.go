@@ -18,7 +18,8 @@ func printHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	hasAdvanced := false
 	for _, f := range ctx.Flags() {
 		if f.Tag.Has(advancedTag) {
-			f.Hidden, hasAdvanced = true, true
+			f.Hidden = true
+			hasAdvanced = true
 		}
 	}
 	for _, f := range ctx.Flags() {

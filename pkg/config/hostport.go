@@ -71,7 +71,8 @@ func (l *Loaded) checkHostPorts() error {
 func checkAddress(value string, allowed []string) error {
 	var empty, unix bool
 	for _, a := range allowed {
-		empty, unix = empty || a == hostPortEmpty, unix || a == hostPortUnix
+		empty = empty || a == hostPortEmpty
+		unix = unix || a == hostPortUnix
 	}
 	if file, ok := strings.CutPrefix(value, unixScheme); ok && unix {
 		if !path.IsAbs(file) {

@@ -330,7 +330,8 @@ func removeInternal(n *kong.Node) error {
 func presetDefaults(model *kong.Application) {
 	eachFlag(model.Node, func(f *kong.Flag) {
 		if f.Target.IsValid() && !f.Target.IsZero() {
-			f.Default, f.HasDefault = format(f, f.Target), true
+			f.Default = format(f, f.Target)
+			f.HasDefault = true
 		}
 	})
 }

@@ -57,7 +57,9 @@ func newResolver(model *kong.Application, opts Options) (*resolver, error) {
 	eachFlag(model.Node, func(f *kong.Flag) {
 		flagOnly := len(f.Envs) == 1 && f.Envs[0] == "-"
 		envs := slices.Compact(append([]string{EnvName(f.Name)}, f.Envs...))
-		f.Envs, f.Tag.Envs = nil, nil // keep kong from reading the environment
+		// Keep kong from reading the environment.
+		f.Envs = nil
+		f.Tag.Envs = nil
 		if flagOnly {
 			return
 		}
@@ -170,7 +172,8 @@ func (r *resolver) flatten(prefix string, n *yaml.Node) (errs []error) {
 		return []error{fmt.Errorf("line %d: expected a mapping", n.Line)}
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
+		key := n.Content[i]
+		value := n.Content[i+1]
 		if value.Kind == yaml.AliasNode {
 			value = value.Alias
 		}

@@ -35,10 +35,12 @@ func decodeSize(ctx *kong.DecodeContext, target reflect.Value) error {
 	if err := ctx.Scan.PopValueInto(sizeType, &text); err != nil {
 		return err
 	}
-	digits, scale := text, int64(1)
+	digits := text
+	scale := int64(1)
 	for _, unit := range sizeUnits {
 		if before, ok := strings.CutSuffix(text, unit.suffix); ok {
-			digits, scale = before, unit.bytes
+			digits = before
+			scale = unit.bytes
 		}
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)

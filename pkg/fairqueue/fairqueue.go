@@ -43,7 +43,8 @@ func (q *Queue[K, V]) Pop() V {
 		}
 		return value
 	}
-	q.queues[key], q.order = values[1:], append(q.order, key)
+	q.queues[key] = values[1:]
+	q.order = append(q.order, key)
 	return value
 }
 

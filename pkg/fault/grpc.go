@@ -58,7 +58,10 @@ func fromStatus(s *status.Status, err error) *Error {
 				continue
 			}
 			if n, ok := commonv1.Reason_value[reasonPrefix+d.GetReason()]; ok {
-				e.Reason, e.Message, e.Ref, known = Reason(n), s.Message(), d.GetMetadata()[refKey], true
+				e.Reason = Reason(n)
+				e.Message = s.Message()
+				e.Ref = d.GetMetadata()[refKey]
+				known = true
 				e.remote = true
 			}
 		case *errdetails.RetryInfo:

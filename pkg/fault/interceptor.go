@@ -16,7 +16,8 @@ func UnaryServerInterceptor(log *slog.Logger) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (resp any, err error) {
 		defer func() {
 			if r := recover(); r != nil {
-				resp, err = nil, panicError(r)
+				resp = nil
+				err = panicError(r)
 			}
 			err = report(ctx, log, info.FullMethod, err)
 		}()

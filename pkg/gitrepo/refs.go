@@ -38,7 +38,8 @@ func (r Refs) Apply(updates []Update) (Refs, error) {
 		if next[u.Ref] != u.Old {
 			return nil, fmt.Errorf("%s was updated by another push; fetch and try again", u.Ref)
 		}
-		if next[u.Ref] = u.New; u.New == "" {
+		next[u.Ref] = u.New
+		if u.New == "" {
 			delete(next, u.Ref)
 		}
 	}

@@ -69,7 +69,8 @@ func parseRule(values []string) (Rule, error) {
 }
 
 func (r Rule) matches(ref string) bool {
-	pattern, segments := strings.Split(r.Pattern, "/"), strings.Split(ref, "/")
+	pattern := strings.Split(r.Pattern, "/")
+	segments := strings.Split(ref, "/")
 	for i, p := range pattern {
 		switch {
 		case i == len(segments):
@@ -91,7 +92,8 @@ type Rules []Rule
 // restrictions.
 func (rules Rules) Check(role Role, u Update) error {
 	required := Admin
-	isBranch, isNewTag := strings.HasPrefix(u.Ref, BranchPrefix), strings.HasPrefix(u.Ref, TagPrefix) && u.Old == ""
+	isBranch := strings.HasPrefix(u.Ref, BranchPrefix)
+	isNewTag := strings.HasPrefix(u.Ref, TagPrefix) && u.Old == ""
 	if u.New != "" && !u.Forced && (isBranch || isNewTag) {
 		required = Member
 	}

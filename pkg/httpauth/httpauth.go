@@ -260,7 +260,9 @@ func (req *Request) verifyToken(r *http.Request) error {
 	if !isRead && !auth.SignsBody(token) {
 		return unauthorized(auth.ErrPayload)
 	}
-	req.Token, req.PubKey, req.Attestation = token, token.PubKey, Attestation(r, token)
+	req.Token = token
+	req.PubKey = token.PubKey
+	req.Attestation = Attestation(r, token)
 	return nil
 }
 

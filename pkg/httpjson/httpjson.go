@@ -54,7 +54,8 @@ func Write(w http.ResponseWriter, status int, v any) {
 	if !ok {
 		var err error
 		if body, err = json.Marshal(v); err != nil {
-			status, body = http.StatusInternalServerError, []byte(`{"error":"internal"}`)
+			status = http.StatusInternalServerError
+			body = []byte(`{"error":"internal"}`)
 		}
 	}
 	h := w.Header()

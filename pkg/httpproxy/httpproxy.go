@@ -77,7 +77,8 @@ func rewrite(r *httputil.ProxyRequest) {
 	r.Out.Header.Del("Connection")
 	r.Out.Header.Del("Upgrade")
 	r.Out.Host = caller.Host
-	r.Out.URL.Scheme, r.Out.URL.Host = "http", caller.Host
+	r.Out.URL.Scheme = "http"
+	r.Out.URL.Host = caller.Host
 	r.Out.URL.RawQuery = r.In.URL.RawQuery // NIP-98 signs the exact bytes
 }
 

@@ -100,7 +100,8 @@ func (t *transfer) Read(p []byte) (int, error) {
 	t.mu.Lock()
 	t.reading = false
 
-	switch t.progress += n; {
+	t.progress += n
+	switch {
 	case t.finished:
 	case errors.Is(err, io.EOF):
 		t.uploading = false

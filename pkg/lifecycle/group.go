@@ -175,7 +175,9 @@ func (g *Group) start(ctx context.Context) ([]*member, error) {
 func (g *Group) launch(ctx context.Context, m *member) {
 	// Inherit the parent's values but not its cancellation, so that members stop in order.
 	memberCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	m.cancel, m.ready, m.done = cancel, make(chan struct{}), make(chan struct{})
+	m.cancel = cancel
+	m.ready = make(chan struct{})
+	m.done = make(chan struct{})
 	go func() {
 		defer close(m.done)
 		m.err = runRecovered(memberCtx, m.svc, sync.OnceFunc(func() { close(m.ready) }))
@@ -278,7 +280,8 @@ func (g *Group) Drain(ctx context.Context) error {
 	var err error
 	g.drainOnce.Do(func() {
 		g.beginDrain()
-		drainCtx, cancel := ctx, context.CancelFunc(func() {})
+		drainCtx := ctx
+		cancel := context.CancelFunc(func() {})
 		if _, ok := ctx.Deadline(); !ok {
 			drainCtx, cancel = context.WithTimeout(ctx, g.cfg.DrainTimeout)
 		}

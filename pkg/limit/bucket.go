@@ -64,7 +64,8 @@ func (r refillRate) unlimited() bool { return r.perToken == 0 }
 
 func (r refillRate) allow(fullAt time.Time, n int, now time.Time) (next time.Time, wait time.Duration, ok bool) {
 	cost := r.perToken * time.Duration(n)
-	switch refill := max(fullAt.Sub(now), 0) + cost; {
+	refill := max(fullAt.Sub(now), 0) + cost
+	switch {
 	case cost > r.perBurst:
 		return fullAt, r.perBurst, false
 	case refill > r.perBurst:

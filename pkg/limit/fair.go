@@ -82,7 +82,8 @@ func (s *FairSemaphore) takeOrEnqueue(n int, path []any) *waitNode {
 	}
 	ready := make(chan struct{})
 	waiter := node.child(ready) // the channel doubles as a unique key
-	waiter.weight, waiter.ready = n, ready
+	waiter.weight = n
+	waiter.ready = ready
 	return waiter
 }
 

@@ -72,7 +72,8 @@ func (p *Pool) remove(h *holder) {
 	}
 	p.holders = slices.Delete(p.holders, i, i+1)
 	for _, key := range h.keys {
-		if p.held[key]--; p.held[key] == 0 {
+		p.held[key]--
+		if p.held[key] == 0 {
 			delete(p.held, key)
 		}
 	}

@@ -57,7 +57,8 @@ func (s *KeyedSemaphore[K]) ref(key K, delta int) *semaphore.Weighted {
 		sem = &countedSemaphore{Weighted: semaphore.NewWeighted(s.size)}
 		s.keys[key] = sem
 	}
-	if sem.refs += delta; sem.refs == 0 {
+	sem.refs += delta
+	if sem.refs == 0 {
 		delete(s.keys, key)
 	}
 	return sem.Weighted

@@ -89,7 +89,8 @@ func ParseHex[T string | []byte](dst []byte, s T) error {
 	}
 	var bad byte
 	for i := range dst {
-		hi, lo := unhex[s[2*i]], unhex[s[2*i+1]]
+		hi := unhex[s[2*i]]
+		lo := unhex[s[2*i+1]]
 		bad |= hi | lo
 		dst[i] = hi<<4 | lo&0x0f
 	}

@@ -61,10 +61,12 @@ func Owner(partition uint32, nodes []string) (string, bool) {
 	if len(nodes) == 0 {
 		return "", false
 	}
-	best, bestScore := nodes[0], score(partition, nodes[0])
+	best := nodes[0]
+	bestScore := score(partition, nodes[0])
 	for _, n := range nodes[1:] {
 		if s := score(partition, n); s > bestScore || (s == bestScore && n < best) {
-			best, bestScore = n, s
+			best = n
+			bestScore = s
 		}
 	}
 	return best, true

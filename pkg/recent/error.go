@@ -20,7 +20,8 @@ type Error struct {
 func (e *Error) Set(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.err, e.at = err, time.Now()
+	e.err = err
+	e.at = time.Now()
 }
 
 // Get returns the latest result, or nil if it is older than ErrorTTL.

@@ -47,7 +47,8 @@ func (m *Map[K, V]) Add(key K, value V) (stored *V, added bool) {
 		return &e.value, false
 	}
 	m.newest++
-	e, bucket := &m.ring[m.newest%uint64(len(m.ring))], m.bucket(hash)
+	e := &m.ring[m.newest%uint64(len(m.ring))]
+	bucket := m.bucket(hash)
 	*e = entry[V]{hash: hash, older: *bucket, value: value}
 	*bucket = m.newest
 	return &e.value, true

@@ -37,7 +37,8 @@ func Keeps(k nostr.Kind) bool {
 // KeptRanges returns the kinds that Keeps accepts, as inclusive ranges. Do not modify the result.
 var KeptRanges = sync.OnceValue(func() (ranges [][2]int) {
 	for k := range math.MaxUint16 + 1 {
-		switch last := len(ranges) - 1; {
+		last := len(ranges) - 1
+		switch {
 		case !Keeps(nostr.Kind(k)):
 		case last >= 0 && ranges[last][1] == k-1:
 			ranges[last][1] = k

@@ -43,7 +43,8 @@ func (s *Server) authorize(ctx context.Context, token, method, addr string) erro
 	}
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	caller, err := s.opts.Credentials.Verify(token, s.opts.Service)
-	switch allowed := s.opts.Callers[caller]; {
+	allowed := s.opts.Callers[caller]
+	switch {
 	case err != nil:
 		err = status.Error(codes.Unauthenticated, err.Error())
 	case service == healthpb.Health_ServiceDesc.ServiceName:

@@ -40,7 +40,8 @@ func (s *Server) HandleHTTP(h http.Handler) {
 
 // serve serves l until the gRPC server stops.
 func (s *Server) serve(l net.Listener) error {
-	grpcConns, httpConns := newConnQueue(l.Addr()), newConnQueue(l.Addr())
+	grpcConns := newConnQueue(l.Addr())
+	httpConns := newConnQueue(l.Addr())
 	if mem, ok := l.(*memListener); ok {
 		httpConns = mem.http
 	}
@@ -204,7 +205,8 @@ func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
 			break
 		}
 		attempt := req.Clone(ctx)
-		attempt.URL.Scheme, attempt.URL.Host = "http", hex.EncodeToString([]byte(peer.Name))
+		attempt.URL.Scheme = "http"
+		attempt.URL.Host = hex.EncodeToString([]byte(peer.Name))
 		if p.deps.Credentials != nil {
 			attempt.Header.Set(tokenHeader, p.deps.Credentials.Token(p.deps.Service))
 		}
@@ -215,7 +217,8 @@ func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err == nil {
 			return resp, nil
 		}
-		tried, lastErr = append(tried, peer.Name), err
+		tried = append(tried, peer.Name)
+		lastErr = err
 	}
 	if hasBody && !connected.Load() {
 		req.Body.Close()

@@ -203,9 +203,11 @@ func (c *Client) Publish(ctx context.Context, event *nostr.Event) (Receipt, erro
 // Call sends a signed request to a route that has no method of its own. request, unless nil, is
 // sent as JSON, and the JSON response is decoded into result.
 func (c *Client) Call(ctx context.Context, method, path string, request, result any) (err error) {
-	retryable, body := c.canRetryRead, []byte(nil)
+	retryable := c.canRetryRead
+	body := []byte(nil)
 	if method != http.MethodGet {
-		retryable, body = isRateLimited, []byte{} // the token must cover even an empty body
+		retryable = isRateLimited
+		body = []byte{} // the token must cover even an empty body
 	}
 	if request != nil {
 		if body, err = json.Marshal(request); err != nil {

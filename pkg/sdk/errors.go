@@ -75,7 +75,8 @@ func (c *Client) Retry(ctx context.Context, retryable func(error) bool, attempt 
 
 func newBackoff() backoff.BackOff {
 	b := backoff.NewExponentialBackOff()
-	b.InitialInterval, b.MaxInterval = minBackoff, maxBackoff
+	b.InitialInterval = minBackoff
+	b.MaxInterval = maxBackoff
 	return b
 }
 

@@ -136,9 +136,11 @@ func (c *Client) MediaUsage(ctx context.Context) (usage blossom.Usage, err error
 // MediaSettings applies the non-empty fields of update, if any, and returns the community's media
 // policy. It requires an admin.
 func (c *Client) MediaSettings(ctx context.Context, update blossom.Settings) (s blossom.Settings, err error) {
-	method, request := http.MethodGet, any(nil)
+	method := http.MethodGet
+	request := any(nil)
 	if update != (blossom.Settings{}) {
-		method, request = http.MethodPut, update
+		method = http.MethodPut
+		request = update
 	}
 	err = c.Call(ctx, method, "/api/media/settings", request, &s)
 	return s, err

@@ -92,13 +92,15 @@ func (c *Client) Thread(ctx context.Context, id nostr.ID, page Page) (Messages, 
 func (c *Client) window(
 	ctx context.Context, channel string, filter map[string]any, page Page, head ...Event,
 ) (result Messages, err error) {
-	filter["#h"], filter["kinds"] = []string{channel}, messageKinds
+	filter["#h"] = []string{channel}
+	filter["kinds"] = messageKinds
 	if !page.Before.IsZero() {
 		before, err := c.Event(ctx, page.Before)
 		if err != nil {
 			return result, err
 		}
-		filter["until"], filter["before_id"] = before.CreatedAt, before.ID
+		filter["until"] = before.CreatedAt
+		filter["before_id"] = before.ID
 	}
 	w := window{replies: map[string]int{}, bounds: windowBounds{HasMore: true}}
 	for w.bounds.HasMore && len(w.rows) < page.Limit {
@@ -111,7 +113,8 @@ func (c *Client) window(
 			return result, c.notFound("channel", channel)
 		}
 		w.add(events)
-		filter["until"], filter["before_id"] = w.bounds.Next.CreatedAt, w.bounds.Next.ID
+		filter["until"] = w.bounds.Next.CreatedAt
+		filter["before_id"] = w.bounds.Next.ID
 	}
 	SortChronologically(w.rows)
 	result.Older = w.bounds.Next.ID
@@ -184,7 +187,8 @@ func (c *Client) Search(ctx context.Context, query string, limit int) ([]Message
 			events = append(events, hit.Event)
 			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(p part) string { return p.Text }), ""))
 		}
-		request["cursor"], more = response.Next, response.Next != ""
+		request["cursor"] = response.Next
+		more = response.Next != ""
 	}
 	messages, err := c.render(ctx, events)
 	for i := range messages {
@@ -212,7 +216,8 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 	if err != nil {
 		return nil, err
 	}
-	messages, byID := make([]Message, len(events)), map[string]*Message{}
+	messages := make([]Message, len(events))
+	byID := map[string]*Message{}
 	for i, e := range events {
 		messages[i] = Message{
 			ID: e.ID, Author: e.PubKey, AuthorName: names[e.PubKey], Time: time.Unix(e.CreatedAt, 0).UTC(),
@@ -231,7 +236,8 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 			case e.Kind == nostr.KindReaction:
 				m.Reactions[e.Content]++
 			case !m.Edited: // the newest edit comes first
-				m.Text, m.Edited = e.Content, true
+				m.Text = e.Content
+				m.Edited = true
 			}
 		}
 	}
@@ -241,7 +247,8 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 // target returns the ID that the relay authorized: an edit's first e tag, or a reaction's last.
 func target(e Event) (id string) {
 	for tag := range e.Tags.All("e") {
-		if id = tag.Value(); e.Kind == nostr.KindMessageEdit {
+		id = tag.Value()
+		if e.Kind == nostr.KindMessageEdit {
 			break
 		}
 	}

@@ -88,5 +88,6 @@ func (t *tracker) record(event *nostr.Event) bool {
 
 // advance records that nothing before cursor is outstanding.
 func (t *tracker) advance(cursor string) {
-	t.Cursor, t.Since = cursor, max(t.Since, t.newest-int64(overlap/time.Second))
+	t.Cursor = cursor
+	t.Since = max(t.Since, t.newest-int64(overlap/time.Second))
 }

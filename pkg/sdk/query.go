@@ -40,7 +40,8 @@ func (c *Client) Query(ctx context.Context, filter nostr.Filter) (events []Event
 // An error ends the iteration.
 func (c *Client) Events(ctx context.Context, filter nostr.Filter) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		next, remaining := filter, math.MaxInt
+		next := filter
+		remaining := math.MaxInt
 		if filter.Limit != nil {
 			remaining = *filter.Limit
 		}
@@ -63,7 +64,9 @@ func (c *Client) Events(ctx context.Context, filter nostr.Filter) iter.Seq2[Even
 				return
 			}
 			last := page[len(page)-1]
-			next.Until, next.BeforeID, remaining = new(last.CreatedAt), new(last.ID), remaining-len(page)
+			next.Until = new(last.CreatedAt)
+			next.BeforeID = new(last.ID)
+			remaining = remaining - len(page)
 		}
 	}
 }

@@ -77,12 +77,15 @@ func (s *subscription) run(ctx context.Context) error {
 		if !resumable || !errors.Is(err, ErrInvalid) {
 			return err
 		}
-		resumable, s.position.Cursor = s.position.Cursor != "", ""
+		resumable = s.position.Cursor != ""
+		s.position.Cursor = ""
 	}
 }
 
 func (s *subscription) request(ctx context.Context, conn *client.Client, resumable bool) (err error) {
-	filter, began, resumed := s.filter, time.Now(), s.position.Cursor != ""
+	filter := s.filter
+	began := time.Now()
+	resumed := s.position.Cursor != ""
 	filter.Limit = new(0)
 	if s.position.Since == 0 {
 		filter.Limit = &s.opts.History
@@ -130,7 +133,8 @@ func (s *subscription) catchUp(ctx context.Context, sub *client.Subscription, be
 		s.position.Since = began.Unix()
 	} else {
 		missed := s.filter
-		missed.Limit, missed.Since = nil, new(s.position.Since)
+		missed.Limit = nil
+		missed.Since = new(s.position.Since)
 		if stored, err = Collect(s.client.Events(ctx, missed)); err != nil {
 			return err
 		}

@@ -86,9 +86,11 @@ func (c *Client) UpdateProfile(ctx context.Context, u ProfileUpdate) (Receipt, e
 	if err != nil {
 		return Receipt{}, err
 	}
-	event, fields := &nostr.Event{Kind: nostr.KindMetadata}, map[string]any{}
+	event := &nostr.Event{Kind: nostr.KindMetadata}
+	fields := map[string]any{}
 	for _, old := range current {
-		event.Tags, event.CreatedAt = old.Tags, max(time.Now().Unix(), old.CreatedAt+1)
+		event.Tags = old.Tags
+		event.CreatedAt = max(time.Now().Unix(), old.CreatedAt+1)
 		var kept map[string]any
 		_ = json.Unmarshal([]byte(old.Content), &kept) // malformed content is replaced
 		maps.Copy(fields, kept)

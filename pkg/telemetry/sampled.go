@@ -60,7 +60,8 @@ func (s *sampler) allow(key lineKey, now time.Time) (suppressed int64, ok bool) 
 		return 0, false
 	}
 	suppressed = l.suppressed
-	l.last, l.suppressed = now, 0
+	l.last = now
+	l.suppressed = 0
 	return suppressed, true
 }
 

@@ -86,11 +86,13 @@ func splitHostPort(host string) (name string, port int, err error) {
 		if end < 0 {
 			return "", 0, fmt.Errorf("%w: unclosed bracket", ErrHost)
 		}
-		name, rest = host[:end+1], host[end+1:]
+		name = host[:end+1]
+		rest = host[end+1:]
 	} else {
 		name = host
 		if i := strings.IndexByte(host, ':'); i >= 0 {
-			name, rest = host[:i], host[i:]
+			name = host[:i]
+			rest = host[i:]
 		}
 	}
 	if rest == "" {

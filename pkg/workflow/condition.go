@@ -87,7 +87,8 @@ func (p *parser) compileCondition(text string, isDefined func(variable string) b
 // checkComplexity rejects expressions that are slow in ways that maxConditionCost does not cover.
 func (p *parser) checkComplexity(root ast.NavigableExpr) error {
 	nodes := len(ast.MatchDescendants(root, ast.AllMatcher()))
-	if p.conditionNodes += nodes; nodes > maxConditionNodes || p.conditionNodes > maxTotalConditionNodes {
+	p.conditionNodes += nodes
+	if nodes > maxConditionNodes || p.conditionNodes > maxTotalConditionNodes {
 		return fmt.Errorf("conditions are limited to %d values and operators each and %d in total",
 			maxConditionNodes, maxTotalConditionNodes)
 	}

@@ -206,9 +206,11 @@ func (a Approver) Allows(key nostr.PubKey, role string) bool {
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if seconds, e := strconv.ParseUint(text, 10, 32); e == nil {
-		d, err = time.Duration(seconds)*time.Second, nil
+		d = time.Duration(seconds) * time.Second
+		err = nil
 	} else if days, e := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); e == nil {
-		d, err = time.Duration(days)*day, nil
+		d = time.Duration(days) * day
+		err = nil
 	}
 	if err != nil || d < 0 || d > maxDuration {
 		return 0, fmt.Errorf("must be a duration such as 30s, 5m, 2h or 3d, up to %dd", maxDuration/day)

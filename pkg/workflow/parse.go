@@ -66,7 +66,8 @@ func (d *Definition) parseTrigger(m *mapping) {
 // parseCondition compiles a condition that can refer to the steps parsed so far.
 func (d *Definition) parseCondition(m *mapping, name string) *Condition {
 	return field(m, name, nil, func(text string) (*Condition, error) {
-		if m.conditionBytes += len(text); len(text) > maxConditionSize || m.conditionBytes > maxTotalConditionSize {
+		m.conditionBytes += len(text)
+		if len(text) > maxConditionSize || m.conditionBytes > maxTotalConditionSize {
 			return nil, fmt.Errorf("conditions are limited to %d bytes each and %d bytes in total",
 				maxConditionSize, maxTotalConditionSize)
 		}
@@ -112,12 +113,14 @@ func (s *Step) parseArgs(m *mapping, on TriggerType) {
 	switch s.Action {
 	case SendMessage:
 		m.require("text")
-		s.text, s.channel = m.template("text"), m.template("channel")
+		s.text = m.template("text")
+		s.channel = m.template("channel")
 		s.ReplyInThread = m.bool("reply_in_thread", false)
 		m.check("reply_in_thread", !s.ReplyInThread || on.IsEvent(), needsMessage)
 	case SendDM:
 		m.require("to", "text")
-		s.text, s.to = m.template("text"), field(m, "to", nil, parseRecipientTemplate)
+		s.text = m.template("text")
+		s.to = field(m, "to", nil, parseRecipientTemplate)
 	case SetChannelTopic:
 		m.require("topic")
 		s.text = m.template("topic")
@@ -129,7 +132,8 @@ func (s *Step) parseArgs(m *mapping, on TriggerType) {
 		s.request = parseRequest(m)
 	case RequestApproval:
 		m.require("from", "message")
-		s.text, s.from = m.template("message"), field(m, "from", nil, parseApproverTemplate)
+		s.text = m.template("message")
+		s.from = field(m, "from", nil, parseApproverTemplate)
 		s.Wait = m.duration("timeout", day)
 		m.check("timeout", s.Wait > 0, "must be positive")
 	case Delay:

@@ -99,7 +99,8 @@ func (t *requestTemplate) render(r *renderer) (*Request, error) {
 	if looksLikeJSON && req.Header.Get("Content-Type") == "" {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	switch contentType := strings.ToLower(req.Header.Get("Content-Type")); {
+	contentType := strings.ToLower(req.Header.Get("Content-Type"))
+	switch {
 	case t.body.isPlaceholder():
 		req.Body = r.text(t.body)
 	case looksLikeJSON || strings.Contains(contentType, "json"):
@@ -140,7 +141,8 @@ func newJSONEscaper() escaper {
 			quoted := quoteJSON(text)
 			text = quoted[1 : len(quoted)-1]
 			if afterBackslash { // a dangling backslash would cancel the value's first escape
-				text, afterBackslash = `\`+text, false
+				text = `\` + text
+				afterBackslash = false
 			}
 			return text
 		case s.isJSON, json.Valid([]byte(text)) && !strings.ContainsAny(text, `"{[`):

@@ -77,7 +77,8 @@ func NewScope(t *Trigger, trace []StepResult) Scope {
 	}
 	for _, step := range trace {
 		prefix := "steps_" + step.StepID
-		scope[prefix+"_status"], scope[prefix+"_output_error"] = string(step.Status), step.Error
+		scope[prefix+"_status"] = string(step.Status)
+		scope[prefix+"_output_error"] = step.Error
 		for name, value := range step.Output {
 			if n, ok := value.(float64); ok { // outputs are integers, which JSON decodes as floats
 				value = int64(n)

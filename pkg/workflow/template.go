@@ -44,7 +44,8 @@ func parseTemplate(text string) (template, error) {
 		if err := s.setFilter(strings.TrimSpace(filter)); err != nil {
 			return nil, err
 		}
-		t, end = append(t.appendLiteral(text[end:match[0]]), s), match[1]
+		t = append(t.appendLiteral(text[end:match[0]]), s)
+		end = match[1]
 	}
 	return t.appendLiteral(text[end:]), nil
 }
@@ -72,7 +73,8 @@ func (s *segment) setFilter(name string) error {
 	case "":
 		s.filter = func(value string) string { return value }
 	case "json":
-		s.filter, s.isJSON = quoteJSON, true
+		s.filter = quoteJSON
+		s.isJSON = true
 	case "npub", "truncate_pubkey":
 		s.filter = npub
 	default:
@@ -137,7 +139,8 @@ func (r *renderer) render(t template, escape escaper) string {
 			text = s.filter(fmt.Sprint(value))
 		}
 		text = escape(s, text)
-		if r.size += len(text); r.size > maxRenderedSize {
+		r.size += len(text)
+		if r.size > maxRenderedSize {
 			r.err = fmt.Errorf("the step's arguments exceed %d bytes; use the truncate filter", maxRenderedSize)
 			return ""
 		}

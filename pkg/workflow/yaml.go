@@ -85,7 +85,8 @@ func (p *parser) mapping(node *yaml.Node) *mapping {
 		if m.values[pair[0].Value] != nil {
 			p.failf(pair[0], "duplicate field %.64q", pair[0].Value)
 		}
-		m.keys, m.values[pair[0].Value] = append(m.keys, pair[0]), resolveAlias(pair[1])
+		m.keys = append(m.keys, pair[0])
+		m.values[pair[0].Value] = resolveAlias(pair[1])
 	}
 	return m
 }

@@ -35,15 +35,18 @@ func New(ctx context.Context, cfg Config, base boot.Host, listen map[string]stri
 		return nil, err
 	}
 	cfg.Gateway.RelayPubkey = cfg.relayPubkey()
-	base.Shared, base.RPC.Memory = cfg.Shared, rpc.NewMemory()
+	base.Shared = cfg.Shared
+	base.RPC.Memory = rpc.NewMemory()
 	s := &Service{rpc: base.RPC, group: lifecycle.NewGroup(lifecycle.Config{})}
 	s.keys = serviceauth.NewKeyring(Callers()...)
 	for _, d := range Services(&cfg) {
 		host := base
 		host.Auth = s.keys.Config(d.Name)
 		host.RPC.Log = base.RPC.Log.With(slog.String("component", d.Name))
-		host.MemoryName, host.GRPC.Listen = d.Name, listen[d.Name]
-		host.Peers, host.MinPeers = map[string]*rpc.PeersConfig{}, map[string]int{}
+		host.MemoryName = d.Name
+		host.GRPC.Listen = listen[d.Name]
+		host.Peers = map[string]*rpc.PeersConfig{}
+		host.MinPeers = map[string]int{}
 		for _, peer := range d.Peers {
 			host.Peers[peer] = &rpc.PeersConfig{Targets: []string{"mem:///" + peer}}
 			host.MinPeers[peer] = 1 // otherwise the first client requests could fail

@@ -157,7 +157,8 @@ func (s *Service) RecordAccess(
 			return nil, fault.New(fault.Invalid, "an access record needs a valid id, outcome and time")
 		}
 		if r.GetNetwork() != "" {
-			record.ObjectType, record.ObjectId = "network", r.GetNetwork()
+			record.ObjectType = "network"
+			record.ObjectId = r.GetNetwork()
 		}
 		// The prefix keeps a gateway from suppressing a commit log record by using its key.
 		b.add(store.Record{AuditRecord: record, Key: "access." + r.GetId(), Time: r.GetTime().AsTime()})

@@ -37,7 +37,8 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	r := &receiver{service: s, link: link, touched: make(map[uint32]struct{})}
-	sent, received := make(chan error, 1), make(chan error, 1)
+	sent := make(chan error, 1)
+	received := make(chan error, 1)
 	var wg sync.WaitGroup
 	wg.Go(func() { sent <- send(ctx, link, stream) })
 	wg.Go(func() { received <- r.receive(ctx, stream) })
@@ -182,7 +183,8 @@ func parseSubscribe(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
 		Community: m.GetCommunity(), Channel: m.GetChannel(), ResumeAfter: m.GetResumeAfter(),
 		ClientReplay: m.GetClientReplay(), Keys: make([]nostr.PubKey, 0, len(keys)),
 	}
-	filters, values := make([]nostr.Filter, 0, len(m.GetFilters())), 0
+	filters := make([]nostr.Filter, 0, len(m.GetFilters()))
+	values := 0
 	for _, f := range m.GetFilters() {
 		parsed, err := nostrpb.FilterFromProto(f)
 		if err != nil {

@@ -188,7 +188,10 @@ const (
 
 func (c *Config) wire() wire.Limits {
 	l := wire.DefaultLimits()
-	l.Frame, l.Content, l.SubID, l.Filters = c.MaxMessageSize, c.MaxContentSize, c.MaxSubscriptionID, c.MaxFilters
+	l.Frame = c.MaxMessageSize
+	l.Content = c.MaxContentSize
+	l.SubID = c.MaxSubscriptionID
+	l.Filters = c.MaxFilters
 	l.Search = nostrpb.MaxSearch
 	return l
 }

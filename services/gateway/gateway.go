@@ -130,7 +130,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
 	log := telemetry.Sampled(deps.Log, time.Second)
-	id, presenceClient := rand.Text(), ingestv1.NewPresenceServiceClient(deps.Ingest)
+	id := rand.Text()
+	presenceClient := ingestv1.NewPresenceServiceClient(deps.Ingest)
 	s := &Service{
 		cfg: cfg, log: deps.Log, metrics: m,
 		search: searchv1.NewSearchServiceClient(deps.Search),
@@ -144,7 +145,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if deps.Audit != nil {
 		s.accessLog = accesslog.New(auditv1.NewAuditServiceClient(deps.Audit), log)
 	}
-	s.usage, s.usageBus = usage.New(id, cfg.quotas()), deps.Usage
+	s.usage = usage.New(id, cfg.quotas())
+	s.usageBus = deps.Usage
 	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
@@ -325,7 +327,8 @@ func (s *Service) closeRemaining() {
 // the available time, and WebSockets still open at 90% are killed.
 func (s *Service) Drain(ctx context.Context) error {
 	window := s.cfg.DrainWindow
-	flushCtx, requestDeadline := ctx, time.Time{}
+	flushCtx := ctx
+	requestDeadline := time.Time{}
 	if deadline, ok := ctx.Deadline(); ok {
 		available := time.Until(deadline)
 		requestDeadline = deadline.Add(-available / 5)

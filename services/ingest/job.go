@@ -71,7 +71,8 @@ func sequence(steps ...step) step {
 	return func(ctx context.Context) (more bool, err error) {
 		for _, s := range steps {
 			stepMore, stepErr := s(ctx)
-			more, err = more || stepMore, errors.Join(err, stepErr)
+			more = more || stepMore
+			err = errors.Join(err, stepErr)
 		}
 		return more, err
 	}

@@ -88,7 +88,8 @@ func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.Re
 	if err := ev.Sign(r.key); err != nil {
 		return policy.Invalid(err.Error())
 	}
-	it.id, sub.Raw = ev.ID[:], ev.AppendJSON(nil)
+	it.id = ev.ID[:]
+	sub.Raw = ev.AppendJSON(nil)
 	limits := policy.Limits{Content: r.service.cfg.MaxContentSize, Commands: r.commands}
 	if it.candidate, v = policy.Check(sub, ev, limits, r.service.now()); !v.Accepted() {
 		return v

@@ -240,7 +240,8 @@ func (st *stream) markVerified(sub *submission) []*submission {
 	defer st.mu.Unlock()
 	sub.ready = true
 	client := sub.job.Submission.Client()
-	queue, n := st.byClient[client], 0
+	queue := st.byClient[client]
+	n := 0
 	for n < len(queue) && queue[n].ready {
 		n++
 	}
@@ -310,7 +311,8 @@ func (s *submission) endSpan(v policy.Verdict) {
 // write sends verdicts in batches. It returns when the stream fails, or when no submissions are
 // pending after the reader has ended or draining has begun.
 func (st *stream) write(ctx context.Context, srv ingestv1.IngestService_PublishServer) error {
-	ended, draining := st.ended, st.svc.draining
+	ended := st.ended
+	draining := st.svc.draining
 	for {
 		select {
 		case <-ctx.Done():

@@ -26,7 +26,8 @@ func (s *Service) ListIDs(
 	if err != nil {
 		return nil, err
 	}
-	f, limit := filters[0], maxListedIDs+1
+	f := filters[0]
+	limit := maxListedIDs + 1
 	if len(filters) > 1 || f.Search != "" {
 		return nil, fault.New(fault.Invalid, "need one filter without a search query")
 	}

@@ -146,14 +146,16 @@ func merge(results [][]store.Event) iter.Seq[*store.Event] {
 				}
 			}
 			e := &rest[first][0]
-			if rest[first] = rest[first][1:]; len(rest[first]) == 0 {
+			rest[first] = rest[first][1:]
+			if len(rest[first]) == 0 {
 				rest = append(rest[:first], rest[first+1:]...)
 			}
 			// The order is total, so duplicates are adjacent.
 			if last != nil && last.ID == e.ID {
 				continue
 			}
-			if last = e; !yield(e) {
+			last = e
+			if !yield(e) {
 				return
 			}
 		}
@@ -171,7 +173,8 @@ func send(
 			if err := stream.Send(resp); err != nil {
 				return fault.Wrap(fault.Canceled, "", err)
 			}
-			resp, size = &searchv1.QueryResponse{}, 0
+			resp = &searchv1.QueryResponse{}
+			size = 0
 		}
 		resp.Events = append(resp.Events, e.Raw)
 		size += len(e.Raw)

@@ -72,7 +72,8 @@ func (s *Service) ListReports(
 	resp := &searchv1.ListReportsResponse{}
 	size := 0
 	for _, r := range list {
-		if size += len(r.Event); size > maxReportBytes {
+		size += len(r.Event)
+		if size > maxReportBytes {
 			break
 		}
 		entry := &searchv1.ReportEntry{

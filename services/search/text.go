@@ -37,7 +37,8 @@ func (s *Service) SearchText(
 	if err != nil {
 		return nil, err
 	}
-	f, limit := filters[0], pageSize(req.GetFilter().GetLimit(), maxHits)
+	f := filters[0]
+	limit := pageSize(req.GetFilter().GetLimit(), maxHits)
 	if f.Search == "" {
 		return nil, fault.New(fault.Invalid, "query is required")
 	}
@@ -64,7 +65,8 @@ func (s *Service) readWindow(
 ) (window, error) {
 	page := plan.Page{Prefix: req.GetPrefix(), RankedAt: c.RankedAt}
 	if !c.After.ID.IsZero() && (f.Until == nil || *f.Until >= c.After.CreatedAt) {
-		f.Until, page.After = &c.After.CreatedAt, c.After.ID[:]
+		f.Until = &c.After.CreatedAt
+		page.After = c.After.ID[:]
 	}
 	size := plan.RankWindow
 	if req.GetRecent() {

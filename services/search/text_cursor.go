@@ -68,7 +68,8 @@ type window struct {
 
 // newWindow builds a window of up to size hits from the matches after c.After, newest first.
 func newWindow(c textCursor, hits []store.Hit, size int) window {
-	n, resumed := min(size, len(hits)), !c.Oldest.ID.IsZero()
+	n := min(size, len(hits))
+	resumed := !c.Oldest.ID.IsZero()
 	for resumed && n > 0 && byTime(keyOf(hits[n-1]), c.Oldest) > 0 {
 		n--
 	}

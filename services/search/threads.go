@@ -28,7 +28,8 @@ func (s *Service) DescribeThreads(
 	}
 	defer func() { end(err) }()
 	keys, err := parseKeys(req.GetPrincipal().GetPubkeys(), maxPrincipalKeys)
-	switch n := len(req.GetRoots()); {
+	n := len(req.GetRoots())
+	switch {
 	case err != nil:
 	case req.GetCommunity() <= 0:
 		err = errNoCommunity
@@ -78,7 +79,8 @@ func (s *Service) QueryThread(
 		Depth: req.GetDepth(), Channel: req.GetChannel(), Limit: int(req.GetLimit()),
 		NewestFirst: req.GetNewestFirst(), AfterCreatedAt: req.GetAfterCreatedAt(), AfterID: req.GetAfterId(),
 	}
-	switch after := len(req.GetAfterId()); {
+	after := len(req.GetAfterId())
+	switch {
 	case err != nil:
 	case req.GetCommunity() <= 0:
 		err = errNoCommunity

@@ -98,7 +98,8 @@ func measureCatchUp(ctx context.Context, cluster *target.Cluster, backlog int) (
 	if err := cluster.Join(ctx, "audit-1"); err != nil {
 		return 0, 0, err
 	}
-	process, appended := cluster.Monitors("audit")[0], 0.0
+	process := cluster.Monitors("audit")[0]
+	appended := 0.0
 	for progress := time.Now(); int(appended) < backlog; {
 		lifecycle.Sleep(ctx, 50*time.Millisecond)
 		before := appended
@@ -123,11 +124,13 @@ func checkChain(ctx context.Context, cluster *target.Cluster, events int) (sampl
 		return sample, err
 	}
 	defer auditor.HTTP.Close()
-	entries, ids := 0, map[string]bool{}
+	entries := 0
+	ids := map[string]bool{}
 	for deadline := time.Now().Add(auditStallTimeout); err == nil && entries < events && time.Now().Before(deadline); {
 		err = auditor.ReadNew(ctx, func(e *auditlog.Entry) {
 			if e.Action == auditlog.EventCreated && e.Details["kind"] == "1" {
-				sample, ids[e.ObjectID] = *e, true
+				sample = *e
+				ids[e.ObjectID] = true
 				entries++
 			}
 		})
@@ -148,10 +151,12 @@ func measureExportVerification(e auditlog.Entry) (seconds float64, err error) {
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
 	var tree auditlog.Frontier
 	w := bufio.NewWriterSize(file, 1<<20)
-	for e.Seq, e.Prev = 0, (tlog.Hash{}); e.Seq < verifyEntries; e.Seq, e.Prev = e.Seq+1, e.Hash {
+	e.Prev = tlog.Hash{}
+	for e.Seq = 0; e.Seq < verifyEntries; e.Seq++ {
 		e.Hash = e.Sum()
 		tree.Append(e.Hash)
 		_, _ = w.Write(append(e.AppendJSON(w.AvailableBuffer()), '\n')) // Flush reports errors
+		e.Prev = e.Hash
 	}
 	header, err := signedHeader(auditlog.Checkpoint{Log: e.Log, Size: tree.Size, Root: tree.Root()})
 	if err := errors.Join(err, w.Flush()); err != nil {

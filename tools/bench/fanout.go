@@ -189,22 +189,28 @@ func (f *fanout) start(ctx context.Context, name string, cfg *pubsub.Config) (*r
 		if err != nil {
 			return nil, err
 		}
-		cfg.Addr, cfg.Protocol = s.Addr, pubsub.Nostr{Auth: true}
+		cfg.Addr = s.Addr
+		cfg.Protocol = pubsub.Nostr{Auth: true}
 		return &runningServer{s.PID, []target.Monitor{s.Monitor}, s.Stop}, nil
 	}
 	addr, err := target.FreeAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Addr, cfg.Protocol = addr, pubsub.Nostr{}
-	binary, args, cleanup := filepath.Join(f.peers, name), []string{addr}, func() error { return nil }
+	cfg.Addr = addr
+	cfg.Protocol = pubsub.Nostr{}
+	binary := filepath.Join(f.peers, name)
+	args := []string{addr}
+	cleanup := func() error { return nil }
 	if name == "centrifugo" {
 		config, err := centrifugoConfig(addr)
 		if err != nil {
 			return nil, err
 		}
 		cleanup = func() error { return os.Remove(config) }
-		cfg.Path, cfg.Protocol, args = "/connection/websocket", pubsub.Centrifugo{}, []string{"--config", config}
+		cfg.Path = "/connection/websocket"
+		cfg.Protocol = pubsub.Centrifugo{}
+		args = []string{"--config", config}
 	}
 	if _, err := exec.LookPath(binary); err != nil {
 		return nil, fmt.Errorf("%w; run `make peers` to build it", err)
@@ -269,7 +275,9 @@ func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (g
 	if err != nil {
 		return got, err
 	}
-	got.Lost, got.Duplicates, got.Disconnected = flood.Lost, flood.Duplicates, pool.Disconnected()
+	got.Lost = flood.Lost
+	got.Duplicates = flood.Duplicates
+	got.Disconnected = pool.Disconnected()
 	if flood.Deliveries == 0 {
 		return got, nil // the server dropped every subscriber
 	}

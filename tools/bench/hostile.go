@@ -193,7 +193,8 @@ func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 		res.Crashed = 1
 		err = errors.Join(err, errors.New("relay crashed"))
 	}
-	victim, control := &exp.victim, &exp.control
+	victim := &exp.victim
+	control := &exp.control
 	res.DeliverRatio = p99Ratio(victim.attacked.deliver, control.attacked.deliver)
 	res.QueryRatio = p99Ratio(victim.attacked.query, control.attacked.query)
 	res.P99Ratio = max(res.DeliverRatio, res.QueryRatio)
@@ -349,7 +350,9 @@ func report(out io.Writer, h hostile, res hostileResult, exp *experiment, stats 
 			name, formatQuantiles(baseline), formatQuantiles(victim), formatQuantiles(control),
 			p99Ratio(victim, control), len(baseline), len(victim), len(control))
 	}
-	baseline, victim, control := &exp.victim.baseline, &exp.victim.attacked, &exp.control.attacked
+	baseline := &exp.victim.baseline
+	victim := &exp.victim.attacked
+	control := &exp.control.attacked
 	row("publish to delivery", baseline.deliver, victim.deliver, control.deliver)
 	row("publish to OK", baseline.ok, victim.ok, control.ok)
 	row("REQ to EOSE", baseline.query, victim.query, control.query)

@@ -134,7 +134,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("verify: %w", err)
 	}
-	res.VerifyPerS, res.VerifyBatchPerS = speed.single, speed.batched
+	res.VerifyPerS = speed.single
+	res.VerifyBatchPerS = speed.batched
 	row("verify per core", fmt.Sprintf("%.0f/s", speed.single),
 		"decode a text note and check its ID and BIP-340 signature, on one goroutine")
 	row("  in batches", fmt.Sprintf("%.0f/s", speed.batched), "%d events from %d authors", verifyBatch, verifyAuthors)
@@ -143,7 +144,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("idle: %w", err)
 	}
-	res.RSSPerConn, res.RSSPerSubbed = idle.connected.RSS, idle.subscribed.RSS
+	res.RSSPerConn = idle.connected.RSS
+	res.RSSPerSubbed = idle.subscribed.RSS
 	row("memory per idle connection", fmt.Sprintf("%.1f KiB", res.RSSPerConn),
 		"RSS growth for %d authenticated connections, after garbage collection", opts.idle)
 	row("  with a subscription", fmt.Sprintf("%.1f KiB", res.RSSPerSubbed), "gateway and fan-out together")
@@ -160,7 +162,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
-	res.IngestPerS, res.ServerCPUPerEvt = load.perSecond, load.cpuPerEvent
+	res.IngestPerS = load.perSecond
+	res.ServerCPUPerEvt = load.cpuPerEvent
 	row("ingest, durable", fmt.Sprintf("%.0f/s", load.perSecond),
 		"%d events, %d connections, %d in flight each; OK p50 %.1f ms, p99 %.1f ms; %.0f µs relay CPU per event",
 		opts.events, opts.publishers, opts.window, load.p50, load.p99, load.cpuPerEvent)
@@ -170,7 +173,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("query: %w", err)
 	}
-	res.ReqP50, res.ReqP99 = all.quantile(0.50), all.quantile(0.99)
+	res.ReqP50 = all.quantile(0.50)
+	res.ReqP99 = all.quantile(0.99)
 	row("REQ to EOSE", all.summary(), "%d stored events, %d sequential queries per filter", opts.events, opts.queries)
 	for _, s := range queries {
 		row("  "+s.name, s.latencies.summary(), "%s", s.description)

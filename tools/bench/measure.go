@@ -18,7 +18,10 @@ import (
 type verifyRates struct{ single, batched float64 }
 
 // The size and number of authors of a typical ingest batch under load.
-const verifyBatch, verifyAuthors = 64, 16
+const (
+	verifyBatch   = 64
+	verifyAuthors = 16
+)
 
 // measureVerify compares individual and batch verification for four seconds. It alternates between
 // the two so that machine noise affects both equally.
@@ -157,7 +160,8 @@ func measureIngest(ctx context.Context, s *target.Server, opts options) (*ingest
 	}
 	res.perSecond = float64(opts.events) / elapsed.Seconds()
 	res.cpuPerEvent = float64((cpuAfter - cpuBefore).Microseconds()) / float64(opts.events)
-	res.p50, res.p99 = all.quantile(0.50), all.quantile(0.99)
+	res.p50 = all.quantile(0.50)
+	res.p99 = all.quantile(0.99)
 
 	reader, err := connect(ctx, s.URL())
 	if err != nil {
@@ -258,7 +262,8 @@ func measureQueries(
 			return nostr.Filter{Tags: []nostr.TagCondition{tag}, Limit: new(50)}
 		}},
 		{name: "by kind in a window", description: "kind 1, since, until, limit 100", newFilter: func(i int) nostr.Filter {
-			since, until := now-3600, now-int64(i%300)
+			since := now - 3600
+			until := now - int64(i%300)
 			return nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}, Since: &since, Until: &until, Limit: new(100)}
 		}},
 		{name: "newest", description: "no condition, limit 500", newFilter: func(int) nostr.Filter {

@@ -109,7 +109,9 @@ func (m *media) run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return fmt.Errorf("download: %w", err)
 	}
-	res.Put, res.Get, res.Nginx = mediaBlobs/elapsed.Seconds(), rates["media"], rates["nginx"]
+	res.Put = mediaBlobs / elapsed.Seconds()
+	res.Get = rates["media"]
+	res.Nginx = rates["nginx"]
 
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "BENCHMARK\tVALUE\tDETAILS")

@@ -97,7 +97,8 @@ func (f *fanout) measureCluster(ctx context.Context, n int) (got scalingResult, 
 		return got, err
 	}
 	defer func() {
-		if stopErr := cluster.Stop(ctx); err == nil {
+		stopErr := cluster.Stop(ctx)
+		if err == nil {
 			err = stopErr
 		}
 	}()
@@ -110,8 +111,10 @@ func (f *fanout) measureCluster(ctx context.Context, n int) (got scalingResult, 
 	if err != nil {
 		return got, err
 	}
-	fanouts, gateway := cluster.Monitors("fanout"), cluster.Monitors("gateway")
-	topics, perSecond := n*f.scaling.topics, float64(n)*f.scaling.rate/float64(f.scaling.subscribers)
+	fanouts := cluster.Monitors("fanout")
+	gateway := cluster.Monitors("gateway")
+	topics := n * f.scaling.topics
+	perSecond := float64(n) * f.scaling.rate / float64(f.scaling.subscribers)
 	pool, err := pubsub.Connect(ctx, pubsub.Config{
 		Addr:          cluster.Addr(),
 		Protocol:      pubsub.Nostr{Auth: true, Channels: true},
@@ -160,7 +163,8 @@ func summarizeScaling(res pubsub.Result, before, after []counters) (scalingResul
 		cpu += after[i].cpu - before[i].cpu
 		got.Shares = append(got.Shares, (after[i].delivered-before[i].delivered)/float64(res.Deliveries))
 	}
-	got.FanoutCPU, got.GatewayCPU = perDelivery(cpu), perDelivery(after[n].cpu-before[n].cpu)
+	got.FanoutCPU = perDelivery(cpu)
+	got.GatewayCPU = perDelivery(after[n].cpu - before[n].cpu)
 	for _, share := range got.Shares {
 		if math.Abs(share-1/float64(n)) > shareTolerance/float64(n) {
 			return got, fmt.Errorf("deliveries are unevenly distributed across nodes: %.2f", got.Shares)
@@ -186,7 +190,8 @@ func balancedChannels(plan *topology.Plan, community int64, topics int) []string
 		owner, _ := placement.Owner(partition, nodes)
 		usable := !taken[partition] || len(taken) >= placement.DefaultPartitions/2
 		if usable && owner == nodes[len(names)%len(nodes)] {
-			names, taken[partition] = append(names, name), true
+			names = append(names, name)
+			taken[partition] = true
 		}
 	}
 	return names

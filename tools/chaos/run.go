@@ -66,7 +66,8 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		PostgresLog: slog.New(slog.DiscardHandler), // too noisy during restarts
 	}
 	if opts.failovers != nil {
-		cfg.HA, cfg.Restart = true, false
+		cfg.HA = true
+		cfg.Restart = false
 		cfg.Environment = append(cfg.Environment, "APIARY_INGEST_COMMIT_TIMEOUT="+ha.CommitTimeout.String())
 	}
 	cluster, err := local.Start(ctx, cfg)
@@ -159,13 +160,15 @@ func runScenario(
 
 // waitForCatchUp waits until all expected deliveries have arrived, or none has arrived for timeout.
 func waitForCatchUp(ctx context.Context, log *checker.Log, timeout time.Duration) {
-	outstanding, lastProgress := log.Check().Missed, time.Now()
+	outstanding := log.Check().Missed
+	lastProgress := time.Now()
 	for outstanding > 0 {
 		if !lifecycle.Sleep(ctx, pollInterval) {
 			return
 		}
 		if missed := log.Check().Missed; missed < outstanding {
-			outstanding, lastProgress = missed, time.Now()
+			outstanding = missed
+			lastProgress = time.Now()
 		}
 		if time.Since(lastProgress) > timeout {
 			return

@@ -79,7 +79,8 @@ func (t *table) finish() error {
 	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tSTRAY\t"+
 		"UNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
 	for _, row := range append(slices.Clone(t.rows), row{"all", all}) {
-		r, pause := row.report, "-"
+		r := row.report
+		pause := "-"
 		if len(r.Pauses) > 0 {
 			pause = quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
 		}

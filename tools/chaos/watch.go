@@ -36,7 +36,8 @@ type watchOptions struct {
 // they require the relay to have a signing key.
 func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	o := watchOptions{options: options{catchUpTimeout: catchUpTimeout}, load: scenario.Defaults()}
-	o.load.Rate, o.load.Private = 20, 0
+	o.load.Rate = 20
+	o.load.Private = 0
 	flags := flag.NewFlagSet("chaos watch", flag.ContinueOnError)
 	flags.SetOutput(help)
 	relay := flags.String("url", "", "ws://HOST[:PORT] of an open community on a relay that you operate")
@@ -53,8 +54,10 @@ func parseWatch(args []string, help io.Writer) (watchOptions, error) {
 	if err != nil || u.Scheme != "ws" || u.Hostname() == "" || flags.NArg() > 0 {
 		return o, errors.New("usage: chaos watch --url ws://HOST[:PORT] [flags]")
 	}
-	if o.host = u.Host; o.address == "" {
-		if o.address = u.Host; u.Port() == "" {
+	o.host = u.Host
+	if o.address == "" {
+		o.address = u.Host
+		if u.Port() == "" {
 			o.address = net.JoinHostPort(u.Hostname(), "80")
 		}
 	}
@@ -69,7 +72,8 @@ func watch(ctx context.Context, o watchOptions, out io.Writer) error {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
-	log, start := checker.New(), time.Now()
+	log := checker.New()
+	start := time.Now()
 	clients, err := load.New(load.Config{
 		Gateways: []load.Gateway{{Name: anyGateway, Address: o.address}}, Host: o.host, Load: o.load, Restarts: true,
 		Log: log, Logger: o.logger,

@@ -32,7 +32,8 @@ func workflowCommand(ctx context.Context, args []string, stdout, stderr io.Write
 	return func(log *slog.Logger) (err error) {
 		workload := workflowload.Chaos
 		if *burst {
-			workload, cfg.Replicas = workflowload.Burst, nil
+			workload = workflowload.Burst
+			cfg.Replicas = nil
 		}
 		cfg.Log = log
 		if cfg.Data, err = dataDir(""); err != nil {

@@ -67,13 +67,19 @@ func dashboards() (map[string][]byte, error) {
 
 // layOut arranges panels in rows of four values or three charts.
 func layOut(panels []panel) (result []object) {
-	x, y := 0, 0
+	x := 0
+	y := 0
 	for i := range panels {
 		p := &panels[i]
-		kind, width, height := "timeseries", gridWidth/3, 8
+		kind := "timeseries"
+		width := gridWidth / 3
+		height := 8
 		options := object{"tooltip": object{"mode": "multi", "sort": "desc"}}
 		if p.Stat {
-			kind, width, height, options = "stat", gridWidth/4, 4, object{"colorMode": "none", "graphMode": "none"}
+			kind = "stat"
+			width = gridWidth / 4
+			height = 4
+			options = object{"colorMode": "none", "graphMode": "none"}
 		}
 		targets, unit := p.targets()
 		result = append(result, object{
@@ -81,8 +87,10 @@ func layOut(panels []panel) (result []object) {
 			"datasource": datasource, "targets": targets, "gridPos": object{"x": x, "y": y, "w": width, "h": height},
 			"fieldConfig": object{"defaults": object{"unit": cmp.Or(p.Unit, unit), "min": 0}},
 		})
-		if x += width; x >= gridWidth {
-			x, y = 0, y+height
+		x += width
+		if x >= gridWidth {
+			x = 0
+			y = y + height
 		}
 	}
 	return result

@@ -71,7 +71,8 @@ func write(chart, settingsPath, out string) error {
 	if err != nil {
 		return err
 	}
-	files["values.schema.json"], files["README.md"] = schema, page
+	files["values.schema.json"] = schema
+	files["README.md"] = page
 	for name, text := range files {
 		if err := os.MkdirAll(filepath.Join(out, filepath.Dir(name)), 0o750); err != nil {
 			return err

@@ -38,7 +38,8 @@ func serve(ctx context.Context, c *local.Cluster, balancer *balance.Balancer, st
 	// The balancer outlives ctx so that draining gateways can still reach their clients.
 	balancerCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	ready, done := make(chan struct{}), make(chan error, 1)
+	ready := make(chan struct{})
+	done := make(chan error, 1)
 	go func() { done <- balancer.Run(balancerCtx, func() { close(ready) }) }()
 	select {
 	case <-ready:

@@ -47,7 +47,8 @@ func describePrograms(ctx context.Context, bin string) ([]program, error) {
 		p := program{name: args[0]}
 		var stderr bytes.Buffer
 		cmd := exec.CommandContext(ctx, filepath.Join(bin, p.name), args[1:]...) //nolint:gosec // our own binaries
-		cmd.Env, cmd.Stderr = []string{}, &stderr
+		cmd.Env = []string{}
+		cmd.Stderr = &stderr
 		out, err := cmd.Output()
 		if err == nil {
 			err = json.Unmarshal(out, &p.settings)

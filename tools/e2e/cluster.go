@@ -79,7 +79,10 @@ func Configure(change func(*apiary.Config)) Option { return func(o *options) { c
 
 // JoinTerms requires users to accept terms and confirm their age to claim an invite.
 func JoinTerms(markdown string) Option {
-	return Configure(func(cfg *apiary.Config) { cfg.Ingest.JoinTerms, cfg.Ingest.JoinAgeAttestation = markdown, true })
+	return Configure(func(cfg *apiary.Config) {
+		cfg.Ingest.JoinTerms = markdown
+		cfg.Ingest.JoinAgeAttestation = true
+	})
 }
 
 // New starts a cluster with one node per service by default. Nodes are named gateway-1, gateway-2,
@@ -92,7 +95,8 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 		nodes[d.Name] = nodeNames(d.Name, cmp.Or(o.replicas[d.Name], 1))
 		for i, name := range nodes[d.Name] {
 			peers := maps.Clone(nodes)
-			if ingests := nodes["ingest"]; o.paired && d.Public {
+			ingests := nodes["ingest"]
+			if o.paired && d.Public {
 				peers["ingest"] = []string{ingests[i%len(ingests)]}
 			}
 			c.add(name, c.replica(index, name, peers))

@@ -46,7 +46,8 @@ func (n *node) start(tb testing.TB) {
 		stop()
 		require.NoError(tb, err, "build %s", n.name)
 	}
-	n.stop, n.done = stop, make(chan error, 1)
+	n.stop = stop
+	n.done = make(chan error, 1)
 	var ready sync.WaitGroup
 	ready.Add(len(p.services))
 	go func() { n.done <- run(ctx, p, ready.Done) }()

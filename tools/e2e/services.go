@@ -79,9 +79,11 @@ func (c *Cluster) replica(index int, name string, peers map[string][]string) bui
 		cfg := c.configFor(address)
 		d := apiary.Services(&cfg)[index]
 		host := c.host(name)
-		host.MemoryName, host.Auth = name, c.keys.Config(d.Name)
+		host.MemoryName = name
+		host.Auth = c.keys.Config(d.Name)
 		host.NATS.UseAuthKey = true
-		host.Peers, host.MinPeers = map[string]*rpc.PeersConfig{}, map[string]int{}
+		host.Peers = map[string]*rpc.PeersConfig{}
+		host.MinPeers = map[string]int{}
 		for _, service := range d.Peers {
 			var targets []string
 			for _, n := range c.nodes {

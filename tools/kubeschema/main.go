@@ -84,7 +84,8 @@ func schemas(swagger []byte, kinds []string) (map[string]definition, error) {
 	if err := json.Unmarshal(swagger, &document); err != nil {
 		return nil, fmt.Errorf("read the OpenAPI document: %w", err)
 	}
-	files, kept := map[string]definition{}, map[string]any{}
+	files := map[string]definition{}
+	kept := map[string]any{}
 	missing := slices.Clone(kinds)
 	var roots []string
 	for name, d := range document.Definitions {

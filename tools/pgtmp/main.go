@@ -130,7 +130,9 @@ func runCommand(
 ) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // the user chooses the command
 	cmd.Env = append(os.Environ(), envURL+"="+url)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, stdout, stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	if err := cmd.Start(); err != nil {
 		return 127, fmt.Errorf("run %s: %w", command[0], err)
 	}

@@ -26,7 +26,8 @@ func (b bindings) matchLine(want, got string) bool {
 		if at == nil {
 			break
 		}
-		name, length := rest[at[2]:at[3]], -1
+		name := rest[at[2]:at[3]]
+		length := -1
 		if at[4] >= 0 {
 			length, _ = strconv.Atoi(rest[at[4]:at[5]]) // digits
 		}

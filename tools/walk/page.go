@@ -40,12 +40,14 @@ func parse(page string) (blocks []block, err error) {
 			if current != nil {
 				blocks = append(blocks, *current)
 			}
-			inside, current = false, nil
+			inside = false
+			current = nil
 		case isFence && len(words) > 0 && words[0] == "console":
 			if len(words) > 2 {
 				return nil, fmt.Errorf("%d: terminal name must be one word", number)
 			}
-			inside, current = true, &block{line: number, terminal: strings.Join(words[1:], "")}
+			inside = true
+			current = &block{line: number, terminal: strings.Join(words[1:], "")}
 		case isFence:
 			inside = true
 		case current != nil:

@@ -53,7 +53,9 @@ func openTerminal(name, dir string, environ []string) (*terminal, error) {
 	defer read.Close()
 	// CommandContext would kill the shell. close interrupts it instead, so commands can clean up.
 	shell := exec.Command("bash", "--noprofile", "--norc", "-c", shellScript) //nolint:noctx // see above
-	shell.Dir, shell.Env, shell.ExtraFiles = dir, environ, []*os.File{read}
+	shell.Dir = dir
+	shell.Env = environ
+	shell.ExtraFiles = []*os.File{read}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep the user's Ctrl-C from reaching the shell
 	output, err := shell.StdoutPipe()
 	if err != nil {
@@ -84,7 +86,8 @@ func (t *terminal) runStep(ctx context.Context, s step, vars bindings, backgroun
 		if _, err := t.commands.WriteString(s.command + "\x00"); err != nil {
 			return err
 		}
-		t.running, t.failed = s.command, false
+		t.running = s.command
+		t.failed = false
 	}
 	t.allowExtra = len(s.want) > 0 && s.want[len(s.want)-1] == wildcard
 	if background {

@@ -29,7 +29,8 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 		return nil, errors.New("no database configured; set --postgres.url or DATABASE_URL")
 	}
 	cfg := postgres.Config(*c)
-	cfg.Role, cfg.AppName = db.Role, db.Role
+	cfg.Role = db.Role
+	cfg.AppName = db.Role
 	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{

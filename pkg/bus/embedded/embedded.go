@@ -87,7 +87,9 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 		if err != nil {
 			return nil, err
 		}
-		opts.DontListen, opts.Host, opts.Port = false, host, port
+		opts.DontListen = false
+		opts.Host = host
+		opts.Port = port
 	}
 	ns, err := server.NewServer(opts)
 	if err != nil {

@@ -31,7 +31,8 @@ var (
 // exactly after tenant.NormalizeHost, which prevents replay against another relay. Both ws and wss
 // are accepted because a proxy may terminate TLS.
 func CheckAuthEvent(ev *nostr.Event, challenge string, hosts []string, now time.Time, window time.Duration) error {
-	switch got, ok := singleTag(ev, "challenge"); {
+	got, ok := singleTag(ev, "challenge")
+	switch {
 	case ev.Kind != nostr.KindAuth:
 		return ErrKind
 	case !within(ev.CreatedAt, now, window):

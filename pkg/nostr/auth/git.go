@@ -18,7 +18,8 @@ func CheckGitToken(header, repositoryPath string, hosts []string, now time.Time)
 	if err != nil {
 		return nil, err
 	}
-	switch u, ok := singleTag(ev, "u"); {
+	u, ok := singleTag(ev, "u")
+	switch {
 	case ev.Kind != nostr.KindHTTPAuth:
 		return nil, ErrKind
 	case ev.CreatedAt < now.Add(-gitTokenLifetime).Unix() || ev.CreatedAt > now.Add(HTTPWindow).Unix():

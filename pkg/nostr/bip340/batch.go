@@ -37,7 +37,8 @@ func VerifyBatch(items []Item) bool {
 			return false
 		}
 		a := randomCoefficient()
-		points, scalars = append(points, r), append(scalars, a)
+		points = append(points, r)
+		scalars = append(scalars, a)
 		scalars[0].Sub(&scalars[0], s.Mul(&s, &a))
 
 		i, seen := keyIndex[*item.PubKey]
@@ -48,7 +49,8 @@ func VerifyBatch(items []Item) bool {
 			}
 			i = len(points)
 			keyIndex[*item.PubKey] = i
-			points, scalars = append(points, p), append(scalars, fr.Element{})
+			points = append(points, p)
+			scalars = append(scalars, fr.Element{})
 		}
 		digest := challenge(item.Sig, item.PubKey, item.Msg)
 		e := new(fr.Element).SetBytes(digest[:])

@@ -177,7 +177,8 @@ func (s *Subscription) NextFrame(ctx context.Context) (wire.RelayFrame, error) {
 			s.rejected = &RejectedError{Message: frame.Message}
 		}
 		if frame.Label == wire.LabelCursor {
-			if s.Cursor = frame.Cursor; s.OnCursor != nil {
+			s.Cursor = frame.Cursor
+			if s.OnCursor != nil {
 				s.OnCursor(s.Cursor)
 			}
 		}
@@ -230,7 +231,8 @@ func (s *Subscription) dequeue() (frame wire.RelayFrame, ok bool, err error) {
 	if len(s.queue) == 0 {
 		return wire.RelayFrame{}, false, s.err
 	}
-	frame, s.queue[0] = s.queue[0], wire.RelayFrame{}
+	frame = s.queue[0]
+	s.queue[0] = wire.RelayFrame{}
 	s.queue = s.queue[1:]
 	s.queuedBytes -= frameSize(frame)
 	return frame, true, nil

@@ -185,7 +185,8 @@ func withDefaults(table []Info) []Info {
 		if r.Class != Unstored {
 			r.Class = classOf(r.First)
 		}
-		r.Audited, r.MaxAge = isAudited(r.Rules), maxAge(r.Rules)
+		r.Audited = isAudited(r.Rules)
+		r.MaxAge = maxAge(r.Rules)
 		r.Known = true
 	}
 	return all
@@ -222,7 +223,8 @@ func buildIndex(rows []Info) (rules []Rules, index *[1 << 16]uint8) {
 	index = new([1 << 16]uint8)
 	for c := Regular; c <= Addressable; c++ {
 		r := Rules{Class: c}
-		r.Audited, r.MaxAge = isAudited(r), maxAge(r)
+		r.Audited = isAudited(r)
+		r.MaxAge = maxAge(r)
 		rules = append(rules, r)
 	}
 	for k := range index {

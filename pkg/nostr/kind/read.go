@@ -175,7 +175,8 @@ const (
 //   - filters with IDs, unless they list an Owner kind
 //   - filters that mix OwnAuthor kinds with other allowed kinds
 func FilterRejection(f *nostr.Filter, keys []nostr.PubKey) string {
-	ownP, ownAuthor := isOwnP(f, keys), isOwn(f.Authors, keys)
+	ownP := isOwnP(f, keys)
+	ownAuthor := isOwn(f.Authors, keys)
 	hasOtherKinds := false
 	for _, k := range f.Kinds {
 		r := Of(k)

@@ -107,7 +107,8 @@ func (r *reader) varint() (n uint64) {
 		if n > math.MaxUint64>>7 {
 			break
 		}
-		if n = n<<7 | uint64(b&0x7f); b < 0x80 {
+		n = n<<7 | uint64(b&0x7f)
+		if b < 0x80 {
 			r.buf = r.buf[i+1:]
 			return n
 		}

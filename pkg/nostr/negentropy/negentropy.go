@@ -129,7 +129,8 @@ func (s Set) reconcile(msg []byte, maxBytes int, diff *Diff) ([]byte, error) {
 	if len(msg) == 0 || msg[0] != version {
 		return nil, ErrMalformed
 	}
-	r, w := reader{buf: msg[1:]}, writer{buf: []byte{version}}
+	r := reader{buf: msg[1:]}
+	w := writer{buf: []byte{version}}
 	for rest := s; len(r.buf) > 0; {
 		lower := r.bound
 		mode, payload := r.next()

@@ -68,7 +68,8 @@ func decodeBech32(text string) (prefix string, data []byte, ok bool) {
 // regroup converts between group widths, given in bits. It drops an incomplete final group.
 func regroup(groups []byte, from, to int) []byte {
 	out := make([]byte, 0, len(groups)*from/to+1+checksumLen)
-	acc, bits := 0, 0
+	acc := 0
+	bits := 0
 	for _, g := range groups {
 		acc = acc<<from | int(g)
 		bits += from

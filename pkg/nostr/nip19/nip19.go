@@ -109,7 +109,8 @@ func (r *Ref) parseEntries(data []byte) bool {
 		if len(data) < 2 || len(data)-2 < int(data[1]) {
 			return false
 		}
-		kind, value := data[0], data[2:2+int(data[1])]
+		kind := data[0]
+		value := data[2 : 2+int(data[1])]
 		data = data[2+len(value):]
 		if kind > tlvKind {
 			continue
@@ -147,7 +148,8 @@ func (r *Ref) parseEntry(kind byte, value []byte) bool {
 			return false
 		}
 		n := binary.BigEndian.Uint32(value)
-		r.Kind, r.HasKind = nostr.Kind(n), true
+		r.Kind = nostr.Kind(n)
+		r.HasKind = true
 		return n <= math.MaxUint16
 	}
 }

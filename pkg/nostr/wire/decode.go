@@ -125,7 +125,8 @@ func (d *frameDecoder) event() bool {
 	if d.peek() != '{' {
 		return d.fail("event must be a JSON object")
 	}
-	start, seen := d.i, 0
+	start := d.i
+	seen := 0
 	ok := d.object(func(key text) bool {
 		field := eventField(d.bytes(key))
 		if seen&field != 0 {

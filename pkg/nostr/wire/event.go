@@ -197,7 +197,8 @@ func (s *scanner) hex(dst []byte, name string) bool {
 // newError adds the scanner's message and offset to e. If e lacks the event ID, newError tries to
 // recover it with a Salvager.
 func (s *scanner) newError(e DecodeError) *DecodeError {
-	e.Msg, e.Offset = s.msg, s.i
+	e.Msg = s.msg
+	e.Offset = s.i
 	if (e.Label == LabelEvent || e.Label == LabelAuth) && !e.HaveID {
 		var salvager Salvager
 		salvager.Feed(s.b)

@@ -40,7 +40,8 @@ func (d *frameDecoder) negArguments() bool {
 		if !d.next() || !f.decode() {
 			return false
 		}
-		if d.unsupported = f.unsupported != ""; d.unsupported {
+		d.unsupported = f.unsupported != ""
+		if d.unsupported {
 			return d.fail(f.unsupported)
 		}
 		d.f.Filters = []nostr.Filter{f.f}

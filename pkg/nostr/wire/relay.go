@@ -43,7 +43,10 @@ func DecodeRelay(b []byte) (RelayFrame, error) {
 			Label: d.f.Label, SubID: d.f.SubID, EventID: d.f.EventID, HaveID: d.f.HaveID,
 		})
 	}
-	d.r.Label, d.r.SubID, d.r.RawEvent, d.r.EventID = d.f.Label, d.f.SubID, d.f.RawEvent, d.f.EventID
+	d.r.Label = d.f.Label
+	d.r.SubID = d.f.SubID
+	d.r.RawEvent = d.f.RawEvent
+	d.r.EventID = d.f.EventID
 	return d.r, nil
 }
 
@@ -121,7 +124,8 @@ func (d *relayDecoder) count() bool {
 	if d.peek() != '{' {
 		return d.fail("a count must be a JSON object")
 	}
-	seen, seenHLL := false, false
+	seen := false
+	seenHLL := false
 	ok := d.object(func(key text) bool {
 		switch k := string(d.bytes(key)); {
 		case k == "count" && seen, k == "hll" && seenHLL:

@@ -41,7 +41,8 @@ func (s *Salvager) Feed(b []byte) (done bool) {
 			if start < 0 {
 				return false
 			}
-			s.depth, s.isKey = 1, true
+			s.depth = 1
+			s.isKey = true
 			i += start + 1
 		default:
 			s.scanStructure(b[i])
@@ -56,17 +57,21 @@ func (s *Salvager) scanStructure(c byte) {
 	switch c {
 	case '{', '[':
 		s.depth++
-		s.isKey, s.afterIDKey = false, false
+		s.isKey = false
+		s.afterIDKey = false
 	case '}', ']':
 		s.depth--
 		s.ended = s.depth == 0
 		s.afterIDKey = false
 	case ',':
-		s.isKey, s.afterIDKey = s.depth == 1, false
+		s.isKey = s.depth == 1
+		s.afterIDKey = false
 	case ':':
 		s.isKey = false
 	case '"':
-		s.quoted, s.overflow, s.size = true, false, 0
+		s.quoted = true
+		s.overflow = false
+		s.size = 0
 	}
 }
 
@@ -103,7 +108,8 @@ func (s *Salvager) endString() {
 	}
 	text := s.text[:s.size]
 	if !s.isKey && s.afterIDKey && !s.overflow && nostr.ParseHex(s.id[:], text) == nil {
-		s.found, s.ended = true, true
+		s.found = true
+		s.ended = true
 		return
 	}
 	s.afterIDKey = s.isKey && !s.overflow && string(text) == "id"

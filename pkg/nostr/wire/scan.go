@@ -153,7 +153,8 @@ func (s *scanner) skip() bool {
 			if !s.enter() {
 				return false
 			}
-			level, bit := (s.depth-1)/64, uint64(1)<<((s.depth-1)%64)
+			level := (s.depth - 1) / 64
+			bit := uint64(1) << ((s.depth - 1) % 64)
 			if c == '[' {
 				objects[level] &^= bit
 				if s.peek() != ']' {
@@ -289,9 +290,11 @@ func (s *scanner) int64(name string, lo, hi int64) (int64, bool) {
 	if !integer {
 		return 0, s.failAt(start, name+" must be an integer without fraction or exponent")
 	}
-	digits, negative := s.b[start:s.i], false
+	digits := s.b[start:s.i]
+	negative := false
 	if digits[0] == '-' {
-		digits, negative = digits[1:], true
+		digits = digits[1:]
+		negative = true
 	}
 	var abs uint64
 	for _, c := range digits {

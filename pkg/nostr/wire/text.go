@@ -54,7 +54,10 @@ func (s *scanner) str() (text, bool) {
 // It tests eight bytes at a time: each subtraction sets a byte's high bit if that byte underflows.
 // A borrow can spill into higher bytes, so the second loop finds the exact position.
 func skipPlain(b []byte, i int) int {
-	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	const (
+		ones  = 0x0101010101010101
+		highs = 0x8080808080808080
+	)
 	for len(b)-i >= 8 {
 		w := binary.LittleEndian.Uint64(b[i:])
 		quote := w ^ ones*'"'

@@ -26,7 +26,8 @@ type account struct {
 // chooseAccount returns the current user unless that is root. For root, it returns the owner of the
 // existing data, or else the first available unprivileged system user.
 func chooseAccount(pgdata string) (account, error) {
-	euid, egid := os.Geteuid(), os.Getegid()
+	euid := os.Geteuid()
+	egid := os.Getegid()
 	owner, haveData, err := ownerOf(pgdata)
 	if err != nil {
 		return account{}, err

@@ -62,7 +62,8 @@ func (s *supervisor) loop(server *process) {
 			return
 		}
 		s.log.LogAttrs(s.ctx, slog.LevelWarn, "postgres restarted", slog.Int("pid", next.process.Pid))
-		if server = next; !s.replace(server) {
+		server = next
+		if !s.replace(server) {
 			server.stop(s.ctx) // stop was called during the restart
 		}
 	}

@@ -47,7 +47,9 @@ func (c Client) List(ctx context.Context, channel string) ([]Summary, error) {
 		s.ID, _ = uuid.Parse(event.DTag())
 		s.Channel, _ = event.Channel()
 		if d, err := workflow.Parse(event.Content); err == nil { // the relay may be newer than this program
-			s.Name, s.Trigger, s.Enabled = d.Name, d.On, d.Enabled
+			s.Name = d.Name
+			s.Trigger = d.On
+			s.Enabled = d.Enabled
 		}
 		list = append(list, s)
 	}
@@ -84,7 +86,8 @@ func (c Client) Apply(ctx context.Context, channel, source string, opts ApplyOpt
 	for _, s := range existing {
 		if s.Owner == c.PubKey() && (s.ID == opts.ID || opts.ID == uuid.Nil && s.Name == definition.Name) {
 			// An update in the same second could lose to the stored version (NIP-01).
-			result.ID, event.CreatedAt = s.ID, max(time.Now().Unix(), s.UpdatedAt+1)
+			result.ID = s.ID
+			event.CreatedAt = max(time.Now().Unix(), s.UpdatedAt+1)
 			event.Tags = nostr.Tags{{"expected-revision", s.Version.String()}}
 			break
 		}

@@ -59,7 +59,8 @@ func (c *Channel) State(h string) map[nostr.Kind]nostr.Tags {
 	if c.Archived {
 		meta = append(meta, nostr.Tag{"archived", "true"})
 	}
-	admins, members := nostr.Tags{{"d", h}}, nostr.Tags{{"d", h}}
+	admins := nostr.Tags{{"d", h}}
+	members := nostr.Tags{{"d", h}}
 	for key, role := range c.Roles {
 		members = append(members, nostr.Tag{"p", key, "", role})
 		if role == owner || role == admin {
@@ -82,7 +83,8 @@ func Sorted(tags nostr.Tags) nostr.Tags {
 // clone returns a deep copy.
 func (c *Channel) clone() Channel {
 	other := *c
-	other.Roles, other.codes = maps.Clone(c.Roles), maps.Clone(c.codes)
+	other.Roles = maps.Clone(c.Roles)
+	other.codes = maps.Clone(c.codes)
 	return other
 }
 

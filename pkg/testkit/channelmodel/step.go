@@ -133,7 +133,8 @@ func (c *Channel) Put(actor, target, role string) Step {
 	if role != "" {
 		tags = append(tags, nostr.Tag{"role", role})
 	}
-	oldRole, newRole := c.Roles[target], role
+	oldRole := c.Roles[target]
+	newRole := role
 	switch {
 	case newRole == "" && oldRole == "":
 		newRole = member

@@ -140,7 +140,8 @@ func (p *Proxy) due() time.Time {
 func (p *Proxy) awaitOpen(ctx context.Context) bool {
 	for {
 		p.mu.Lock()
-		m, changed := p.mode, p.changed
+		m := p.mode
+		changed := p.changed
 		p.mu.Unlock()
 		if m != blackholed {
 			return ctx.Err() == nil

@@ -52,7 +52,8 @@ func SignedURL(tb testing.TB, cloneURL, name string, authTags ...nostr.Tag) stri
 // Run runs git and returns its combined output.
 func (r Repo) Run(stdin string, args ...string) (string, error) {
 	cmd := exec.CommandContext(r.tb.Context(), "git", args...) //nolint:gosec // arguments come from tests
-	cmd.Dir, cmd.Stdin = r.Dir, strings.NewReader(stdin)
+	cmd.Dir = r.Dir
+	cmd.Stdin = strings.NewReader(stdin)
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "GIT_CONFIG_NOSYSTEM=1", "GIT_TERMINAL_PROMPT=0", //nolint:forbidigo // git needs the PATH
 		"GIT_AUTHOR_NAME=Test", "GIT_COMMITTER_NAME=Test", "EMAIL=test@example.com",

@@ -36,7 +36,8 @@ func New(tb testing.TB) objstore.Config {
 	root, err := os.MkdirTemp("", "s3") //nolint:usetesting // TempDir is too long for a socket path
 	require.NoError(tb, err)
 	tb.Cleanup(func() { os.RemoveAll(root) })
-	data, socket := filepath.Join(root, "data"), filepath.Join(root, "socket")
+	data := filepath.Join(root, "data")
+	socket := filepath.Join(root, "socket")
 	require.NoError(tb, os.MkdirAll(filepath.Join(data, bucket), 0o700))
 
 	cmd := exec.CommandContext(tb.Context(), program, //nolint:gosec // the pinned test server
@@ -56,7 +57,10 @@ func New(tb testing.TB) objstore.Config {
 	// versitygw cannot report a port that the kernel chose, so a proxy provides the TCP address.
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
 		Transport: &http.Transport{DialContext: dial, DisableCompression: true},
-		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", r.In.Host },
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Scheme = "http"
+			r.Out.URL.Host = r.In.Host
+		},
 	})
 	tb.Cleanup(proxy.Close)
 	return objstore.Config{

@@ -72,21 +72,30 @@ func (g *generator) next(n int, createdAt int64) (*nostr.Event, *nostr.SecretKey
 	var target message
 	roll := 0
 	if len(g.recent) > 0 {
-		target, roll = g.recent[g.random.IntN(len(g.recent))], g.random.IntN(1000)
+		target = g.recent[g.random.IntN(len(g.recent))]
+		roll = g.random.IntN(1000)
 	}
 	switch {
 	case roll < 600:
 	case roll < 750:
-		m.root, m.channel = cmp.Or(target.root, target.id), target.channel
+		m.root = cmp.Or(target.root, target.id)
+		m.channel = target.channel
 		ev.Tags = nostr.Tags{{"h", m.channel}, {"e", m.root.String(), "", "root"}, {"e", target.id.String(), "", "reply"}}
 	case roll < 870: // the content is unique, because a repeated reaction would be rejected
-		ev.Kind, ev.Content, ev.Tags = nostr.KindReaction, strconv.Itoa(n), nostr.Tags{{"e", target.id.String()}}
+		ev.Kind = nostr.KindReaction
+		ev.Content = strconv.Itoa(n)
+		ev.Tags = nostr.Tags{{"e", target.id.String()}}
 	case roll < 970:
-		ev.Kind, ev.Tags = nostr.KindText, nostr.Tags{{"p", target.author.PubKey().String()}}
+		ev.Kind = nostr.KindText
+		ev.Tags = nostr.Tags{{"p", target.author.PubKey().String()}}
 	case roll < 995:
-		ev.Kind, ev.Content, ev.Tags = nostr.KindMetadata, fmt.Sprintf(`{"name":"user %d"}`, n), nil
+		ev.Kind = nostr.KindMetadata
+		ev.Content = fmt.Sprintf(`{"name":"user %d"}`, n)
+		ev.Tags = nil
 	default:
-		m.author, ev.Kind, ev.Tags = target.author, nostr.KindDeletion, nostr.Tags{{"e", target.id.String()}}
+		m.author = target.author
+		ev.Kind = nostr.KindDeletion
+		ev.Tags = nostr.Tags{{"e", target.id.String()}}
 		g.recent = slices.DeleteFunc(g.recent, func(m message) bool { return m == target })
 		delete(g.want, target.id)
 	}
@@ -110,7 +119,8 @@ func (g *generator) write(ctx context.Context, path string, total int) error {
 		return err
 	}
 	defer f.Close()
-	w, now := bufio.NewWriter(f), time.Now().Unix()
+	w := bufio.NewWriter(f)
+	now := time.Now().Unix()
 	for n := 0; n < total && ctx.Err() == nil; {
 		var signing errgroup.Group
 		signing.SetLimit(runtime.GOMAXPROCS(0))

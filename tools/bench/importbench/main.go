@@ -103,7 +103,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 func (b *bench) command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, b.binary, //nolint:gosec // the user picks the binary
 		append([]string{name, "--data", b.server.DataDir(), "localhost"}, args...)...)
-	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
+	cmd.Stdout = os.Stderr
+	cmd.Stderr = os.Stderr
 	return cmd
 }
 
@@ -122,7 +123,8 @@ func (b *bench) watch(cmd *exec.Cmd, killAt int) error {
 				return errors.Join(errors.New("exited before it was killed"), err)
 			}
 			kib, rssErr := b.server.PeakRSSKiB()
-			if b.serverMiB = append(b.serverMiB, kib/1024); killed {
+			b.serverMiB = append(b.serverMiB, kib/1024)
+			if killed {
 				return rssErr
 			}
 			return errors.Join(err, rssErr)
@@ -162,8 +164,10 @@ func (b *bench) report(ctx context.Context, mismatched int, importTime, exportTi
 	if err := db.QueryRow(ctx, `SELECT count(*) FROM ingest.events_default`).Scan(&unpartitioned); err != nil {
 		return err
 	}
-	overall, tenth := math.Round(float64(b.events)/importTime.Seconds()), b.events/10
-	first, last := b.rate(b.samples[0].done, b.samples[0].done+tenth), b.rate(b.events-tenth, b.events)
+	overall := math.Round(float64(b.events) / importTime.Seconds())
+	tenth := b.events / 10
+	first := b.rate(b.samples[0].done, b.samples[0].done+tenth)
+	last := b.rate(b.events-tenth, b.events)
 	fmt.Printf(`import, including restarts  %.0f events/s
 first and last tenth        %.0f and %.0f events/s
 export                      %.0f events/s

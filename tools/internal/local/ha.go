@@ -41,7 +41,8 @@ func (c *Cluster) planPooler() error {
 	}
 	c.Plan.Infrastructure = append(c.Plan.Infrastructure, topology.Process{Spec: spec, Service: spec.Name})
 	for i := range c.Plan.Inner {
-		process, url := &c.Plan.Inner[i], c.Pair.URL
+		process := &c.Plan.Inner[i]
+		url := c.Pair.URL
 		if strings.HasSuffix(process.Spec.Name, "-1") {
 			url = c.Pair.PooledURL
 		}

@@ -60,7 +60,8 @@ func (p *Pair) PgBouncer(log string) (supervise.Spec, error) {
 		fmt.Fprintf(&users, "%q \"\"\n", user)
 	}
 	dir := p.poolerDir()
-	ini, auth := filepath.Join(dir, "pgbouncer.ini"), filepath.Join(dir, "users.txt")
+	ini := filepath.Join(dir, "pgbouncer.ini")
+	auth := filepath.Join(dir, "users.txt")
 	spec := supervise.Spec{Name: "pgbouncer", Path: path, Args: []string{ini}, Log: log}
 	var server syscall.Stat_t
 	err = errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(auth, []byte(users.String()), 0o600),

@@ -79,7 +79,8 @@ func socketURL(user, hosts string) string {
 
 func (p *Pair) start(ctx context.Context, i int, primaryURL string) (err error) {
 	cfg := p.cfg
-	cfg.DataDir, cfg.PrimaryURL = p.dir(i), primaryURL
+	cfg.DataDir = p.dir(i)
+	cfg.PrimaryURL = primaryURL
 	p.servers[i], err = local.Start(ctx, cfg)
 	return err
 }
@@ -187,7 +188,8 @@ func (p *Pair) runClient(ctx context.Context, stdin []byte, program, flag string
 	var stderr bytes.Buffer
 	//nolint:gosec // trusted arguments
 	cmd := exec.CommandContext(ctx, installed[0].Command(program), flag, "--dbname="+p.URL(Owner))
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(stdin), &stderr
+	cmd.Stdin = bytes.NewReader(stdin)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("run %s: %w\n%s", program, err, &stderr)

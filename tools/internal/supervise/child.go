@@ -40,7 +40,8 @@ func (c *child) fork() (<-chan struct{}, error) {
 	//nolint:gosec,noctx // trusted command; Stop terminates it
 	cmd := exec.Command(c.spec.Path, c.spec.Args...)
 	cmd.Env = c.spec.Env
-	cmd.Stdout, cmd.Stderr = output, output
+	cmd.Stdout = output
+	cmd.Stderr = output
 	cmd.SysProcAttr = attributes()
 	cmd.SysProcAttr.Credential = c.spec.User
 	if err := c.supervisor.fork(cmd.Start); err != nil {
@@ -48,8 +49,10 @@ func (c *child) fork() (<-chan struct{}, error) {
 	}
 	exited := make(chan struct{})
 	c.supervisor.mu.Lock()
-	c.process, c.exited = cmd.Process, exited
-	c.status.PID, c.status.State = cmd.Process.Pid, Starting
+	c.process = cmd.Process
+	c.exited = exited
+	c.status.PID = cmd.Process.Pid
+	c.status.State = Starting
 	c.supervisor.mu.Unlock()
 	c.supervisor.changed()
 	if c.stopping() {
@@ -179,7 +182,10 @@ func (c *child) signal(signal os.Signal) {
 
 // tail returns the last lines of a log file, formatted for appending to an error message.
 func tail(path string) string {
-	const size, lines = 8 << 10, 12
+	const (
+		size  = 8 << 10
+		lines = 12
+	)
 	file, err := os.Open(path) //nolint:gosec // the child's own log file
 	if err != nil {
 		return ""

@@ -154,7 +154,8 @@ func (s *Supervisor) Run(ctx context.Context, spec Spec) ([]byte, error) {
 	cmd.Env = spec.Env
 	cmd.SysProcAttr = attributes()
 	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
+	cmd.Stdout = &output
+	cmd.Stderr = &output
 	err := s.fork(cmd.Start)
 	if err == nil {
 		err = cmd.Wait()
@@ -208,7 +209,8 @@ func (s *Supervisor) Kill(name string) error {
 		return err
 	}
 	s.mu.Lock()
-	process, exited := c.process, c.exited
+	process := c.process
+	exited := c.exited
 	s.mu.Unlock()
 	if process == nil {
 		return nil // not started yet

@@ -177,7 +177,8 @@ func (p *planner) relayKey() error {
 func (p *planner) services(ctx context.Context, plan *Plan) error {
 	p.replicas["nats"] = plan.Infrastructure
 	for _, d := range apiary.Services(&apiary.Config{}) {
-		active, spare := cmp.Or(p.cfg.Replicas[d.Name], 1), 0
+		active := cmp.Or(p.cfg.Replicas[d.Name], 1)
+		spare := 0
 		if d.Name == "fanout" {
 			spare = p.cfg.SpareFanouts
 		}

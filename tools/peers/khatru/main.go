@@ -47,7 +47,8 @@ func serve(addr string, dir []string) error {
 			return err
 		}
 		defer db.Close()
-		relay.StoreEvent[0], relay.QueryEvents[0] = db.SaveEvent, db.QueryEvents
+		relay.StoreEvent[0] = db.SaveEvent
+		relay.QueryEvents[0] = db.QueryEvents
 	}
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -58,7 +59,8 @@ func serve(addr string, dir []string) error {
 	defer stop()
 	context.AfterFunc(ctx, func() { _ = server.Close() })
 	fmt.Println("ready")
-	if err := server.Serve(listener); ctx.Err() == nil {
+	err = server.Serve(listener)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -59,7 +59,8 @@ func (p *auditPrinter) pending(ctx context.Context) (query url.Values, end int64
 
 func (p *auditPrinter) printLatest(ctx context.Context) error {
 	query, end, err := p.pending(ctx)
-	if p.next = end; err != nil || p.limit == 0 {
+	p.next = end
+	if err != nil || p.limit == 0 {
 		return err
 	}
 	query.Set("order", "desc")

@@ -169,7 +169,8 @@ type rowWriter struct {
 }
 
 func (w *rowWriter) Write(row []byte) (int, error) {
-	if w.buf.Write(row); w.buf.Len() < chunkSize {
+	w.buf.Write(row)
+	if w.buf.Len() < chunkSize {
 		return len(row), nil
 	}
 	return len(row), w.flush()

@@ -84,7 +84,9 @@ func (m *Manifest) Select(host string) error {
 	if i < 0 {
 		return fault.New(fault.NotFound, "the archive has no community with the host "+host)
 	}
-	m.Communities, m.Full, m.RetiredHosts = m.Communities[i:i+1], false, nil
+	m.Communities = m.Communities[i : i+1]
+	m.Full = false
+	m.RetiredHosts = nil
 	return nil
 }
 
@@ -151,7 +153,8 @@ func (s *restore) prepare(ctx context.Context) error {
 			return fault.New(fault.Conflict,
 				"the host "+*taken+" belongs to another community; delete that one and release the host, or use --as")
 		}
-		s.targets[c.UUID], months = c, append(months, c.Months...)
+		s.targets[c.UUID] = c
+		months = append(months, c.Months...)
 	}
 	slices.Sort(months)
 	for _, month := range slices.Compact(months) {
@@ -232,15 +235,18 @@ func (s *restore) enqueue(ctx context.Context, c Community, consumer string, dat
 	if err := json.Unmarshal(data, &p); err != nil {
 		return err
 	}
-	envelope, record := &commonv1.Envelope{}, &busv1.AuditRecord{}
+	envelope := &commonv1.Envelope{}
+	record := &busv1.AuditRecord{}
 	if err := errors.Join(proto.Unmarshal(p.Envelope, envelope), proto.Unmarshal(p.Audit, record)); err != nil {
 		return err
 	}
 	var m commitlog.Message
 	if h := envelope.GetHeader(); h != nil {
-		m.Envelope, h.Community = envelope, c.ID
+		m.Envelope = envelope
+		h.Community = c.ID
 	} else {
-		m.Audit, record.Community = record, c.ID
+		m.Audit = record
+		record.Community = c.ID
 	}
 	return commitlog.Enqueue(ctx, s.tx, consumer, &m)
 }

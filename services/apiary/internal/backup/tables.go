@@ -130,9 +130,11 @@ func (t table) load(ctx context.Context, tx pgx.Tx, c Community, columns []strin
 	if bytes.ContainsRune(rows, '\r') {
 		return corrupt(errors.New("a row has an unescaped carriage return"))
 	}
-	list, prefix := quote(columns), ""
+	list := quote(columns)
+	prefix := ""
 	if t.key != "" {
-		list, prefix = slices.Insert(list, 0, t.key), fmt.Sprintf("%d\t", c.ID)
+		list = slices.Insert(list, 0, t.key)
+		prefix = fmt.Sprintf("%d\t", c.ID)
 	}
 	if columns[0] == objectKey {
 		prefix += c.objectPrefix()

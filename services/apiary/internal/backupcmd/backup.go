@@ -72,7 +72,8 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		if file == "-" {
-			err, env.Out = write(env.Out), env.Err
+			err = write(env.Out)
+			env.Out = env.Err
 		} else {
 			err = command.WriteFile(file, write)
 		}

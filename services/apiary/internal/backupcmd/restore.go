@@ -32,7 +32,8 @@ type Restore struct {
 
 // Run implements command.Command.
 func (c *Restore) Run(ctx context.Context, env command.Env) error {
-	in, size := env.In, int64(0)
+	in := env.In
+	size := int64(0)
 	if c.File != "-" {
 		f, err := os.Open(c.File)
 		if err != nil {
@@ -51,13 +52,16 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 	switch {
 	case err != nil:
 	case c.Check:
-		if status, err = "verified", archive.Check(); err == nil {
+		status = "verified"
+		err = archive.Check()
+		if err == nil {
 			err = writeKeys(env, c.KeysDir, archive)
 		}
 	default:
 		err = c.with(ctx, env, true, func(relay *backup.Relay) error { return c.restore(ctx, env, relay, archive) })
 	}
-	if _ = bar.Close(); err != nil {
+	_ = bar.Close()
+	if err != nil {
 		return err
 	}
 	return report(env, &archive.Manifest, status, c.File)
@@ -124,7 +128,8 @@ func (c *Restore) restore(ctx context.Context, env command.Env, relay *backup.Re
 // writeKeys does nothing if dir is empty, and never replaces a key.
 func writeKeys(env command.Env, dir string, archive *backup.Archive) error {
 	for _, name := range backup.KeyNames() {
-		key, file := archive.Keys[name], keyFile(dir, name)
+		key := archive.Keys[name]
+		file := keyFile(dir, name)
 		if key == "" || dir == "" {
 			continue
 		}

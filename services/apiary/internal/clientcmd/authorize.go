@@ -25,7 +25,8 @@ func (c *authorizeCmd) Run(_ context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	method, body := c.Method, []byte(nil)
+	method := c.Method
+	body := []byte(nil)
 	if c.Data != "" {
 		body = []byte(c.Data)
 	}

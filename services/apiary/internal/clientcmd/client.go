@@ -188,7 +188,8 @@ func (c *queryCmd) queryFilter() (nostr.Filter, error) {
 	if c.Limit < 1 {
 		return filter, command.Usagef("--limit must be at least 1")
 	}
-	filter.Limit, filter.Search = &c.Limit, c.Search
+	filter.Limit = &c.Limit
+	filter.Search = c.Search
 	if !c.All && len(c.Kind) == 0 && len(c.ID) == 0 && c.Search == "" {
 		filter.Kinds = messageKinds
 	}

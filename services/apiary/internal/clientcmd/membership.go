@@ -51,7 +51,8 @@ func (c *joinCmd) Run(ctx context.Context, env command.Env) error {
 
 // policyInstructions explains where to read the join policy and how to accept it.
 func policyInstructions(err *sdk.PolicyError) string {
-	text, policy := err.Error(), err.Policy
+	text := err.Error()
+	policy := err.Policy
 	if policy.TermsURL != "" {
 		text += "\n    terms    " + policy.TermsURL
 	}

@@ -18,7 +18,8 @@ var errDuration = errors.New("must be a positive duration, such as 30m, 12h, 7d 
 func (s *Duration) UnmarshalText(text []byte) error {
 	days, rest, found := strings.Cut(string(text), "d")
 	if !found {
-		days, rest = "0", string(text)
+		days = "0"
+		rest = string(text)
 	}
 	const day = 24 * time.Hour
 	n, err := strconv.ParseUint(days, 10, 32)

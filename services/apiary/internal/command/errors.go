@@ -46,7 +46,8 @@ func CodeOf(err error) Code {
 	if coded, ok := errors.AsType[codedError](err); ok {
 		return coded.code
 	}
-	switch status := fault.HTTPStatus(fault.ReasonOf(err)); {
+	status := fault.HTTPStatus(fault.ReasonOf(err))
+	switch {
 	case errors.Is(err, boot.ErrConfig):
 		return Usage
 	case errors.Is(err, sdk.ErrDenied), status == http.StatusUnauthorized, status == http.StatusForbidden:

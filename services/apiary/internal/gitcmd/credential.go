@@ -29,7 +29,8 @@ func (c *setupCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	url, scope := client.NewHTTP(cfg).URL("/git"), "--global"
+	url := client.NewHTTP(cfg).URL("/git")
+	scope := "--global"
 	if c.Local {
 		scope = "--local"
 	}

@@ -167,7 +167,9 @@ func (c *adoptCmd) Run(ctx context.Context, env command.Env) error {
 		}
 		for _, old := range events {
 			if kind.IsCommand(old.Event) { // the others are hosted elsewhere
-				ev.Content, ev.Tags, ev.CreatedAt = old.Content, old.Tags, max(ev.CreatedAt, old.CreatedAt+1)
+				ev.Content = old.Content
+				ev.Tags = old.Tags
+				ev.CreatedAt = max(ev.CreatedAt, old.CreatedAt+1)
 			}
 		}
 		ev.Tags = slices.DeleteFunc(ev.Tags, func(t nostr.Tag) bool {

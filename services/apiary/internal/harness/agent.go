@@ -55,7 +55,9 @@ func startAgent(ctx context.Context, cfg AgentConfig, log *slog.Logger) (*agent,
 	// A process group shields the agent from Ctrl-C, and lets kill reach its children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	output, outputWriter := io.Pipe()
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = outputWriter, cfg.Stderr, time.Second
+	cmd.Stdout = outputWriter
+	cmd.Stderr = cfg.Stderr
+	cmd.WaitDelay = time.Second
 	stdin, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -123,7 +125,8 @@ func (a *agent) prompt(ctx context.Context, background, message string) (string,
 		return "", err
 	}
 	a.session.begin(ctx.Done())
-	detached, ended := context.WithoutCancel(ctx), make(chan struct{})
+	detached := context.WithoutCancel(ctx)
+	ended := make(chan struct{})
 	var canceler sync.WaitGroup
 	canceler.Go(func() {
 		select {

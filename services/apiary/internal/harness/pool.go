@@ -43,7 +43,8 @@ func (p *pool) put(a *agent) {
 	var evicted *agent
 	p.mu.Lock()
 	if p.idle = append(p.idle, a); len(p.idle) > maxIdleAgents {
-		evicted, p.idle = p.idle[0], p.idle[1:]
+		evicted = p.idle[0]
+		p.idle = p.idle[1:]
 	}
 	p.mu.Unlock()
 	if evicted != nil {

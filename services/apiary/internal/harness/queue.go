@@ -39,7 +39,8 @@ type queue struct {
 }
 
 func openQueue(file string) (*queue, *sdk.Inbox, error) {
-	q, inbox := &queue{path: file, Jobs: map[string][]*job{}}, &sdk.Inbox{Since: time.Now().Unix()}
+	q := &queue{path: file, Jobs: map[string][]*job{}}
+	inbox := &sdk.Inbox{Since: time.Now().Unix()}
 	data, err := os.ReadFile(filepath.Clean(file))
 	if errors.Is(err, fs.ErrNotExist) {
 		return q, inbox, q.skip(inbox)
@@ -90,7 +91,8 @@ func (q *queue) pop(j *job) (next *job, err error) {
 	channel := channelOf(j.Message)
 	err = q.update(nil, func() {
 		if rest := q.Jobs[channel][1:]; len(rest) > 0 {
-			q.Jobs[channel], next = rest, rest[0]
+			q.Jobs[channel] = rest
+			next = rest[0]
 		} else {
 			delete(q.Jobs, channel)
 		}
@@ -107,7 +109,8 @@ func (q *queue) cancel(channel string, inbox *sdk.Inbox) error {
 	return q.update(inbox, func() {
 		jobs := q.Jobs[channel]
 		if i := slices.IndexFunc(jobs, func(j *job) bool { return j.Reply == nil && !j.Canceled }); i >= 0 {
-			if jobs[i].Canceled = true; jobs[i].interrupt != nil {
+			jobs[i].Canceled = true
+			if jobs[i].interrupt != nil {
 				jobs[i].interrupt()
 			}
 		}
@@ -118,7 +121,8 @@ func (q *queue) cancel(channel string, inbox *sdk.Inbox) error {
 func (q *queue) onCancel(j *job, interrupt func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if j.interrupt = interrupt; j.Canceled {
+	j.interrupt = interrupt
+	if j.Canceled {
 		interrupt()
 	}
 }

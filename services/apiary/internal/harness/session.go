@@ -37,7 +37,8 @@ func newSession(allow []string, log *slog.Logger) *session {
 func (s *session) begin(canceled <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.canceled, s.text = canceled, nil
+	s.canceled = canceled
+	s.text = nil
 	clear(s.tools)
 }
 

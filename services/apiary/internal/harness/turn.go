@@ -138,7 +138,8 @@ func (h *harness) loadConversation(ctx context.Context, message sdk.Event) (conv
 		if conv.Channel, err = h.relay.Channel(ctx, channelOf(message)); err != nil {
 			return err
 		}
-		if page := (sdk.Page{Limit: contextMessages}); sdk.Parent(message.Event).IsZero() {
+		page := (sdk.Page{Limit: contextMessages})
+		if sdk.Parent(message.Event).IsZero() {
 			recent, err = h.relay.History(ctx, conv.Channel.ID, page)
 		} else {
 			recent, err = h.relay.Thread(ctx, message.ID, page)

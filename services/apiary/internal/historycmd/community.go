@@ -104,7 +104,8 @@ func (c *community) scan(ctx context.Context, since, until *int64, visit func(*i
 			if err := visit(e); err != nil {
 				return err
 			}
-			req.Since, req.AfterId = e.GetCreatedAt(), e.GetId()
+			req.Since = e.GetCreatedAt()
+			req.AfterId = e.GetId()
 		}
 	}
 }

@@ -46,7 +46,8 @@ type Import struct {
 
 // Run implements command.Command.
 func (c *Import) Run(ctx context.Context, env command.Env) error {
-	input, size := env.In, int64(0)
+	input := env.In
+	size := int64(0)
 	if c.File != "-" {
 		f, err := os.Open(c.File)
 		if err != nil {
@@ -194,7 +195,8 @@ func (im *importer) send(ctx context.Context) (err error) {
 		if im.Next == im.PassEnd {
 			im.Passes++
 			im.Final = im.End-im.PassEnd == im.PassEnd-im.PassStart || im.Passes == maxPasses
-			im.PassStart, im.PassEnd = im.PassEnd, im.End
+			im.PassStart = im.PassEnd
+			im.PassEnd = im.End
 		}
 		if err := im.sendBatch(ctx, req); err != nil {
 			return err
@@ -214,8 +216,10 @@ type rejection struct {
 // sendBatch imports the next records of the current pass and saves a checkpoint.
 func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsRequest) error {
 	var records []record
-	req.Events, req.Final = nil, im.Final
-	size, vanished := 0, int64(0)
+	req.Events = nil
+	req.Final = im.Final
+	size := 0
+	vanished := int64(0)
 	for rec, err := range readRecords(im.spool.queue, im.Next, min(im.Next+batchEvents, im.PassEnd)) {
 		text, textErr := im.spool.read(rec)
 		if err := cmp.Or(err, textErr); err != nil {
@@ -225,8 +229,10 @@ func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsReq
 			vanished++
 			continue
 		}
-		records, req.Events = append(records, rec), append(req.Events, text)
-		if size += len(text); size >= batchBytes {
+		records = append(records, rec)
+		req.Events = append(req.Events, text)
+		size += len(text)
+		if size >= batchBytes {
 			break
 		}
 	}

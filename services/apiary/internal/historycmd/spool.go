@@ -90,9 +90,12 @@ func (s *spool) checkpointPath() string { return filepath.Join(s.dir, "checkpoin
 
 // clean removes the files that a later run does not need.
 func (s *spool) clean() {
-	_, _ = os.Remove(s.lines.Name()), os.Remove(s.unsorted.Name())
+	_ = os.Remove(s.lines.Name())
+	_ = os.Remove(s.unsorted.Name())
 	if _, err := os.Stat(s.checkpointPath()); errors.Is(err, fs.ErrNotExist) {
-		_, _, _ = os.Remove(s.queue.Name()), os.Remove(s.report.Name()), os.Remove(s.dir)
+		_ = os.Remove(s.queue.Name())
+		_ = os.Remove(s.report.Name())
+		_ = os.Remove(s.dir)
 	}
 }
 
@@ -114,8 +117,10 @@ func (s *spool) fill(
 	defer plain.Close()
 	r := bufio.NewReaderSize(io.TeeReader(plain, digest), maxLineBytes)
 	// Flush reports the errors of these writers.
-	lines, records := bufio.NewWriterSize(s.lines, bufferBytes), bufio.NewWriterSize(s.unsorted, bufferBytes)
-	for line, offset := int64(1), int64(0); err == nil && ctx.Err() == nil; line++ {
+	lines := bufio.NewWriterSize(s.lines, bufferBytes)
+	records := bufio.NewWriterSize(s.unsorted, bufferBytes)
+	var offset int64
+	for line := int64(1); err == nil && ctx.Err() == nil; line++ {
 		var text []byte
 		text, err = r.ReadSlice('\n')
 		text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\uFEFF")))

@@ -203,14 +203,17 @@ func (s *syncer) reconcile(ctx context.Context, f nostr.Filter, local negentropy
 	if err == nil {
 		return nil
 	}
-	since, until := *cmp.Or(f.Since, new(int64)), *cmp.Or(f.Until, new(time.Now().Unix()))
+	since := *cmp.Or(f.Since, new(int64))
+	until := *cmp.Or(f.Until, new(time.Now().Unix()))
 	rejected, ok := errors.AsType[*client.RejectedError](err)
 	if !ok || !strings.HasPrefix(rejected.Message, "blocked:") || since >= until {
 		return fmt.Errorf("compare events with %s: %w", s.URL, err)
 	}
 	middle := since + (until-since)/2
-	older, newer := f, f
-	older.Until, newer.Since = &middle, new(middle+1)
+	older := f
+	newer := f
+	older.Until = &middle
+	newer.Since = new(middle + 1)
 	if err := s.reconcile(ctx, older, local.Between(0, middle), diff); err != nil {
 		return err
 	}
@@ -297,13 +300,15 @@ func (s *syncer) push(ctx context.Context, have map[nostr.ID]bool) (*pushResult,
 			return nil
 		}
 		_, err := retry(ctx, func(ctx context.Context) (string, error) { return s.remote.Publish(ctx, ev) })
-		switch rejected, ok := errors.AsType[*client.RejectedError](err); {
+		rejected, ok := errors.AsType[*client.RejectedError](err)
+		switch {
 		case err == nil:
 			result.Accepted++
 		case !ok || rejected.Temporary():
 			return fmt.Errorf("push event %s to %s: %w", ev.ID, s.URL, err)
 		default:
-			if result.Rejected++; result.Rejected <= shownRejections {
+			result.Rejected++
+			if result.Rejected <= shownRejections {
 				s.env.Notef("%s rejected %s: %s", s.URL, ev.ID, rejected.Message)
 			}
 		}

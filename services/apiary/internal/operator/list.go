@@ -126,7 +126,8 @@ func list[E interface{ row() []any }](
 	ctx context.Context, r *Reader, header []any,
 	read func(ctx context.Context, token string, size uint32) ([]E, string, error),
 ) error {
-	token, remaining := "", r.limit
+	token := ""
+	remaining := r.limit
 	for first := true; first || (token != "" && remaining > 0); first = false {
 		entries, next, err := read(ctx, token, uint32(min(remaining, 1000)))
 		if err != nil {
@@ -135,7 +136,9 @@ func list[E interface{ row() []any }](
 		if err := command.List(r.env, entries, header, E.row); err != nil {
 			return err
 		}
-		token, remaining, header = next, remaining-len(entries), nil
+		token = next
+		remaining = remaining - len(entries)
+		header = nil
 	}
 	if token != "" {
 		r.env.Notef("output truncated to %d rows; raise --limit to see more", r.limit)

@@ -78,7 +78,8 @@ func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
 	case err != nil:
 		return Explain("create community "+c.Host, "ingest", err)
 	}
-	switch differences := response.GetDifferences(); {
+	differences := response.GetDifferences()
+	switch {
 	case response.GetCreated():
 		return d.print(c.Host, "created", "created %s community %s (%s)", c.Access, canonical(c.Host), cacheNote)
 	case len(differences) > 0 && !c.IfMissing:

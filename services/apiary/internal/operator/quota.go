@@ -40,11 +40,13 @@ func (d *Directory) Quotas(ctx context.Context, host string, changes []string) e
 	if err != nil {
 		return Explain("read quotas of "+host, "ingest", err)
 	}
-	rows, values := [][]any{{"QUOTA", "LIMIT"}}, command.Fields{}
+	rows := [][]any{{"QUOTA", "LIMIT"}}
+	values := command.Fields{}
 	for _, name := range quota.Names() {
 		text := "default"
 		if value, ok := response.GetQuotas()[name]; ok {
-			text, values[name] = formatQuota(name, value), value
+			text = formatQuota(name, value)
+			values[name] = value
 		}
 		rows = append(rows, []any{name, text})
 	}

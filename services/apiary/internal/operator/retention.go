@@ -34,14 +34,18 @@ func (d *Directory) Retention(ctx context.Context, host, channel, period string,
 	if err != nil {
 		return Explain("manage retention of "+host, "ingest", err)
 	}
-	rows, channels := [][]any{{"SCOPE", "PERIOD"}, {"community", formatPeriod(r.GetDays())}}, command.Fields{}
+	rows := [][]any{{"SCOPE", "PERIOD"}, {"community", formatPeriod(r.GetDays())}}
+	channels := command.Fields{}
 	for _, h := range slices.Sorted(maps.Keys(r.GetChannelDays())) {
 		days := r.GetChannelDays()[h]
-		rows, channels[h] = append(rows, []any{"#" + h, formatPeriod(days)}), days
+		rows = append(rows, []any{"#" + h, formatPeriod(days)})
+		channels[h] = days
 	}
 	result := command.Fields{"host": canonical(host), "days": r.GetDays(), "channels": channels}
 	if dryRun {
-		result["events"], result["files"], result["file_bytes"] = r.GetEvents(), r.GetFiles(), r.GetFileBytes()
+		result["events"] = r.GetEvents()
+		result["files"] = r.GetFiles()
+		result["file_bytes"] = r.GetFileBytes()
 		rows = append(rows, []any{fmt.Sprintf("dry run: would delete %d events and %d files (%s)",
 			r.GetEvents(), r.GetFiles(), humanize.IBytes(uint64(r.GetFileBytes())))})
 	} else if request.GetDays() != retention.Forever && (request.GetDays() > 0 || r.GetDays() > 0) {

@@ -106,7 +106,8 @@ func (l *instanceLock) try(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, closeSession(ctx, conn))
 	}
-	l.conn, l.session = conn, own
+	l.conn = conn
+	l.session = own
 	return nil
 }
 

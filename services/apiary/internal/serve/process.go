@@ -232,7 +232,8 @@ func (p *process) runServices(
 func (p *process) supervise(ctx context.Context, ready func(), services *apiary.Service, lost <-chan error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	started, done := make(chan struct{}), make(chan error, 1)
+	started := make(chan struct{})
+	done := make(chan error, 1)
 	go func() { done <- services.Run(ctx, sync.OnceFunc(func() { close(started) })) }()
 	select {
 	case <-started:

@@ -69,7 +69,8 @@ func createCommunity(ctx context.Context, services *apiary.Service, operator ide
 
 func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) string {
 	var b strings.Builder
-	url, relayFlag := "ws://"+localHost, ""
+	url := "ws://" + localHost
+	relayFlag := ""
 	if _, port, err := net.SplitHostPort(addr.String()); err == nil {
 		url += ":" + port
 		if port != strconv.Itoa(config.PortGateway) {

@@ -78,7 +78,8 @@ func (c *Selftest) runSteps(ctx context.Context, env command.Env, cfg client.Con
 		if errors.Is(err, errNoRelayKey) {
 			result = err.Error()
 		} else if err != nil {
-			result, failed = "failed: "+command.Printable(err.Error()), append(failed, step.service)
+			result = "failed: " + command.Printable(err.Error())
+			failed = append(failed, step.service)
 		}
 		fields := command.Fields{"service": step.service, "result": result}
 		if err := cmp.Or(ctx.Err(), env.Print(fields, "%-9s %-28s %s", step.service, step.action, result)); err != nil {

@@ -132,12 +132,15 @@ func dryRun(d *workflow.Definition, t *workflow.Trigger, outputs map[string]map[
 	var trace []workflow.StepResult
 	for _, step := range d.Steps {
 		result := workflow.StepResult{StepID: step.ID, Status: workflow.Skipped}
-		scope, detail := workflow.NewScope(t, trace), "skipped: the condition is false"
+		scope := workflow.NewScope(t, trace)
+		detail := "skipped: the condition is false"
 		enabled, err := step.If.Eval(scope)
 		if enabled {
 			var args workflow.Args
 			args, err = step.Render(scope)
-			result.Status, result.Output, detail = workflow.Completed, sampleOutput(step), describeArgs(step, args)
+			result.Status = workflow.Completed
+			result.Output = sampleOutput(step)
+			detail = describeArgs(step, args)
 			maps.Copy(result.Output, outputs[step.ID])
 		}
 		if approved, decided := result.Output["approved"].(bool); decided && !approved {
@@ -147,9 +150,12 @@ func dryRun(d *workflow.Definition, t *workflow.Trigger, outputs map[string]map[
 			if !step.ContinueOnError {
 				return rows, fmt.Errorf("step %s: %w", step.ID, err)
 			}
-			result.Status, result.Error, detail = workflow.Failed, err.Error(), "failed: "+err.Error()
+			result.Status = workflow.Failed
+			result.Error = err.Error()
+			detail = "failed: " + err.Error()
 		}
-		trace, rows = append(trace, result), append(rows, stepPreview{step.ID, step.Action, detail})
+		trace = append(trace, result)
+		rows = append(rows, stepPreview{step.ID, step.Action, detail})
 	}
 	return rows, nil
 }

@@ -124,7 +124,8 @@ func (a *api) entries(ctx context.Context, log *store.Log, p *params) (any, erro
 	case "", "asc":
 		q.From = p.integer("cursor", q.From, q.From, math.MaxInt64)
 	case "desc":
-		q.Descending, q.To = true, p.integer("cursor", q.To, 0, q.To)
+		q.Descending = true
+		q.To = p.integer("cursor", q.To, 0, q.To)
 	default:
 		p.fail("order must be asc or desc")
 	}
@@ -152,7 +153,8 @@ func checkpoint(_ context.Context, log *store.Log, p *params) (any, error) {
 }
 
 func proof(ctx context.Context, log *store.Log, p *params) (any, error) {
-	seq, oldSize := p.integer("seq", -1, 0, log.Size), p.integer("old_size", -1, 1, log.Size)
+	seq := p.integer("seq", -1, 0, log.Size)
+	oldSize := p.integer("old_size", -1, 1, log.Size)
 	// The proof for the next entry is already known. An export with no entries needs it.
 	size := p.integer("size", -1, max(seq+1, oldSize), max(seq+1, log.Size))
 	if size < 0 || (seq < 0) == (oldSize < 0) {

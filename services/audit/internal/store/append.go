@@ -98,7 +98,9 @@ func (l *Log) extend(ctx context.Context, records []Record) ([]auditlog.Entry, e
 	for i, r := range records {
 		e := &entries[i]
 		*e = r.entry()
-		e.Log, e.Seq, e.Prev = l.Name, tree.Size, prev
+		e.Log = l.Name
+		e.Seq = tree.Size
+		e.Prev = prev
 		e.Hash = e.Sum()
 		prev = e.Hash
 		for _, node := range tree.Append(e.Hash) {

@@ -52,7 +52,8 @@ ORDER BY seq %s LIMIT $10`
 // List returns a page of matching entries. If there may be more, the page's Next is the From of the
 // next query, or its To if the order is descending.
 func (l *Log) List(ctx context.Context, q Query) (page auditlog.Page, err error) {
-	q.From, q.To = max(q.From, l.First), min(q.To, l.Size)
+	q.From = max(q.From, l.First)
+	q.To = min(q.To, l.Size)
 	if !q.Since.IsZero() {
 		// An action cannot have been appended before it took place.
 		older, err := l.sizeAt(ctx, q.Since.Add(-clockMargin))
@@ -67,9 +68,13 @@ func (l *Log) List(ctx context.Context, q Query) (page auditlog.Page, err error)
 	} else if !q.indexed() {
 		scan = min(scan, maxScan)
 	}
-	order, from, to := "ASC", q.From, q.From+scan
+	order := "ASC"
+	from := q.From
+	to := q.From + scan
 	if q.Descending {
-		order, from, to = "DESC", q.To-scan, q.To
+		order = "DESC"
+		from = q.To - scan
+		to = q.To
 	}
 	rows, _ := l.db.Query(ctx, fmt.Sprintf(sqlList, order), replan, l.community, from, to, storable(q.Action), q.Actor,
 		storable(q.Object), storable(q.Channel), zeronull.Timestamptz(q.Since), zeronull.Timestamptz(q.Until), q.Limit)
@@ -83,7 +88,8 @@ func (l *Log) List(ctx context.Context, q Query) (page auditlog.Page, err error)
 		return page, fmt.Errorf("list entries: %w", err)
 	}
 	if len(page.Entries) == q.Limit {
-		from, to = last, last+1
+		from = last
+		to = last + 1
 	}
 	if q.Descending && from > q.From {
 		page.Next = &from

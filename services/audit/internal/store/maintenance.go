@@ -51,7 +51,8 @@ func VerifyIn(ctx context.Context, tx pgx.Tx, secret []byte, community tenant.ID
 		return false, err
 	}
 	_, err = l.Open()
-	if signed = err == nil; !signed {
+	signed = err == nil
+	if !signed {
 		text, _, _ := strings.Cut(l.Note, "\n\n")
 		resigned, err := note.Sign(&note.Note{Text: text + "\n"}, l.signer)
 		if err != nil {
@@ -88,7 +89,8 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 			}
 			if expiring {
 				var e auditlog.Entry
-				if expiring = json.Unmarshal(line, &e) == nil && e.Time.Before(cutoff); expiring {
+				expiring = json.Unmarshal(line, &e) == nil && e.Time.Before(cutoff)
+				if expiring {
 					l.expired = e.Seq + 1
 				}
 			}

@@ -147,9 +147,13 @@ func (t *Topic) Apply(res Result) (revoked bool) {
 			t.unchecked--
 		}
 		revoked = revoked || (g.allowed && !res.Allowed[i])
-		g.known, g.allowed, g.moderator, g.versions, g.validUntil = true, res.Allowed[i], res.Moderator[i], res.Versions,
-			res.ValidUntil[i]
-		g.everAllowed, g.requested = g.everAllowed || g.allowed, res.Min
+		g.known = true
+		g.allowed = res.Allowed[i]
+		g.moderator = res.Moderator[i]
+		g.versions = res.Versions
+		g.validUntil = res.ValidUntil[i]
+		g.everAllowed = g.everAllowed || g.allowed
+		g.requested = res.Min
 	}
 	return revoked
 }

@@ -333,10 +333,12 @@ func (l *Link) Next(ctx context.Context) ([]*fanoutv1.Item, error) {
 func (l *Link) dequeue() (batch []*fanoutv1.Item, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	size, handles := 0, 0
+	size := 0
+	handles := 0
 	for l.head < len(l.queue) {
 		e := l.queue[l.head]
-		size, handles = size+e.size, handles+e.handlesSize()
+		size = size + e.size
+		handles = handles + e.handlesSize()
 		if len(batch) > 0 && (size > rpc.BatchBytes || size+handles > maxBatchBytes) {
 			break
 		}
@@ -352,14 +354,16 @@ func (l *Link) dequeue() (batch []*fanoutv1.Item, closed bool) {
 		}
 	}
 	if l.head == len(l.queue) {
-		l.queue, l.head = l.queue[:0], 0
+		l.queue = l.queue[:0]
+		l.head = 0
 		if cap(l.queue) > l.limits.Items {
 			l.queue = nil // release the memory after a burst of control items
 		}
 	} else if l.head > len(l.queue)/2 {
 		n := copy(l.queue, l.queue[l.head:])
 		clear(l.queue[n:])
-		l.queue, l.head = l.queue[:n], 0
+		l.queue = l.queue[:n]
+		l.head = 0
 	}
 	return batch, l.closed
 }

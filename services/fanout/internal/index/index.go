@@ -124,7 +124,8 @@ func (x *Index[V]) Remove(e *Entry[V]) {
 			x.drop(r)
 		}
 	}
-	e.filters, e.matched = nil, removed
+	e.filters = nil
+	e.matched = removed
 	x.entries--
 }
 

@@ -34,10 +34,12 @@ func NewPlan(filters []nostr.Filter) Plan {
 // that matches f hits at least one key.
 func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 	residual := *f
-	residual.Limit, residual.Search = nil, ""
+	residual.Limit = nil
+	residual.Search = ""
 	var base key
 	var values []string
-	switch tag := selectiveTag(f.Tags); {
+	tag := selectiveTag(f.Tags)
+	switch {
 	case len(f.IDs) > 0:
 		// An ID identifies a single event, so adding kinds would not make the keys more selective.
 		values = strings32(f.IDs)

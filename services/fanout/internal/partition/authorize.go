@@ -89,7 +89,8 @@ func (rg *recipientGroup) verdict(i int) (allowed, known bool) {
 		if !rg.inAudience(g) {
 			continue
 		}
-		v, decided := keyVerdict{g.Allowed(), g.IsModerator()}, g.Fresh(rg.versions)
+		v := keyVerdict{g.Allowed(), g.IsModerator()}
+		decided := g.Fresh(rg.versions)
 		if !decided {
 			v, decided = rg.overrides[g.Key()]
 		}
@@ -110,7 +111,8 @@ func (rg *recipientGroup) revoked(i int) bool {
 	for _, g := range rg.grantsOf(i) {
 		v, decided := rg.overrides[g.Key()]
 		if g.Fresh(rg.versions) {
-			v.allowed, decided = g.Allowed(), true
+			v.allowed = g.Allowed()
+			decided = true
 		}
 		if !decided || v.allowed {
 			return false

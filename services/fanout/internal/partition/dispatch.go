@@ -150,7 +150,8 @@ func (p *Partition) match(
 	if w.replay == nil {
 		p.observeVersions(p.topics[key], versions)
 	}
-	own, global := p.indexOf(w, key), (*index.Index[*subscription])(nil)
+	own := p.indexOf(w, key)
+	global := (*index.Index[*subscription])(nil)
 	// Standard NIP-29 clients subscribe to channel state without #h.
 	isState := kind.Of(nostr.Kind(h.GetKind())).Scope == kind.State
 	if isState && placement.Partition(key.community, "", p.cfg.Partitions) == p.number {
@@ -262,7 +263,8 @@ func (p *Partition) dispatch(ctx context.Context, w *work) {
 		}
 		clear(b.subs)
 		clear(b.handles)
-		b.subs, b.handles = b.subs[:0], b.handles[:0]
+		b.subs = b.subs[:0]
+		b.handles = b.handles[:0]
 	}
 	clear(p.touched)
 	p.touched = p.touched[:0]

@@ -128,7 +128,9 @@ func (p *Partition) startConsumers(ctx context.Context, h heads) {
 // closeFeed stops the consumers. The partition must have no subscriptions.
 func (p *Partition) closeFeed() {
 	p.feed.cancel()
-	p.feed, p.recent, p.work = nil, nil, nil
+	p.feed = nil
+	p.recent = nil
+	p.work = nil
 	p.cursor = position.Cursor{}
 	p.stats.open.Store(false)
 	for i := range p.stats.lag {

@@ -160,7 +160,8 @@ func (p *Partition) Run(ctx context.Context) {
 		if p.feed != nil {
 			opened = p.feed.opened
 			if p.work == nil {
-				live, replayed = p.feed.inputs, p.replayed
+				live = p.feed.inputs
+				replayed = p.replayed
 			}
 		}
 		select {
@@ -210,7 +211,8 @@ func (p *Partition) sendWatermarks(gw *peer) {
 		if !gw.link.Watermark(p.number, p.cursor, gw.caughtUp[:n]...) {
 			return
 		}
-		gw.cursor, gw.caughtUp = p.cursor, gw.caughtUp[n:]
+		gw.cursor = p.cursor
+		gw.caughtUp = gw.caughtUp[n:]
 	}
 	gw.caughtUp = nil
 }

@@ -58,9 +58,11 @@ type bufferedDelivery struct {
 
 // queueReplay adds s to its gateway's queued replay, creating one if necessary.
 func (p *Partition) queueReplay(ctx context.Context, s *subscription) {
-	key, slots := failoverKey, p.deps.ReplaySlots
+	key := failoverKey
+	slots := p.deps.ReplaySlots
 	if s.ClientReplay {
-		key, slots = s.Community, p.deps.ClientReplaySlots
+		key = s.Community
+		slots = p.deps.ClientReplaySlots
 	}
 	q := s.peer.replays[key]
 	if q == nil {
@@ -135,7 +137,8 @@ func (p *Partition) readRange(
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for stream := range position.NumStreams {
-		from, upto := b.from[stream], b.upto[stream]
+		from := b.from[stream]
+		upto := b.upto[stream]
 		if !upto.IsAfter(from) {
 			continue
 		}
@@ -149,7 +152,8 @@ func (p *Partition) readRange(
 					return &gapError{err, begin}
 				}
 			}
-			from, r.forwarded = begin, nil
+			from = begin
+			r.forwarded = nil
 		}
 		var gapErr error
 		var gapEnd position.Position
@@ -157,7 +161,8 @@ func (p *Partition) readRange(
 			bus.WithEpoch(upto.Epoch), bus.OnGap(func(ctx context.Context, g bus.Gap) error {
 				if stream == position.Events { // ephemeral events cannot be recovered
 					g.To = min(g.To, upto.Sequence)
-					gapErr, gapEnd = r.fillGap(ctx, g), position.After(g.Epoch, g.To)
+					gapErr = r.fillGap(ctx, g)
+					gapEnd = position.After(g.Epoch, g.To)
 				}
 				return gapErr
 			}))
@@ -194,7 +199,8 @@ func (p *Partition) handleReplayInput(ctx context.Context, in input) {
 // beginReplay indexes r's subscriptions at the current position and sends the worker its bounds.
 func (p *Partition) beginReplay(r *replay) {
 	r.begun = true
-	r.queue.queued, r.queue.running = nil, r
+	r.queue.running = r
+	r.queue.queued = nil
 	r.upto = p.matchCursor()
 	from := r.upto
 	for s := range r.subs {
@@ -233,9 +239,11 @@ func (p *Partition) failReplay(ctx context.Context, r *replay, err error) {
 		p.handleRecreated(ctx, position.Events, rec.Recreated)
 		return
 	}
-	reason, message := fault.Overloaded, "replay failed"
+	reason := fault.Overloaded
+	message := "replay failed"
 	if _, rolledBack := errors.AsType[*bus.RecreatedError](err); rolledBack || errors.Is(err, errUnrecoverable) {
-		reason, message = fault.NotFound, errUnrecoverable.Error()
+		reason = fault.NotFound
+		message = errUnrecoverable.Error()
 	}
 	p.deps.Log.LogAttrs(ctx, slog.LevelWarn, "replay failed",
 		slog.Int("handles", len(r.subs)), slog.Any(telemetry.KeyError, err))

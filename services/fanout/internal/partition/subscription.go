@@ -146,7 +146,8 @@ func (p *Partition) remove(s *subscription) {
 	if len(s.peer.subs) == 0 {
 		delete(p.peers, s.peer.link)
 	}
-	if p.subs--; p.subs == 0 {
+	p.subs--
+	if p.subs == 0 {
 		p.idleSince = time.Now()
 	}
 }

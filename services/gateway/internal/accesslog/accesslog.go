@@ -93,7 +93,8 @@ func (r *Recorder) count(g group, actor nostr.PubKey, ip netip.Addr) {
 	if r == nil || g.outcome == auditv1.Outcome_OUTCOME_UNSPECIFIED {
 		return
 	}
-	src, limit := source{group: g, actor: actor}, maxRejected
+	src := source{group: g, actor: actor}
+	limit := maxRejected
 	if actor.IsZero() {
 		src.network, _ = ip.Prefix(min(ip.BitLen(), 64)) // an IPv6 client controls a whole /64
 	}
@@ -145,7 +146,8 @@ func (r *Recorder) flush(ctx context.Context) {
 	}
 	r.mu.Lock()
 	records := r.records
-	r.records, r.sizes = map[source]*auditv1.AccessRecord{}, map[group]int{}
+	r.records = map[source]*auditv1.AccessRecord{}
+	r.sizes = map[group]int{}
 	r.mu.Unlock()
 	r.unsent = slices.SortedFunc(maps.Values(records), func(a, b *auditv1.AccessRecord) int {
 		return a.GetTime().AsTime().Compare(b.GetTime().AsTime())

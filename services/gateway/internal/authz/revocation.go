@@ -40,7 +40,9 @@ func (l *RevocationLog) Record(community int64, version uint64) {
 	if !ok {
 		last = l.older[community]
 		if len(l.recent) >= generationSize {
-			l.older, l.recent, l.floor = l.recent, make(map[int64]logEntry), l.seq
+			l.older = l.recent
+			l.recent = make(map[int64]logEntry)
+			l.floor = l.seq
 		}
 	}
 	l.recent[community] = logEntry{l.seq, max(last.version, version)}

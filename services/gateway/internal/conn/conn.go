@@ -113,7 +113,8 @@ func (u *Upgrader) Upgrade(
 		return nil, err
 	}
 	ws.SetReadLimit(-1) // readMessage enforces the limit, so that the Handler can reply first
-	c.ws, c.socket = ws, c.source.Conn
+	c.ws = ws
+	c.socket = c.source.Conn
 	return c, nil
 }
 

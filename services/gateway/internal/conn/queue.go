@@ -110,7 +110,8 @@ func (q *queue) push(c class, frames ...wsframe.Frame) (ok, startFlusher bool) {
 		b.add(f.Count(), f.Size())
 		q.items = append(q.items, item{frame: f, class: c})
 		if !q.flushing {
-			q.flushing, startFlusher = true, true
+			q.flushing = true
+			startFlusher = true
 		}
 	}
 	return true, startFlusher
@@ -162,17 +163,20 @@ func (q *queue) pop(n int) (frames, bytes int, unblocked bool) {
 	}
 	q.head += n
 	if q.head == len(q.items) {
-		q.items, q.head = q.items[:0], 0
+		q.items = q.items[:0]
+		q.head = 0
 	} else if q.head > 1024 && q.head > len(q.items)/2 {
 		m := copy(q.items, q.items[q.head:])
 		clear(q.items[m:])
-		q.items, q.head = q.items[:m], 0
+		q.items = q.items[:m]
+		q.head = 0
 	}
 	if q.events.writable() || q.control.writable() {
 		q.wakeLocked()
 	}
 	if q.blocked && q.events.writable() {
-		q.blocked, q.strikes = false, 0
+		q.blocked = false
+		q.strikes = 0
 		return frames, bytes, true
 	}
 	return frames, bytes, false
@@ -195,7 +199,8 @@ func (q *queue) releaseLocked() {
 		s := q.items[:0]
 		itemPool.Put(&s)
 	}
-	q.items, q.head = nil, 0
+	q.items = nil
+	q.head = 0
 }
 
 // close stops accepting frames. The first call determines the close frame and cause, but any call
@@ -207,7 +212,8 @@ func (q *queue) close(frame wsframe.Frame, cause string, discard bool) (startFlu
 		q.closed = &closeState{
 			frame: frame, cause: cause, readerDone: make(chan struct{}), flusherDone: make(chan struct{}),
 		}
-		startFlusher, q.flushing = !q.flushing, true
+		startFlusher = !q.flushing
+		q.flushing = true
 	}
 	if discard {
 		q.releaseLocked()

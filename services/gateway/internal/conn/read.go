@@ -121,12 +121,14 @@ func (c *Conn) readMessage(text bool, r io.Reader) (tooLarge bool, tail func([]b
 
 // readTail passes the remainder of an oversized message to tail in chunks.
 func (c *Conn) readTail(r io.Reader, tail func([]byte) bool) error {
-	r, buf := io.LimitReader(r, int64(c.cfg.FrameLimit)*tailFactor), make([]byte, chunkSize)
+	r = io.LimitReader(r, int64(c.cfg.FrameLimit)*tailFactor)
+	buf := make([]byte, chunkSize)
 	var err error
 	for done := false; !done; {
 		var n int
 		n, err = r.Read(buf)
-		if done = n > 0 && tail(buf[:n]); !done && err != nil {
+		done = n > 0 && tail(buf[:n])
+		if !done && err != nil {
 			tail(nil)
 			break
 		}

@@ -55,7 +55,8 @@ func (s *source) Read(p []byte) (int, error) {
 // chargeFrame adds the fixed cost of one frame. One Read can return hundreds of frames, so the cost
 // is not always left for the next Read.
 func (s *source) chargeFrame() {
-	if s.extra += frameCost; s.extra >= 8*frameCost {
+	s.extra += frameCost
+	if s.extra >= 8*frameCost {
 		s.charge(0)
 	}
 }
@@ -89,6 +90,7 @@ func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	// Do not keep rw: it references the HTTP server's state for this connection.
 	pipelined, _ := rw.Peek(rw.Reader.Buffered())
 	s := h.source
-	s.Conn, s.r = socket, io.MultiReader(bytes.NewReader(pipelined), socket)
+	s.Conn = socket
+	s.r = io.MultiReader(bytes.NewReader(pipelined), socket)
 	return s, bufio.NewReadWriter(bufio.NewReader(s), bufio.NewWriterSize(s, 16)), nil
 }

@@ -183,7 +183,8 @@ func (d *Directory) queryCurrent(
 ) (*searchv1.ResolveCommunityResponse, error) {
 	req := &searchv1.ResolveCommunityRequest{Host: host}
 	if known != nil {
-		req.Community, req.MinAclVersion = known.ID, d.revocations.Version(known.ID)
+		req.Community = known.ID
+		req.MinAclVersion = d.revocations.Version(known.ID)
 	}
 	for {
 		r, err := d.resolver.ResolveCommunity(ctx, req)

@@ -23,16 +23,19 @@ var validName = regexp.MustCompile(`^[a-z0-9._-]{1,64}$`)
 
 // ServeNames serves /.well-known/nostr.json (NIP-05). An unknown name gets 200 with empty maps.
 func (rl *Relay) ServeNames(w http.ResponseWriter, r *http.Request) {
-	ctx, name := r.Context(), r.URL.Query().Get("name")
+	ctx := r.Context()
+	name := r.URL.Query().Get("name")
 	key, err := rl.Directory.resolveName(ctx, CommunityFrom(ctx), strings.ToLower(name))
 	if err != nil {
 		rl.Log.LogAttrs(ctx, slog.LevelWarn, "NIP-05 lookup failed", slog.Any(telemetry.KeyError, err))
 		unavailable(w)
 		return
 	}
-	names, relays := map[string]string{}, map[string][]string{}
+	names := map[string]string{}
+	relays := map[string][]string{}
 	if key != "" {
-		names[name], relays[key] = key, []string{relayURL(r)}
+		names[name] = key
+		relays[key] = []string{relayURL(r)}
 	}
 	httpjson.Write(w, http.StatusOK, map[string]any{"names": names, "relays": relays})
 }

@@ -69,7 +69,8 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 		return metrics.OutcomeDraining
 	case hub.Admitted:
 	}
-	caller, resolved := httpauth.CallerFrom(r.Context()), r.Context().Value(lookupKey{}).(lookup)
+	caller := httpauth.CallerFrom(r.Context())
+	resolved := r.Context().Value(lookupKey{}).(lookup)
 	ctx := tenant.With(context.Background(), caller.Community)
 	client := rl.Limiter.Client(caller.IP, time.Now())
 	if err := client.Connect(); err != nil {

@@ -158,7 +158,9 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	caller.Community, caller.Hosts, caller.Closed = tenant.ID(c.ID), c.Hosts, c.Closed
+	caller.Community = tenant.ID(c.ID)
+	caller.Hosts = c.Hosts
+	caller.Closed = c.Closed
 	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
 	rt.mux.ServeHTTP(w, r.WithContext(ctx))
 }

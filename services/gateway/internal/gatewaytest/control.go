@@ -22,7 +22,10 @@ type Control struct {
 // NewControl returns a fake bus and an Option that installs it and disables periodic revalidation.
 func NewControl() (*Control, Option) {
 	c := &Control{messages: make(chan bus.Msg), Resync: make(chan struct{})}
-	return c, func(h *Harness, cfg *gateway.Config) { h.control, cfg.RevalidateInterval = c, 0 }
+	return c, func(h *Harness, cfg *gateway.Config) {
+		h.control = c
+		cfg.RevalidateInterval = 0
+	}
 }
 
 // Listen implements revalidate.Bus.

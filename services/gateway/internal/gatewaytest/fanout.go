@@ -101,7 +101,8 @@ func (f *Fanout) subscribe(l *Link, s *fanoutv1.Subscribe) {
 	l.subs[s.GetHandle()] = s
 	l.mu.Unlock()
 	f.mu.Lock()
-	hook, head := f.hook, f.head
+	hook := f.hook
+	head := f.head
 	f.mu.Unlock()
 	if hook == nil || !hook(l, s) {
 		l.SendAttached(s, head)

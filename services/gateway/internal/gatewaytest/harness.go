@@ -156,7 +156,9 @@ func New(tb testing.TB, opts ...Option) *Harness {
 		}
 		h.run("http", server.Run)
 		peers := h.peers([]string{"mem:///http"})
-		deps.Audit, deps.Workflow, deps.Media = peers, peers, peers
+		deps.Audit = peers
+		deps.Workflow = peers
+		deps.Media = peers
 	}
 
 	var err error
@@ -215,7 +217,8 @@ func (h *Harness) peers(targets []string) *rpc.Peers {
 // run runs a component until the test ends or Stop is called with its name.
 func (h *Harness) run(name string, run func(context.Context, func()) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.TB.Context()))
-	ready, done := make(chan struct{}), make(chan error, 1)
+	ready := make(chan struct{})
+	done := make(chan error, 1)
 	go func() { done <- run(ctx, sync.OnceFunc(func() { close(ready) })) }()
 	select {
 	case <-ready:

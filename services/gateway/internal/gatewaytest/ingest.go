@@ -198,7 +198,8 @@ func (a *Agents) Reset(err error) []*ingestv1.AttestRequest {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	requests := a.requests
-	a.err, a.requests = err, nil
+	a.err = err
+	a.requests = nil
 	return requests
 }
 

@@ -73,7 +73,8 @@ func (s *Search) ResolveCommunity(
 // Query implements searchv1.SearchServiceServer.
 func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) error {
 	s.mu.Lock()
-	hook, truncated := s.OnQuery, s.Truncated
+	hook := s.OnQuery
+	truncated := s.Truncated
 	s.queries = append(s.queries, req)
 	s.mu.Unlock()
 	if hook != nil {
@@ -88,7 +89,8 @@ func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingSe
 // Count implements searchv1.SearchServiceServer.
 func (s *Search) Count(_ context.Context, req *searchv1.CountRequest) (*searchv1.CountResponse, error) {
 	s.mu.Lock()
-	hook, hll := s.OnCount, s.HLL
+	hook := s.OnCount
+	hll := s.HLL
 	s.mu.Unlock()
 	if hook == nil {
 		return &searchv1.CountResponse{Hll: hll}, nil

@@ -148,7 +148,8 @@ func (e *extension) paging(f *nostr.Filter, cfg *Config) (*searchv1.Paging, erro
 		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
 	}
 	if e.BeforeID != nil {
-		switch id, err := nostr.ParseID(*e.BeforeID); {
+		id, err := nostr.ParseID(*e.BeforeID)
+		switch {
 		case f.Until == nil:
 			return nil, fault.New(fault.Invalid, "before_id requires until to be set")
 		case err != nil:

@@ -89,7 +89,8 @@ func newReport(e *searchv1.ReportEntry) (report, error) {
 	// Later targets take precedence. An event comes last because kind 9044 acts on it.
 	for _, target := range []struct{ tag, kind string }{{"p", "pubkey"}, {"x", "blob"}, {"e", "event"}} {
 		for t := range ev.Tags.All(target.tag) {
-			r.TargetKind, r.Target = target.kind, t.Value()
+			r.TargetKind = target.kind
+			r.Target = t.Value()
 			if len(t) > 2 && slices.Contains(reportTypes, t[2]) {
 				r.Type = t[2]
 			}
@@ -195,18 +196,23 @@ func (a *API) Restricted(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return nil, err
 		}
-		list, byKey := []*restriction{}, map[nullable]*restriction{}
+		list := []*restriction{}
+		byKey := map[nullable]*restriction{}
 		for _, e := range resp.GetRestrictions() {
 			key := hexOrNull(e.GetPubkey())
 			row := byKey[key]
 			if row == nil {
 				row = &restriction{PubKey: key, Actor: hexOrNull(e.GetDecidedBy()), UpdatedAt: timeOrNull(e.GetDecideTime())}
-				list, byKey[key] = append(list, row), row
+				list = append(list, row)
+				byKey[key] = row
 			}
 			if e.GetBanned() {
-				row.Banned, row.BanReason, row.BanExpiresAt = true, nullable(e.GetReason()), timeOrNull(e.GetExpireTime())
+				row.Banned = true
+				row.BanReason = nullable(e.GetReason())
+				row.BanExpiresAt = timeOrNull(e.GetExpireTime())
 			} else {
-				row.MuteReason, row.MutedUntil = nullable(e.GetReason()), timeOrNull(e.GetExpireTime())
+				row.MuteReason = nullable(e.GetReason())
+				row.MutedUntil = timeOrNull(e.GetExpireTime())
 			}
 		}
 		return list, nil

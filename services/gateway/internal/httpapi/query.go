@@ -105,7 +105,8 @@ func (a *API) split(req request, filters []nostr.Filter, exts []*extension) ([]s
 			continue
 		}
 		if exts[i].isThreadWindow() {
-			if windows++; windows > maxThreadWindows {
+			windows++
+			if windows > maxThreadWindows {
 				return nil, fault.New(fault.Invalid, "at most four thread windows per query")
 			}
 		}

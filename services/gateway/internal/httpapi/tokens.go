@@ -65,7 +65,8 @@ func (a *API) verifyToken(ctx context.Context, caller *httpauth.Caller, secret s
 		return err
 	}
 	token := tokenFromProto(resp.GetToken())
-	caller.PubKey, caller.Grant = token.Issuer, &token.Grant
+	caller.PubKey = token.Issuer
+	caller.Grant = &token.Grant
 	return nil
 }
 

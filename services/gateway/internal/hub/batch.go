@@ -75,9 +75,11 @@ func (b *Batch) Frames(subID string, prefix []byte) []wsframe.Frame {
 		b.bySubID[subID] = s
 		return s.frames
 	case !s.coalesced:
-		s.frames, s.coalesced = b.coalesce(prefix, s.frames), true
+		s.frames = b.coalesce(prefix, s.frames)
+		s.coalesced = true
 	}
-	b.lastID, b.last = subID, s.frames
+	b.lastID = subID
+	b.last = s.frames
 	return s.frames
 }
 
@@ -85,7 +87,8 @@ func (b *Batch) Frames(subID string, prefix []byte) []wsframe.Frame {
 func (b *Batch) coalesce(prefix []byte, single []wsframe.Frame) []wsframe.Frame {
 	coalesced := make([]wsframe.Frame, 0, 1+len(single)/8)
 	for i := 0; i < len(single); {
-		end, size := i, 0
+		end := i
+		size := 0
 		for ; end < len(single) && end-i < maxCoalescedFrames; end++ {
 			n := single[end].Size()
 			if n > maxCopiedFrame || size+n > maxCoalescedBytes {

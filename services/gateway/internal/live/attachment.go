@@ -77,7 +77,8 @@ func (a *Attachment) pack() {
 		return
 	}
 	if packed, err := proto.Marshal(filters); err == nil {
-		a.spec.Filters, a.packed = nil, packed
+		a.spec.Filters = nil
+		a.packed = packed
 	}
 }
 
@@ -129,7 +130,8 @@ func (b *binding) deliver(r *pendingBatch, batch *hub.Batch) (fresh, refused int
 	fresh = len(at) - known
 	switch {
 	case slices.ContainsFunc(r.earlier, a.receivedLocked):
-		known, fresh = len(at), 0
+		known = len(at)
+		fresh = 0
 	case a.member != nil:
 		fresh = a.member.sink.Offer(batch.Events()[known:])
 		refused = len(at) - known - fresh

@@ -48,7 +48,9 @@ func (l *link) collect(lv *Live, d *fanoutv1.Delivery) {
 	duplicate, earlier := lv.dedup.record(from, d.GetEnvelope().GetHeader(), at)
 	if earlier != nil || !r.accepts(d, from, at) {
 		l.flush(lv)
-		r.origin, r.handles, r.earlier = from, d.GetHandles(), earlier
+		r.origin = from
+		r.handles = d.GetHandles()
+		r.earlier = earlier
 	}
 	r.at = at
 	r.items++

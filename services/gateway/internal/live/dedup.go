@@ -72,7 +72,8 @@ func (r dedupCache) record(from origin, h *commonv1.Header, p position) (duplica
 			continue
 		}
 		if first, known := m.first.Get(key); known && first.compare(p) < 0 {
-			duplicate, earlier = duplicate || m.recovered, append(earlier, first)
+			duplicate = duplicate || m.recovered
+			earlier = append(earlier, first)
 		}
 	}
 	return duplicate, earlier

@@ -128,7 +128,9 @@ func (lv *Live) onPause(ctx context.Context, a *Attachment) {
 	}
 	lv.unbindAll(a)
 	a.mu.Lock()
-	a.member.paused, a.member.bound, a.member.behind = false, nil, true
+	a.member.paused = false
+	a.member.bound = nil
+	a.member.behind = true
 	a.mu.Unlock()
 	lv.markWaiting(a)
 	lv.metrics.Resumed(ctx, metrics.OutcomeQueueFull, 1)

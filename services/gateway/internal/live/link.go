@@ -96,7 +96,8 @@ func (l *link) nextBatch() []*fanoutv1.Command {
 	next := l.queue[:min(len(l.queue), maxCommands)]
 	l.mu.Unlock()
 	// No lock is needed to compute sizes: other goroutines only append.
-	n, bytes := 0, 0
+	n := 0
+	bytes := 0
 	for ; n < len(next); n++ {
 		size := proto.Size(next[n])
 		if n > 0 && bytes+size > maxCommandBytes {
@@ -119,7 +120,8 @@ func (l *link) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.backlog.add(-len(l.queue))
-	l.ended, l.queue = true, nil
+	l.ended = true
+	l.queue = nil
 }
 
 // progress returns the position in a partition and the item number of its last watermark.
@@ -152,7 +154,9 @@ func (l *link) advance(partition uint32, to cursor, watermark uint64) {
 	}
 	p.done.raise(to)
 	if watermark > 0 {
-		p.done, p.watermark = to, watermark // moves backward if the stream was restored from a backup
+		// These move backward if the stream was restored from a backup.
+		p.done = to
+		p.watermark = watermark
 	}
 }
 

@@ -166,7 +166,8 @@ func (lv *Live) unbindAll(a *Attachment) {
 			lv.unbind(b)
 		}
 	}
-	a.cur, a.next = nil, nil
+	a.cur = nil
+	a.next = nil
 	lv.endMigration(a)
 }
 
@@ -183,17 +184,22 @@ func (lv *Live) onAttached(b *binding) {
 	}
 	if b == a.next {
 		old := a.cur
-		a.cur, a.next = b, nil
+		a.cur = b
+		a.next = nil
 		if old != nil {
 			lv.unbind(old)
 		}
 		lv.endMigration(a)
 	}
-	a.waitingSince, a.retryAt, a.avoid, a.attempts = time.Time{}, time.Time{}, nil, 0
+	a.waitingSince = time.Time{}
+	a.retryAt = time.Time{}
+	a.avoid = nil
+	a.attempts = 0
 	delete(lv.state.waiting, a)
 	if a.member != nil {
 		a.mu.Lock()
-		a.member.bound, a.member.boundAt = b, time.Now()
+		a.member.bound = b
+		a.member.boundAt = time.Now()
 		a.mu.Unlock()
 	}
 	if !a.everAttached {
@@ -249,7 +255,8 @@ func (lv *Live) onLost(ctx context.Context, b *binding, reason fault.Reason, mes
 func (lv *Live) retry(a *Attachment, refused *link) {
 	wait := min(minBackoff<<min(a.attempts, 10), maxBackoff)
 	a.attempts++
-	a.avoid, a.retryAt = refused, time.Now().Add(wait)
+	a.avoid = refused
+	a.retryAt = time.Now().Add(wait)
 	lv.markWaiting(a)
 	// Try another node immediately, but only once, so that a does not bounce between full nodes.
 	if a.attempts <= 1 {

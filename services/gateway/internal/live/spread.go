@@ -60,7 +60,8 @@ func (s Spread) nodesNeeded(attachments, rate int) int {
 // resize applies a sample and reports whether the width changed.
 func (t *topic) resize(s Spread, rate, nodes int) bool {
 	if needs := min(s.nodesNeeded(t.attachments, rate), nodes); needs > t.width {
-		t.width, t.lowSamples = needs, 0
+		t.width = needs
+		t.lowSamples = 0
 		return true
 	}
 	enough := s.nodesNeeded(2*t.attachments, 2*rate)
@@ -68,10 +69,12 @@ func (t *topic) resize(s Spread, rate, nodes int) bool {
 		t.lowSamples = 0
 		return false
 	}
-	if t.lowSamples++; t.lowSamples < shrinkSamples {
+	t.lowSamples++
+	if t.lowSamples < shrinkSamples {
 		return false
 	}
-	t.width, t.lowSamples = enough, 0
+	t.width = enough
+	t.lowSamples = 0
 	return true
 }
 
@@ -85,11 +88,13 @@ func (lv *Live) joinTopic(a *Attachment) {
 	}
 	t.attachments++
 	lv.state.lastSeq++
-	a.topic, a.seq = t, lv.state.lastSeq
+	a.topic = t
+	a.seq = lv.state.lastSeq
 }
 
 func (lv *Live) leaveTopic(a *Attachment) {
-	if a.topic.attachments--; a.topic.attachments == 0 {
+	a.topic.attachments--
+	if a.topic.attachments == 0 {
 		delete(lv.state.topics, topicKey{a.spec.Community, a.spec.Channel})
 	}
 }

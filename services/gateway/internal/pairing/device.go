@@ -67,7 +67,8 @@ func (d *device) OnMessage(_ bool, msg []byte) {
 
 // count increments a message counter. Past the limit, it closes the connection and returns false.
 func (d *device) count(n *int) bool {
-	if *n++; *n > maxMessages {
+	*n++
+	if *n > maxMessages {
 		d.conn.Close(websocket.StatusPolicyViolation, fmt.Sprintf("too many pairing messages (maximum %d)", maxMessages),
 			metrics.OutcomeAuth)
 	}
@@ -113,7 +114,8 @@ func (d *device) subscribe(id string, filters []nostr.Filter) error {
 		return errFilter
 	}
 	ctx, cancel := context.WithCancel(d.conn.Context())
-	d.subID, d.cancel = id, cancel
+	d.subID = id
+	d.cancel = cancel
 	d.listener.Go(func() { d.listen(ctx, id, recipient, f) })
 	return nil
 }
@@ -144,6 +146,7 @@ func (d *device) unsubscribe() {
 	if d.cancel != nil {
 		d.cancel()
 		d.listener.Wait()
-		d.subID, d.cancel = "", nil
+		d.subID = ""
+		d.cancel = nil
 	}
 }

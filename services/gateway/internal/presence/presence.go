@@ -103,7 +103,8 @@ func (r *Roster) Join(community int64, pubkey nostr.PubKey) {
 		u.elem = r.changed.PushBack(u)
 		r.users[k] = u
 	}
-	if u.conns++; u.conns == 1 {
+	u.conns++
+	if u.conns == 1 {
 		r.changeLocked(u)
 	}
 }
@@ -124,7 +125,8 @@ func (r *Roster) leave(community int64, pubkey nostr.PubKey) {
 	if u == nil || u.conns == 0 {
 		return
 	}
-	if u.conns--; u.conns == 0 {
+	u.conns--
+	if u.conns == 0 {
 		r.changeLocked(u)
 	}
 }
@@ -157,7 +159,8 @@ func (r *Roster) moveLocked(u *user, to *list.List) {
 	if u.list != nil {
 		u.list.Remove(u.elem)
 	}
-	u.list, u.elem = to, nil
+	u.list = to
+	u.elem = nil
 	if to != nil {
 		u.elem = to.PushBack(u)
 	}
@@ -249,8 +252,10 @@ func (r *Roster) requeue(batch []entry, ok bool, now time.Time, ttl time.Duratio
 		r.refresh = ttl / refreshesPerTTL
 	}
 	for _, e := range batch {
-		u, dirty := e.user, e.dirty
-		u.dirty, u.reportedAt = false, now
+		u := e.user
+		dirty := e.dirty
+		u.dirty = false
+		u.reportedAt = now
 		switch {
 		case !ok || dirty:
 			r.moveLocked(u, &r.changed)

@@ -16,7 +16,8 @@ func isGraph(f nostr.Filter) bool { return f.Graph != nil }
 
 // emitGraph runs the traversal in f and emits the result as one relay-signed event.
 func (e *Executor) emitGraph(ctx context.Context, c Caller, f *nostr.Filter, emit EmitFunc) error {
-	g, limit := f.Graph, e.cfg.MaxLimit
+	g := f.Graph
+	limit := e.cfg.MaxLimit
 	if f.Limit != nil {
 		limit = min(limit, *f.Limit)
 	}
@@ -32,7 +33,8 @@ func (e *Executor) emitGraph(ctx context.Context, c Caller, f *nostr.Filter, emi
 	if err != nil {
 		return err
 	}
-	levels, total := make([][]string, len(resp.GetLevels())), 0
+	levels := make([][]string, len(resp.GetLevels()))
+	total := 0
 	for i, level := range resp.GetLevels() {
 		for _, node := range level.GetNodes() {
 			levels[i] = append(levels[i], hex.EncodeToString(node))

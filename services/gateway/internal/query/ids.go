@@ -28,7 +28,8 @@ func (e *Executor) IDs(ctx context.Context, c Caller, f nostr.Filter) (negentrop
 		resp, err := e.Search.ListIDs(ctx, &searchv1.ListIDsRequest{
 			Community: c.Community, Principal: c.Principal, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
 		})
-		items, ids := make([]negentropy.Item, len(resp.GetCreatedAt())), resp.GetIds()
+		items := make([]negentropy.Item, len(resp.GetCreatedAt()))
+		ids := resp.GetIds()
 		for i, at := range resp.GetCreatedAt() {
 			items[i].CreatedAt = at
 			ids = ids[copy(items[i].ID[:], ids):]

@@ -91,7 +91,8 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return isSearch(f) != isSearch(filters[0]) }) {
 		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
 	}
-	channels, total := 0, 0
+	channels := 0
+	total := 0
 	paged := slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.BeforeID != nil })
 	for i := range filters {
 		f := &filters[i]
@@ -112,7 +113,8 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 		if pb.Limit != nil {
 			limit = min(uint32(e.cfg.MaxLimit), pb.GetLimit())
 		}
-		if total += countValues(pb); total > nostrpb.MaxValues {
+		total += countValues(pb)
+		if total > nostrpb.MaxValues {
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("filters hold more than %d values", nostrpb.MaxValues))
 		}
 		pb.Limit = &limit

@@ -65,7 +65,8 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 	}
 	emitted := make([]int, len(p.presenceFilters))
 	for _, s := range statuses {
-		key, wanted := nostr.PubKey(s.GetPubkey()), false
+		key := nostr.PubKey(s.GetPubkey())
+		wanted := false
 		for i, filter := range p.presenceFilters {
 			if filter.authors[key] && emitted[i] < filter.limit {
 				emitted[i]++

@@ -173,7 +173,8 @@ func (r *pageReader) emitReferences(
 			break
 		}
 		last := found[len(found)-1]
-		f.Until, paging = &last.createdAt, &searchv1.Paging{AfterId: last.id[:]}
+		f.Until = &last.createdAt
+		paging = &searchv1.Paging{AfterId: last.id[:]}
 	}
 	return found, nil
 }

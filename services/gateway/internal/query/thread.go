@@ -87,7 +87,9 @@ func sortedKinds(f *nostr.Filter) []uint32 {
 func (r *pageReader) emitReplies(
 	ctx context.Context, req *searchv1.QueryThreadRequest,
 ) (found []cursor, more bool, err error) {
-	req.Community, req.Principal, req.Channel = r.caller.Community, r.caller.Principal, r.channel
+	req.Community = r.caller.Community
+	req.Principal = r.caller.Principal
+	req.Channel = r.channel
 	var resp *searchv1.QueryThreadResponse
 	err = r.withSlot(ctx, func(ctx context.Context) (err error) {
 		resp, err = r.exec.Search.QueryThread(ctx, req)

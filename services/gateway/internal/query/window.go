@@ -98,7 +98,8 @@ func (r *pageReader) emitRows(ctx context.Context, w Window) (rows []cursor, mor
 		last = raw
 		return err
 	})
-	switch more = truncated || found > limit; {
+	more = truncated || found > limit
+	switch {
 	case err != nil || found == 0:
 		return rows, false, err
 	case more && found > 1:

@@ -136,7 +136,8 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		reply(fault.Restricted, fmt.Sprintf("too many keys on this connection (maximum %d)", s.srv.cfg.MaxKeys))
 		return
 	}
-	attestation, mark := validAttestation(ev), s.srv.Revocations.Mark()
+	attestation := validAttestation(ev)
+	mark := s.srv.Revocations.Mark()
 	s.auth.checking.Store(true)
 	defer s.auth.checking.Store(false)
 	owner, err := s.authorize(ev.PubKey, attestation)

@@ -110,7 +110,8 @@ func (s *Session) checkAgentQuota(p *commonv1.Principal, ev *nostr.Event, now ti
 // closes first. Only the read loop may call it.
 func (s *Session) acquireEventSlot() (release func(), ok bool) {
 	if s.eventSlots == nil {
-		s.eventSlots, s.probationSlots = make(chan struct{}, s.srv.cfg.MaxPendingEvents), make(chan struct{}, probationEvents)
+		s.eventSlots = make(chan struct{}, s.srv.cfg.MaxPendingEvents)
+		s.probationSlots = make(chan struct{}, probationEvents)
 	}
 	sems := []chan struct{}{s.eventSlots}
 	if !s.trusted.Load() {

@@ -103,7 +103,8 @@ func (h *historySender) send(raw []byte) error {
 
 // tryBuffer appends an event to the overflow buffer and reports whether it fit.
 func (h *historySender) tryBuffer(raw []byte) bool {
-	n, srv := int64(len(raw)), h.s.srv
+	n := int64(len(raw))
+	srv := h.s.srv
 	if h.s.overflowBytes.Add(n) > srv.cfg.HistoryBytes/overflowShares || !srv.overflow.TryAcquire(n) {
 		h.s.overflowBytes.Add(-n)
 		return false

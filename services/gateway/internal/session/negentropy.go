@@ -92,7 +92,8 @@ func (s *Session) reconcile(r *reconciliation, p *commonv1.Principal, msg []byte
 		return nil, err
 	}
 	s.mu.Lock()
-	set, cached := r.set, r.expiry != nil
+	set := r.set
+	cached := r.expiry != nil
 	s.mu.Unlock()
 	if !cached {
 		if err := s.withQuerySlot(s.ctx, func() (err error) {
@@ -134,18 +135,20 @@ func (s *Session) cacheSet(r *reconciliation, set negentropy.Set) {
 	if s.reconciliations[r.id] != r || !s.srv.negCache.TryAcquire(int64(len(set))) {
 		return
 	}
-	r.set, r.expiry = set, time.AfterFunc(negCacheTTL, func() {
+	r.expiry = time.AfterFunc(negCacheTTL, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.evictSetLocked(r)
 	})
+	r.set = set
 }
 
 func (s *Session) evictSetLocked(r *reconciliation) {
 	if r.expiry != nil {
 		r.expiry.Stop()
 		s.srv.negCache.Release(int64(len(r.set)))
-		r.set, r.expiry = nil, nil
+		r.set = nil
+		r.expiry = nil
 	}
 }
 

@@ -29,7 +29,8 @@ type workerPool struct {
 }
 
 func (p *workerPool) init(running, total int) {
-	p.maxRunning, p.slots = running, make(chan struct{}, total)
+	p.maxRunning = running
+	p.slots = make(chan struct{}, total)
 }
 
 // add starts or queues a job. It blocks while the queue is full, which happens only if a client

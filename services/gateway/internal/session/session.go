@@ -312,7 +312,8 @@ func (s *Session) rejectOversized(err error) {
 // rejectMalformed reports a decode error with OK or CLOSED if the event or subscription ID was
 // readable, and with NOTICE otherwise.
 func (s *Session) rejectMalformed(err error, start time.Time) {
-	reason, de := fault.Invalid, new(wire.DecodeError)
+	reason := fault.Invalid
+	de := new(wire.DecodeError)
 	if !errors.As(err, &de) || !de.Unsupported {
 		s.client.RecordViolation(start)
 	}

@@ -243,7 +243,10 @@ func (sub *subscription) end() bool {
 	for _, a := range sub.attachments {
 		sub.s.srv.Live.Detach(a)
 	}
-	sub.attachments, sub.buffered, sub.snapshot, sub.plan = nil, nil, nil, nil
+	sub.attachments = nil
+	sub.buffered = nil
+	sub.snapshot = nil
+	sub.plan = nil
 	sub.s.subsCost.Add(-sub.cost)
 	sub.s.srv.Metrics.Subscribed(sub.s.ctx, -1)
 	return true
@@ -310,10 +313,13 @@ func (sub *subscription) takeBuffered() (buffered []*hub.Event, more bool) {
 	case sub.phase == phaseClosed:
 		return nil, false
 	case len(sub.buffered) == 0:
-		sub.phase, sub.plan = phaseLive, nil
+		sub.phase = phaseLive
+		sub.plan = nil
 		return nil, false
 	}
-	buffered, sub.buffered, sub.bufferedBytes = sub.buffered, nil, 0
+	buffered = sub.buffered
+	sub.buffered = nil
+	sub.bufferedBytes = 0
 	return buffered, true
 }
 

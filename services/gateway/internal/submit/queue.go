@@ -25,11 +25,13 @@ func (q *queue) empty() bool { return len(q.order) == 0 }
 
 func (q *queue) push(j *job) {
 	if q.jobs == nil {
-		q.jobs, q.inFlight = make(map[int64]*fairqueue.Queue[uint64, *job]), make(map[int64]int)
+		q.jobs = make(map[int64]*fairqueue.Queue[uint64, *job])
+		q.inFlight = make(map[int64]int)
 	}
 	community := j.Event.GetCommunity()
 	if q.jobs[community] == nil {
-		q.jobs[community], q.order = new(fairqueue.Queue[uint64, *job]), append(q.order, community)
+		q.jobs[community] = new(fairqueue.Queue[uint64, *job])
+		q.order = append(q.order, community)
 	}
 	q.jobs[community].Push(j.Affinity, j)
 }
@@ -51,7 +53,8 @@ func (q *queue) pop() *job {
 	community := q.order[0]
 	j := q.jobs[community].Pop()
 	q.inFlight[community] += j.slots()
-	if q.order = q.order[1:]; q.jobs[community].Empty() {
+	q.order = q.order[1:]
+	if q.jobs[community].Empty() {
 		delete(q.jobs, community)
 	} else {
 		q.order = append(q.order, community)
@@ -61,7 +64,8 @@ func (q *queue) pop() *job {
 
 func (q *queue) release(j *job) {
 	community := j.Event.GetCommunity()
-	if q.inFlight[community] -= j.slots(); q.inFlight[community] == 0 {
+	q.inFlight[community] -= j.slots()
+	if q.inFlight[community] == 0 {
 		delete(q.inFlight, community)
 	}
 }
@@ -70,7 +74,8 @@ func (q *queue) release(j *job) {
 func (q *queue) remove(match func(*job) bool) (removed []*job) {
 	q.order = slices.DeleteFunc(q.order, func(community int64) bool {
 		jobs := q.jobs[community]
-		if removed = append(removed, jobs.Remove(match)...); jobs.Empty() {
+		removed = append(removed, jobs.Remove(match)...)
+		if jobs.Empty() {
 			delete(q.jobs, community)
 		}
 		return jobs.Empty()

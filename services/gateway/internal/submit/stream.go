@@ -55,7 +55,9 @@ func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var batch []*job
-	for limit, bytes := min(cfg.BatchEvents, cfg.Window-len(st.pending)), 0; len(batch) < limit; {
+	limit := min(cfg.BatchEvents, cfg.Window-len(st.pending))
+	bytes := 0
+	for len(batch) < limit {
 		next := st.queue.peek(cfg.CommunityWindow)
 		if next == nil {
 			break
@@ -191,7 +193,8 @@ func (s *Submitter) send(ctx context.Context, st *stream, left <-chan struct{}) 
 		case <-st.wake:
 		case <-left:
 			s.markLeaving(st)
-			leaving, left = true, nil
+			leaving = true
+			left = nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}

@@ -136,7 +136,8 @@ func (s *Submitter) requeue(ctx context.Context, st *stream) {
 	var failed []*job
 	s.mu.Lock()
 	isThis := func(other *stream) bool { return other == st }
-	s.streams, s.leaving = slices.DeleteFunc(s.streams, isThis), slices.DeleteFunc(s.leaving, isThis)
+	s.streams = slices.DeleteFunc(s.streams, isThis)
+	s.leaving = slices.DeleteFunc(s.leaving, isThis)
 	sent, unsent := st.end()
 	sent = slices.DeleteFunc(sent, func(j *job) bool {
 		if j.attempts < maxAttempts {

@@ -65,12 +65,14 @@ func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := t.community(id)
-	c.host, c.updated = host, time.Now()
+	c.host = host
+	c.updated = time.Now()
 	for name, n := range t.defaults {
 		if override, ok := overrides[name]; ok {
 			n = override
 		}
-		if q := c.quotas[name]; n == 0 {
+		q := c.quotas[name]
+		if n == 0 {
 			delete(c.quotas, name)
 		} else if q == nil || q.limit != n {
 			c.quotas[name] = &counter{limit: n, bucket: limit.NewBucket(float64(n), int(n)*burstSeconds)}

@@ -57,7 +57,8 @@ func tryWrite(c net.Conn, parts [][]byte) [][]byte {
 		_ = raw.Control(func(fd uintptr) { n = writev(fd, parts) })
 	}
 	for len(parts) > 0 && n >= len(parts[0]) {
-		n, parts = n-len(parts[0]), parts[1:]
+		n = n - len(parts[0])
+		parts = parts[1:]
 	}
 	if n > 0 {
 		parts[0] = parts[0][n:]

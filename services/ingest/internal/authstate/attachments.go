@@ -35,13 +35,16 @@ func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
 	if !q.hasAttachments {
 		return
 	}
-	st.AnyAttachments, st.Blobs = map[int64]bool{}, map[policy.BlobKey]policy.Blob{}
+	st.AnyAttachments = map[int64]bool{}
+	st.Blobs = map[policy.BlobKey]policy.Blob{}
 	b.Queue(sqlAnyAttachments, q.communities.list).
 		Query(forEachOrdinal(func(n int) { st.AnyAttachments[q.communities.list[n]] = true }))
 
-	communities, hashes := make([]int64, len(q.blobs.list)), make([][]byte, len(q.blobs.list))
+	communities := make([]int64, len(q.blobs.list))
+	hashes := make([][]byte, len(q.blobs.list))
 	for i, key := range q.blobs.list {
-		communities[i], hashes[i] = key.Community, key.Hash[:]
+		communities[i] = key.Community
+		hashes[i] = key.Hash[:]
 	}
 	b.Queue(sqlBlobs, communities, hashes).Query(func(rows pgx.Rows) error {
 		var n int64

@@ -165,7 +165,8 @@ func (q *query) queueChannels(b *pgx.Batch, st *policy.State) {
 	communities := make([]int64, len(q.channels.list))
 	hs := make([]string, len(q.channels.list))
 	for i, c := range q.channels.list {
-		communities[i], hs[i] = c.Community, c.H
+		communities[i] = c.Community
+		hs[i] = c.H
 	}
 	b.Queue(sqlChannels, communities, hs).Query(func(rows pgx.Rows) error {
 		var n int64
@@ -178,9 +179,13 @@ func (q *query) queueChannels(b *pgx.Batch, st *policy.State) {
 		return err
 	})
 	n := len(q.channelMembers.list)
-	communities, hs, pubkeys := make([]int64, n), make([]string, n), make([][]byte, n)
+	communities = make([]int64, n)
+	hs = make([]string, n)
+	pubkeys := make([][]byte, n)
 	for i, m := range q.channelMembers.list {
-		communities[i], hs[i], pubkeys[i] = m.Community, m.H, bytesOf(m.PubKey)
+		communities[i] = m.Community
+		hs[i] = m.H
+		pubkeys[i] = bytesOf(m.PubKey)
 	}
 	b.Queue(sqlChannelMembers, communities, hs, pubkeys).
 		Query(forEachOrdinal(func(n int) { st.ChannelMembers[q.channelMembers.list[n]] = true }))
@@ -188,9 +193,11 @@ func (q *query) queueChannels(b *pgx.Batch, st *policy.State) {
 
 // queueModeration looks up disallowed kinds, bans, timeouts, and hosts.
 func (q *query) queueModeration(b *pgx.Batch, st *policy.State) {
-	communities, kinds := make([]int64, len(q.kinds.list)), make([]int32, len(q.kinds.list))
+	communities := make([]int64, len(q.kinds.list))
+	kinds := make([]int32, len(q.kinds.list))
 	for i, k := range q.kinds.list {
-		communities[i], kinds[i] = k.Community, int32(k.Kind)
+		communities[i] = k.Community
+		kinds[i] = int32(k.Kind)
 	}
 	b.Queue(sqlDisallowedKinds, communities, kinds).Query(forEachOrdinal(func(n int) {
 		st.DisallowedKinds[q.kinds.list[n]] = true
@@ -223,12 +230,14 @@ func (q *query) queueModeration(b *pgx.Batch, st *policy.State) {
 
 // queueBlocked finds candidates that are covered by an event ban or a vanish request.
 func (q *query) queueBlocked(b *pgx.Batch, st *policy.State) {
-	communities, ids := make([]int64, len(q.all)), make([][]byte, len(q.all))
+	communities := make([]int64, len(q.all))
+	ids := make([][]byte, len(q.all))
 	var owned []*policy.Candidate
 	var owners []policy.MemberKey
 	var created []int64
 	for i, c := range q.all {
-		communities[i], ids[i] = c.Community, c.Event.ID[:]
+		communities[i] = c.Community
+		ids[i] = c.Event.ID[:]
 		for _, o := range c.VanishKeys() {
 			owned = append(owned, c)
 			owners = append(owners, policy.MemberKey{Community: c.Community, PubKey: o})
@@ -245,9 +254,11 @@ func (q *query) queueBlocked(b *pgx.Batch, st *policy.State) {
 }
 
 func memberColumns(members []policy.MemberKey) (communities []int64, pubkeys [][]byte) {
-	communities, pubkeys = make([]int64, len(members)), make([][]byte, len(members))
+	communities = make([]int64, len(members))
+	pubkeys = make([][]byte, len(members))
 	for i, m := range members {
-		communities[i], pubkeys[i] = m.Community, bytesOf(m.PubKey)
+		communities[i] = m.Community
+		pubkeys[i] = bytesOf(m.PubKey)
 	}
 	return communities, pubkeys
 }
@@ -260,8 +271,10 @@ func (q *query) queueTombstones(b *pgx.Batch, st *policy.State) {
 		var ids, pubkeys [][]byte
 		for _, c := range q.deletable {
 			for _, deleter := range c.Deleters() {
-				keys, communities = append(keys, c.Key()), append(communities, c.Community)
-				ids, pubkeys = append(ids, c.Event.ID[:]), append(pubkeys, bytesOf(deleter))
+				keys = append(keys, c.Key())
+				communities = append(communities, c.Community)
+				ids = append(ids, c.Event.ID[:])
+				pubkeys = append(pubkeys, bytesOf(deleter))
 			}
 		}
 		b.Queue(sqlTombstones, communities, ids, pubkeys).Query(forEachOrdinal(func(n int) { st.Deleted[keys[n]] = true }))
@@ -276,9 +289,11 @@ func (q *query) queueTombstones(b *pgx.Batch, st *policy.State) {
 // commands.
 func (q *query) queueCommands(b *pgx.Batch, st *policy.State) {
 	if n := len(q.retriable); n > 0 {
-		communities, ids := make([]int64, n), make([][]byte, n)
+		communities := make([]int64, n)
+		ids := make([][]byte, n)
 		for i, c := range q.retriable {
-			communities[i], ids[i] = c.Community, c.Event.ID[:]
+			communities[i] = c.Community
+			ids[i] = c.Event.ID[:]
 		}
 		b.Queue(sqlProcessed, communities, ids).
 			Query(forEachOrdinal(func(n int) { st.Stored[q.retriable[n].Key()] = true }))
@@ -287,7 +302,8 @@ func (q *query) queueCommands(b *pgx.Batch, st *policy.State) {
 	var ids [][]byte
 	for _, c := range q.addressed {
 		if c.Command != nil {
-			addressed, ids = append(addressed, c), append(ids, c.Event.ID[:])
+			addressed = append(addressed, c)
+			ids = append(ids, c.Event.ID[:])
 		}
 	}
 	if len(addressed) > 0 {
@@ -300,12 +316,18 @@ func (q *query) queueCommands(b *pgx.Batch, st *policy.State) {
 // versionColumns returns the candidates' addresses and creation times as array parameters.
 func versionColumns(candidates []*policy.Candidate) []any {
 	n := len(candidates)
-	communities, kinds, created := make([]int64, n), make([]int32, n), make([]int64, n)
-	pubkeys, ds := make([][]byte, n), make([][]byte, n)
+	communities := make([]int64, n)
+	kinds := make([]int32, n)
+	created := make([]int64, n)
+	pubkeys := make([][]byte, n)
+	ds := make([][]byte, n)
 	for i, c := range candidates {
 		at, _ := c.Addressed()
-		communities[i], kinds[i], created[i] = c.Community, int32(at.Kind), c.Event.CreatedAt
-		pubkeys[i], ds[i] = c.Event.PubKey[:], postgres.TagKey(at.D)
+		communities[i] = c.Community
+		kinds[i] = int32(at.Kind)
+		created[i] = c.Event.CreatedAt
+		pubkeys[i] = c.Event.PubKey[:]
+		ds[i] = postgres.TagKey(at.D)
 	}
 	return []any{communities, kinds, pubkeys, ds, created}
 }

@@ -40,16 +40,22 @@ func (q *query) queueReferences(b *pgx.Batch, st *policy.State) {
 	}
 	st.Referenced = make(map[policy.ReferenceKey]bool, len(refs.list))
 	n := len(refs.list)
-	communities, hs, lows, highs := make([]int64, n), make([]string, n), make([][]byte, n), make([][]byte, n)
+	communities := make([]int64, n)
+	hs := make([]string, n)
+	lows := make([][]byte, n)
+	highs := make([][]byte, n)
 	for i, r := range refs.list {
-		communities[i], hs[i] = r.Community, r.H
-		low, high := [32]byte{}, [32]byte{}
+		communities[i] = r.Community
+		hs[i] = r.H
+		low := [32]byte{}
+		high := [32]byte{}
 		for j := range high {
 			high[j] = 0xff
 		}
 		copy(low[:], r.Reference[:])
 		copy(high[:], r.Reference[:])
-		lows[i], highs[i] = low[:], high[:]
+		lows[i] = low[:]
+		highs[i] = high[:]
 	}
 	b.Queue(sqlReferenced, communities, hs, lows, highs, restrictedKinds).
 		Query(forEachOrdinal(func(i int) { st.Referenced[refs.list[i]] = true }))

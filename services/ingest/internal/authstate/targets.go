@@ -64,7 +64,8 @@ LEFT JOIN LATERAL (
 
 // queueTargets loads the events that the candidates react, reply or refer to.
 func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
-	st.Targets, st.RootNamed = map[policy.EventKey]policy.Target{}, map[policy.EventKey]bool{}
+	st.Targets = map[policy.EventKey]policy.Target{}
+	st.RootNamed = map[policy.EventKey]bool{}
 	st.Relations = map[policy.EventKey]policy.Relation{}
 	var candidates []*policy.Candidate
 	var communities []int64
@@ -72,7 +73,9 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	for _, c := range q.all {
 		for _, id := range c.Targets() {
 			candidates = append(candidates, c)
-			communities, ids, own = append(communities, c.Community), append(ids, bytesOf(id)), append(own, c.Event.ID[:])
+			communities = append(communities, c.Community)
+			ids = append(ids, bytesOf(id))
+			own = append(own, c.Event.ID[:])
 			var writer, root, author []byte
 			if c.NeedsRelation() {
 				author = c.Event.PubKey[:]
@@ -83,7 +86,9 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 			if c.Reply != nil && id == c.Reply.Parent && !c.Reply.Root.IsZero() {
 				root = postgres.TagKey(c.Reply.Root.String())
 			}
-			writers, roots, authors = append(writers, writer), append(roots, root), append(authors, author)
+			writers = append(writers, writer)
+			roots = append(roots, root)
+			authors = append(authors, author)
 		}
 	}
 	if len(candidates) == 0 {

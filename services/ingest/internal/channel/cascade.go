@@ -118,7 +118,8 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 	var h string
 	var wasOwner bool
 	_, err = pgx.ForEachRow(rows, []any{&id, &h, &wasOwner}, func() error {
-		hs, ids = append(hs, h), append(ids, id)
+		hs = append(hs, h)
+		ids = append(ids, id)
 		hByID[id] = h
 		if wasOwner {
 			lostOwner = append(lostOwner, id)
@@ -198,7 +199,8 @@ func emitMemberLists(ctx context.Context, tx *txn.Tx, hs []string) error {
 		if !ch.Exists || ch.Members > policy.MaxInlineMembers {
 			continue
 		}
-		if budget -= ch.Members*txn.MemberBytes + 3*eventBytes; budget < 0 {
+		budget -= ch.Members*txn.MemberBytes + 3*eventBytes
+		if budget < 0 {
 			return nil
 		}
 		if err := emitSnapshot(ctx, tx, ch, membersPart); err != nil {

@@ -87,7 +87,8 @@ func (s *Store) openConversationHandler() command.Handler[*OpenConversation] {
 
 func (s *Store) addToConversationHandler() command.Handler[*OpenConversation] {
 	h := s.openConversationHandler()
-	h.Kind, h.Parse = nostr.KindAddToConversation, parseAddToConversation
+	h.Kind = nostr.KindAddToConversation
+	h.Parse = parseAddToConversation
 	return h
 }
 
@@ -243,9 +244,11 @@ func findConversation(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (h s
 // createConversation inserts a conversation and notifies its participants.
 func createConversation(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey) error {
 	ch := &Channel{Spec: Spec{Type: Direct, Private: true}, H: h, Exists: true}
-	members, hexKeys := make([][]byte, len(keys)), make([]string, len(keys))
+	members := make([][]byte, len(keys))
+	hexKeys := make([]string, len(keys))
 	for i, key := range keys {
-		members[i], hexKeys[i] = key[:], key.String()
+		members[i] = key[:]
+		hexKeys[i] = key.String()
 	}
 	err := tx.Conn.QueryRow(ctx, sqlCreateConversation,
 		tx.Community, h, participantsHash(keys), tx.Key == nil, tx.Actor[:], members,
@@ -280,6 +283,7 @@ func participantsHash(keys []nostr.PubKey) []byte {
 func newConversationID() string {
 	var u [16]byte
 	_, _ = rand.Read(u[:])
-	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
+	u[6] = u[6]&0x0f | 0x40
+	u[8] = u[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }

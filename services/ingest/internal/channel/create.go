@@ -96,7 +96,8 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
 	}
-	ch.Exists, ch.Spec = true, c.Spec
+	ch.Exists = true
+	ch.Spec = c.Spec
 	updateState(tx, ch)
 	emitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
 	notify(tx, ch, nostr.KindMemberAdded, tx.Actor)

@@ -141,12 +141,14 @@ func parseFields(tags nostr.Tags) (*Edit, policy.Verdict) {
 // parseVisibility accepts both Buzz's visibility tag and NIP-29's private and public flags.
 func (e *Edit) parseVisibility(tags nostr.Tags) policy.Verdict {
 	visibility, ok := tags.First("visibility")
-	private, public := tags.Count("private") > 0, tags.Count("public") > 0
+	private := tags.Count("private") > 0
+	public := tags.Count("public") > 0
 	switch {
 	case ok && visibility != visibilityOpen && visibility != visibilityPrivate:
 		return policy.Invalid("visibility must be open or private")
 	case ok:
-		private, public = private || visibility == visibilityPrivate, public || visibility == visibilityOpen
+		private = private || visibility == visibilityPrivate
+		public = public || visibility == visibilityOpen
 	}
 	if private && public {
 		return policy.Invalid("a channel cannot be both private and public")
@@ -164,7 +166,8 @@ func (e *Edit) parseAccessFlags(tags nostr.Tags) policy.Verdict {
 		on, off string
 		dst     **bool
 	}{{"restricted", "unrestricted", &e.Restricted}, {"closed", "open", &e.Closed}, {"hidden", "visible", &e.Hidden}} {
-		on, off := tags.Count(f.on) > 0, tags.Count(f.off) > 0
+		on := tags.Count(f.on) > 0
+		off := tags.Count(f.off) > 0
 		if on && off {
 			return policy.Invalid("a channel cannot be both " + f.on + " and " + f.off)
 		}

@@ -58,7 +58,9 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	fields.apply(&s.spec)
 	set(&s.archived, fields.Archived)
 	if s.spec.Private || s.spec.Type == Direct || tags.Count("hidden") > 0 {
-		s.spec.Private, s.spec.Restricted, s.spec.Closed = true, false, false // Private implies the others
+		s.spec.Private = true // implies Restricted and Closed
+		s.spec.Restricted = false
+		s.spec.Closed = false
 	}
 	for _, list := range state[1:] {
 		for t := range list.Tags.All("p") {
@@ -100,9 +102,11 @@ func Origin(source nostr.PubKey) []byte {
 // *txn.RejectedError if an existing channel has readers that the source did not have, or is private
 // only here. It requires the exclusive community lock.
 func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
-	keys, roles := [][]byte{}, []string{}
+	keys := [][]byte{}
+	roles := []string{}
 	for key, role := range s.members {
-		keys, roles = append(keys, key[:]), append(roles, string(role))
+		keys = append(keys, key[:])
+		roles = append(roles, string(role))
 	}
 	ch, err := Read(ctx, tx.Reader, s.h)
 	if err != nil {
@@ -134,7 +138,8 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	if !ch.Exists {
 		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the participants already have another DM")}
 	}
-	ch.Spec, ch.Archived = s.spec, s.archived
+	ch.Spec = s.spec
+	ch.Archived = s.archived
 	if err := save(ctx, tx, ch); err != nil {
 		return 0, false, err
 	}

@@ -81,7 +81,8 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 			return nil, policy.Invalid("a member can have only one role")
 		}
 		if !ok && len(t) > 2 {
-			role, ok = t[2], true
+			role = t[2]
+			ok = true
 		}
 	}
 	if !ok || role == "" {

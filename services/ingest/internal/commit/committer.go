@@ -113,7 +113,8 @@ func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) 
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))
 		completeAll(batch, policy.Overloaded)
 	case len(batch) > 1:
-		first, second := batch[:len(batch)/2], batch[len(batch)/2:]
+		first := batch[:len(batch)/2]
+		second := batch[len(batch)/2:]
 		if deferred = c.flush(ctx, first, commit); len(deferred) > 0 {
 			return append(deferred, second...) // they must not overtake the deferred items
 		}

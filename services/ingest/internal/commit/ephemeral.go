@@ -168,7 +168,8 @@ func (e *Ephemeral) accept(ctx context.Context, items []Item) {
 	var announcing []Item
 	for _, it := range items {
 		if c := it.Candidate(); c.IsPresenceUpdate() {
-			announcements, announcing = append(announcements, c), append(announcing, it)
+			announcements = append(announcements, c)
+			announcing = append(announcing, it)
 		} else {
 			it.Complete(policy.Verdict{})
 		}

@@ -219,7 +219,8 @@ func (p *picker) add(c *policy.Candidate) {
 		p.deletions[c.Community] = true
 	}
 	if c.InheritsChannel() {
-		p.inheritedFrom[targets(c)[0]], p.inheritors[c.Community] = true, true
+		p.inheritedFrom[targets(c)[0]] = true
+		p.inheritors[c.Community] = true
 	}
 	p.reserve(c)
 	if changesChannel(c) {

@@ -65,7 +65,8 @@ func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, ba
 // itself. Up to lanes of those batches run alongside the shared one. A community is never in two
 // batches at a time, which preserves the order of its events.
 func (q *Queue) Isolate(lanes int, tryFlush func(ctx context.Context, batch []Item) (deferred []Item)) {
-	q.lanes, q.flushShared = max(lanes, 1), tryFlush
+	q.lanes = max(lanes, 1)
+	q.flushShared = tryFlush
 }
 
 // Submit queues an item, blocking while the queue is full. If ctx is done first, the item is not
@@ -116,7 +117,8 @@ func (q *Queue) startLanes(ctx context.Context) {
 	for ; q.running < q.lanes && len(q.needLane) > 0; q.running++ {
 		community := q.needLane[0]
 		batch, rest := pick(q.isolated[community], q.limits())
-		q.needLane, q.isolated[community] = q.needLane[1:], rest
+		q.needLane = q.needLane[1:]
+		q.isolated[community] = rest
 		go func() {
 			q.flush(ctx, batch)
 			q.finished <- community
@@ -183,7 +185,8 @@ func (q *Queue) isolate(community int64) {
 		items = append(items, it)
 		return true
 	})
-	q.isolated[community], q.needLane = items, append(q.needLane, community)
+	q.isolated[community] = items
+	q.needLane = append(q.needLane, community)
 }
 
 // releaseLane requeues a community's remaining items, which may isolate it again.

@@ -117,7 +117,8 @@ func (s *Store) deletion(ctx context.Context, requestID string, community int64)
 		err := conn.QueryRow(ctx, sqlDeletion, requestID, community).
 			Scan(&d.RequestID, &d.community, &d.UUID, &owner, &d.Hosts, &d.Requested, &d.Started, &removed, &d.Finished)
 		if err == nil {
-			d.Owner, d.Removed = nostr.PubKey(owner), uint64(removed)
+			d.Owner = nostr.PubKey(owner)
+			d.Removed = uint64(removed)
 		}
 		return err
 	})

@@ -179,7 +179,8 @@ func (s *Store) RemoveHost(ctx context.Context, community int64, host string) er
 func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, err error) {
 	err = s.db.Transact(ctx, nil, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlReleaseHost, host)
-		if released = tag.RowsAffected() > 0; released {
+		released = tag.RowsAffected() > 0
+		if released {
 			// The community no longer exists, so the record is relay-wide.
 			tx.Actor = rpc.Operator(ctx)
 			tx.Audit(audit.HostReleased, audit.Host(host))

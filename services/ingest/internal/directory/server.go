@@ -160,7 +160,8 @@ func (s *Server) GetHost(ctx context.Context, req *ingestv1.GetHostRequest) (*in
 	_, parseErr := parseNewHost(host)
 	resp := &ingestv1.GetHostResponse{Host: host, Available: c == nil && !retired && parseErr == nil, Retired: retired}
 	if c != nil {
-		resp.Uuid, resp.Quotas = c.UUID, c.Quotas
+		resp.Uuid = c.UUID
+		resp.Quotas = c.Quotas
 	}
 	return resp, nil
 }

@@ -189,7 +189,8 @@ func (t *transaction) begin(b *pgx.Batch, locks txn.Locks) {
 	b.Queue(sqlTransaction).QueryRow(func(row pgx.Row) error {
 		var xid, database int64
 		err := row.Scan(&xid, &database, &t.begunAt, &t.authorizedAt)
-		t.xid, t.database = uint64(xid), uint64(database)
+		t.xid = uint64(xid)
+		t.database = uint64(database)
 		return err
 	})
 }

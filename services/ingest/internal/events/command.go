@@ -47,7 +47,10 @@ func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 			continue
 		}
 		tx := t.newTx(conn)
-		tx.Community, tx.Actor, tx.Event, tx.Channel = e.Community, e.Actor(), e.Event, e.Channel
+		tx.Community = e.Community
+		tx.Actor = e.Actor()
+		tx.Event = e.Event
+		tx.Channel = e.Channel
 		if err := t.executeEntry(ctx, tx, e); err != nil {
 			return fmt.Errorf("execute kind %d: %w", e.Event.Kind, err)
 		}
@@ -99,7 +102,8 @@ func (t *transaction) executeDeletions(ctx context.Context, conn *pgx.Conn) (err
 			}
 		}
 		tx := t.newTx(conn)
-		tx.Community, tx.Actor = e.Community, e.Actor()
+		tx.Community = e.Community
+		tx.Actor = e.Actor()
 		if e.verdict, err = t.cfg.Commands.Delete(ctx, tx, targets); err != nil {
 			return fmt.Errorf("execute deletion: %w", err)
 		}

@@ -214,7 +214,8 @@ func queueDeletionChannel(b *pgx.Batch, e *entry) {
 			channel.ACLVersion = uint64(acl)
 			moved := *e.Candidate
 			moved.Channel = h
-			e.Candidate, e.channel = &moved, channel
+			e.Candidate = &moved
+			e.channel = channel
 			return nil
 		})
 		return err
@@ -226,7 +227,8 @@ func queueTombstones(b *pgx.Batch, e *entry) {
 		communities, ids, pubkeys := deletionColumns(e)
 		for _, st := range e.erase {
 			if st.pubkey != e.Event.PubKey { // an agent must not resubmit what its owner deleted
-				communities, ids = append(communities, e.Community), append(ids, bytesOf(st.id))
+				communities = append(communities, e.Community)
+				ids = append(ids, bytesOf(st.id))
 				pubkeys = append(pubkeys, bytesOf(st.pubkey))
 			}
 		}

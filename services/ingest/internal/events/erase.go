@@ -140,19 +140,24 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	if len(list) == 0 {
 		return
 	}
-	communities, created, ids := make([]int64, len(list)), make([]int64, len(list)), make([][]byte, len(list))
+	communities := make([]int64, len(list))
+	created := make([]int64, len(list))
+	ids := make([][]byte, len(list))
 	tags := newTagColumns(4 * len(list))
 	a := newAddressColumns(0)
 	var referable [][]byte // e tag keys of the events in channels
 	var referableIn []int64
 	var addressed [][]byte
 	for i, st := range list {
-		communities[i], created[i], ids[i] = st.community, st.createdAt, bytesOf(st.id)
+		communities[i] = st.community
+		created[i] = st.createdAt
+		ids[i] = bytesOf(st.id)
 		for _, r := range st.tags {
 			tags.add(st.community, r, st.createdAt, ids[i], 0) // sqlEraseTags does not use the kind
 		}
 		if st.channel != "" && withAddresses {
-			referable, referableIn = append(referable, postgres.TagKey(st.id.String())), append(referableIn, st.community)
+			referable = append(referable, postgres.TagKey(st.id.String()))
+			referableIn = append(referableIn, st.community)
 		}
 		if st.address != nil {
 			a.add(*st.address)
@@ -169,7 +174,8 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	queueEraseReplies(b, list)
 	queueCancel(b, list)
 	b.Queue(sqlEraseIDs, communities, ids)
-	oldest, newest := slices.Min(created), slices.Max(created)
+	oldest := slices.Min(created)
+	newest := slices.Max(created)
 	b.Queue(sqlEraseEvents, communities, created, ids, oldest, newest)
 	if len(tags.names) > 0 {
 		b.Queue(sqlEraseTags, tags.communities, tags.names, tags.values, tags.created, tags.ids, oldest, newest)

@@ -46,11 +46,17 @@ func compareReactions(a, b reactionRow) int {
 }
 
 func reactionColumns(list []reactionRow) []any {
-	communities, targets, pubkeys := make([]int64, len(list)), make([][]byte, len(list)), make([][]byte, len(list))
-	emojis, ids := make([][]byte, len(list)), make([][]byte, len(list))
+	communities := make([]int64, len(list))
+	targets := make([][]byte, len(list))
+	pubkeys := make([][]byte, len(list))
+	emojis := make([][]byte, len(list))
+	ids := make([][]byte, len(list))
 	for i, r := range list {
-		communities[i], targets[i], pubkeys[i] = r.community, bytesOf(r.Target), bytesOf(r.pubkey)
-		emojis[i], ids[i] = []byte(r.Emoji), bytesOf(r.id)
+		communities[i] = r.community
+		targets[i] = bytesOf(r.Target)
+		pubkeys[i] = bytesOf(r.pubkey)
+		emojis[i] = []byte(r.Emoji)
+		ids[i] = bytesOf(r.id)
 	}
 	return []any{communities, targets, pubkeys, emojis, ids}
 }

@@ -64,7 +64,9 @@ type reminderColumns struct {
 }
 
 func (c *reminderColumns) add(community, dueAt int64, id []byte) {
-	c.communities, c.dueAt, c.ids = append(c.communities, community), append(c.dueAt, dueAt), append(c.ids, id)
+	c.communities = append(c.communities, community)
+	c.dueAt = append(c.dueAt, dueAt)
+	c.ids = append(c.ids, id)
 }
 
 // queueReminders schedules the reminders that are due in the future. One that is already due is
@@ -107,7 +109,9 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published
 	communities, err := s.QueryIDs(ctx, sqlRemindCommunities, now.Unix(), limit)
 	for _, community := range communities {
 		p, f, remindErr := s.remind(ctx, community, now, limit)
-		published, found, err = published+p, found+f, errors.Join(err, remindErr)
+		published = published + p
+		found = found + f
+		err = errors.Join(err, remindErr)
 	}
 	if err != nil {
 		return published, found, fmt.Errorf("publish reminders: %w", err)
@@ -123,7 +127,8 @@ func (s *Store) remind(
 	locks := txn.Locks{}
 	locks.Shared(txn.CommunityLock(community))
 	err = s.transact(ctx, locks, func(t *transaction, tx *txn.Tx) error {
-		published, found = 0, 0
+		published = 0
+		found = 0
 		switch err := tx.Enter(ctx, community); {
 		case errors.Is(err, txn.ErrNoCommunity), err == nil && tx.CommunityState().Archived:
 			return nil
@@ -169,7 +174,9 @@ func (t *transaction) addDue(community int64, raw []byte, dueAt int64) error {
 		return fmt.Errorf("decode reminder: %w", err)
 	}
 	e := &entry{Candidate: &policy.Candidate{Event: ev}, dueAt: dueAt}
-	e.Community, e.Raw, e.Principal = community, raw, []nostr.PubKey{ev.PubKey}
+	e.Community = community
+	e.Raw = raw
+	e.Principal = []nostr.PubKey{ev.PubKey}
 	t.due = append(t.due, e)
 	return nil
 }

@@ -61,7 +61,8 @@ func (t *transaction) reserve(ctx context.Context, conn *pgx.Conn) error {
 	var reactions reactionReservations
 	b := &pgx.Batch{}
 	for _, e := range t.accepted() {
-		switch _, ok := e.Addressed(); {
+		_, ok := e.Addressed()
+		switch {
 		case !e.IsStored():
 			continue
 		case ok:
@@ -126,9 +127,13 @@ func compareIDs(a, b *entry) int {
 
 // idColumns returns the parameters of sqlReserveIDs.
 func idColumns(entries []*entry) []any {
-	communities, ids, created := make([]int64, len(entries)), make([][]byte, len(entries)), make([]int64, len(entries))
+	communities := make([]int64, len(entries))
+	ids := make([][]byte, len(entries))
+	created := make([]int64, len(entries))
 	for i, e := range entries {
-		communities[i], ids[i], created[i] = e.Community, e.Event.ID[:], e.Event.CreatedAt
+		communities[i] = e.Community
+		ids[i] = e.Event.ID[:]
+		created[i] = e.Event.CreatedAt
 	}
 	return []any{communities, ids, created}
 }
@@ -176,10 +181,12 @@ func (c *addressReservations) queue(b *pgx.Batch) {
 		return
 	}
 	a := newAddressColumns(len(c.entries))
-	created, ids := make([]int64, len(c.entries)), make([][]byte, len(c.entries))
+	created := make([]int64, len(c.entries))
+	ids := make([][]byte, len(c.entries))
 	for i, e := range c.entries {
 		a.add(addressOf(e.Community, e.Event))
-		created[i], ids[i] = e.Event.CreatedAt, e.Event.ID[:]
+		created[i] = e.Event.CreatedAt
+		ids[i] = e.Event.ID[:]
 	}
 	b.Queue(sqlReserveAddresses, a.communities, a.kinds, a.pubkeys, a.ds, created, ids).Query(markReserved(c.entries))
 	b.Queue(sqlLockAddresses, a.communities, a.kinds, a.pubkeys, a.ds).Query(func(rows pgx.Rows) error {

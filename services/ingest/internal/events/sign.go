@@ -47,7 +47,9 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 	size := 0
 	for i, d := range tx.Effects.Drafts {
 		e := &entry{Candidate: &policy.Candidate{Channel: d.Channel}}
-		e.Community, e.Traceparent, e.Principal = tx.Community, traceparent, []nostr.PubKey{tx.Key.PubKey()}
+		e.Community = tx.Community
+		e.Traceparent = traceparent
+		e.Principal = []nostr.PubKey{tx.Key.PubKey()}
 		e.channel = t.state.Channels[e.ChannelKey()]
 		if len(previous[i].foreign) > 0 {
 			// Clients would see both versions, because the author is part of an address.
@@ -70,7 +72,8 @@ func (t *transaction) sign(ctx context.Context, tx *txn.Tx, traceparent string, 
 			return err
 		}
 		e.Raw = e.Event.AppendJSON(nil)
-		if size += len(e.Raw) + policy.EnvelopeOverhead; size > budget {
+		size += len(e.Raw) + policy.EnvelopeOverhead
+		if size > budget {
 			return &txn.RejectedError{Verdict: policy.EmitTooLarge}
 		}
 		t.entries = append(t.entries, e)
@@ -97,7 +100,8 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 	var raw []byte
 	collect := func() error {
 		v := &list[n-1]
-		v.createdAt, v.channel = max(v.createdAt, createdAt), channel
+		v.createdAt = max(v.createdAt, createdAt)
+		v.channel = channel
 		if raw == nil {
 			return nil
 		}

@@ -72,9 +72,11 @@ func (t *transaction) recordThread(root policy.EventKey, replies, descendants in
 
 // queueThreads loads the remaining summary fields of the recorded threads among roots.
 func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
-	communities, ids := make([]int64, len(roots)), make([][]byte, len(roots))
+	communities := make([]int64, len(roots))
+	ids := make([][]byte, len(roots))
 	for i, r := range roots {
-		communities[i], ids[i] = r.Community, bytesOf(r.ID)
+		communities[i] = r.Community
+		ids[i] = bytesOf(r.ID)
 	}
 	genericplan.Queue(b, sqlThreads, communities, ids, t.begunAt/1e6).Query(func(rows pgx.Rows) error {
 		for rows.Next() {
@@ -91,9 +93,11 @@ func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 				continue
 			}
 			if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
-				th.replies, th.descendants = th.replies-replies, th.descendants-descendants
+				th.replies = th.replies - replies
+				th.descendants = th.descendants - descendants
 			}
-			th.h, th.channel = h, policy.Channel{ID: id, ACLVersion: uint64(acl)}
+			th.h = h
+			th.channel = policy.Channel{ID: id, ACLVersion: uint64(acl)}
 			if created != nil {
 				th.add(*created, nostr.PubKey(pubkey))
 			}
@@ -186,7 +190,8 @@ func (t *transaction) summaries() ([]*entry, error) {
 			return nil, fmt.Errorf("sign thread summary: %w", err)
 		}
 		e := &entry{Candidate: &policy.Candidate{Channel: th.h, Event: ev}, channel: th.channel}
-		e.Community, e.Raw = th.root.Community, ev.AppendJSON(nil)
+		e.Community = th.root.Community
+		e.Raw = ev.AppendJSON(nil)
 		list[i] = e
 	}
 	return list, nil

@@ -64,9 +64,11 @@ func (t *transaction) queueLocks(b *pgx.Batch, locks txn.Locks) {
 		locks.Queue(b)
 		return
 	}
-	communities, ids := make([]int64, len(inheriting)), make([][]byte, len(inheriting))
+	communities := make([]int64, len(inheriting))
+	ids := make([][]byte, len(inheriting))
 	for i, e := range inheriting {
-		communities[i], ids[i] = e.Community, bytesOf(e.Reaction.Target)
+		communities[i] = e.Community
+		ids[i] = bytesOf(e.Reaction.Target)
 	}
 	keys, exclusive := locks.Columns()
 	t.locked = make(map[int64]bool, len(keys)+len(inheriting))

@@ -107,14 +107,25 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 	}
 	slices.SortFunc(replies, compareIDs)
 	n := len(replies)
-	communities, ids, roots, parents := make([]int64, n), make([][]byte, n), make([][]byte, n), make([][]byte, n)
-	depths, broadcasts, pubkeys := make([]int16, n), make([]bool, n), make([][]byte, n)
-	created, expires := make([]int64, n), make([]int64, n)
+	communities := make([]int64, n)
+	ids := make([][]byte, n)
+	roots := make([][]byte, n)
+	parents := make([][]byte, n)
+	depths := make([]int16, n)
+	broadcasts := make([]bool, n)
+	pubkeys := make([][]byte, n)
+	created := make([]int64, n)
+	expires := make([]int64, n)
 	for i, e := range replies {
-		communities[i], ids[i] = e.Community, e.Event.ID[:]
-		roots[i], parents[i] = bytesOf(e.Reply.Root), bytesOf(e.Reply.Parent)
-		depths[i], broadcasts[i], pubkeys[i] = int16(e.Reply.Depth), e.Reply.Broadcast, e.Event.PubKey[:]
-		created[i], expires[i] = e.Event.CreatedAt, e.ExpiresAt
+		communities[i] = e.Community
+		ids[i] = e.Event.ID[:]
+		roots[i] = bytesOf(e.Reply.Root)
+		parents[i] = bytesOf(e.Reply.Parent)
+		depths[i] = int16(e.Reply.Depth)
+		broadcasts[i] = e.Reply.Broadcast
+		pubkeys[i] = e.Event.PubKey[:]
+		created[i] = e.Event.CreatedAt
+		expires[i] = e.ExpiresAt
 	}
 	insert := b.Queue(sqlInsertReplies,
 		communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
@@ -150,7 +161,8 @@ func queueEraseReplies(b *pgx.Batch, list []storedEvent) {
 func messageColumns(list []storedEvent) (communities []int64, ids [][]byte) {
 	for _, st := range list {
 		if st.message {
-			communities, ids = append(communities, st.community), append(ids, bytesOf(st.id))
+			communities = append(communities, st.community)
+			ids = append(ids, bytesOf(st.id))
 		}
 	}
 	return communities, ids

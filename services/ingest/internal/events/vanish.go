@@ -74,7 +74,8 @@ func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func())
 		n := 0
 		count := collectStored(func(_ int, st storedEvent) {
 			found(st)
-			if n++; n == vanishPage {
+			n++
+			if n == vanishPage {
 				full()
 			}
 		})

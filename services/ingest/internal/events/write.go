@@ -125,11 +125,13 @@ func (t *transaction) queueLog(b *pgx.Batch, accepted []*entry) (*outbox.Row, er
 func (t *transaction) queueWinners(b *pgx.Batch, accepted []*entry) {
 	if len(t.winners) > 0 {
 		a := newAddressColumns(len(t.winners))
-		created, ids := make([]int64, len(t.winners)), make([][]byte, len(t.winners))
+		created := make([]int64, len(t.winners))
+		ids := make([][]byte, len(t.winners))
 		var old []storedEvent
 		for i, e := range t.winners { // sorted by address
 			a.add(addressOf(e.Community, e.Event))
-			created[i], ids[i] = e.Event.CreatedAt, e.Event.ID[:]
+			created[i] = e.Event.CreatedAt
+			ids[i] = e.Event.ID[:]
 			old = append(old, e.erase...)
 		}
 		b.Queue(sqlMoveAddresses, a.communities, a.kinds, a.pubkeys, a.ds, created, ids)
@@ -154,7 +156,8 @@ func queueReleaseIDs(b *pgx.Batch, entries []*entry) {
 	var ids [][]byte
 	for _, e := range entries {
 		if e.reserved && (e.withheld || !e.verdict.Accepted()) {
-			communities, ids = append(communities, e.Community), append(ids, e.Event.ID[:])
+			communities = append(communities, e.Community)
+			ids = append(ids, e.Event.ID[:])
 		}
 	}
 	if len(ids) > 0 {
@@ -164,13 +167,25 @@ func queueReleaseIDs(b *pgx.Batch, entries []*entry) {
 
 func queueEvents(b *pgx.Batch, entries []*entry) {
 	n := len(entries)
-	communities, created, channels, expires := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
-	ids, pubkeys, raws, kinds := make([][]byte, n), make([][]byte, n), make([][]byte, n), make([]int32, n)
+	communities := make([]int64, n)
+	created := make([]int64, n)
+	channels := make([]int64, n)
+	expires := make([]int64, n)
+	ids := make([][]byte, n)
+	pubkeys := make([][]byte, n)
+	raws := make([][]byte, n)
+	kinds := make([]int32, n)
 	inThread := make([]bool, n)
 	tags := newTagColumns(4 * n)
 	for i, e := range entries {
-		communities[i], created[i], channels[i], expires[i] = e.Community, e.Event.CreatedAt, e.channel.ID, e.ExpiresAt
-		ids[i], pubkeys[i], raws[i], kinds[i] = e.Event.ID[:], e.Event.PubKey[:], e.Raw, int32(e.Event.Kind)
+		communities[i] = e.Community
+		created[i] = e.Event.CreatedAt
+		channels[i] = e.channel.ID
+		expires[i] = e.ExpiresAt
+		ids[i] = e.Event.ID[:]
+		pubkeys[i] = e.Event.PubKey[:]
+		raws[i] = e.Raw
+		kinds[i] = int32(e.Event.Kind)
 		inThread[i] = e.Reply != nil && e.Reply.InThread()
 		tags.addEvent(e.Community, e.Event)
 	}
@@ -187,8 +202,11 @@ func (t *transaction) addEnvelope(e *entry) {
 	header.HistoryId = t.state.History
 	header.CommunityAclVersion = t.state.Communities[e.Community].ACLVersion
 	header.ChannelAclVersion = e.channel.ACLVersion
-	header.CommitXid, header.DatabaseId, header.BegunAt = t.xid, t.database, t.begunAt
-	header.AuthorizedAt, header.DueAt = t.authorizedAt, e.dueAt
+	header.CommitXid = t.xid
+	header.DatabaseId = t.database
+	header.BegunAt = t.begunAt
+	header.AuthorizedAt = t.authorizedAt
+	header.DueAt = e.dueAt
 	envelope := &commonv1.Envelope{Header: header, Raw: e.Raw}
 	t.log.AddEnvelope(header.GetPartition(), envelope)
 	if kind.Of(e.Event.Kind).Scope != kind.State {

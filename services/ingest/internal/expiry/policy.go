@@ -140,7 +140,8 @@ func (s *Server) UpdateRetention(
 		if err != nil {
 			return nil, err
 		}
-		resp.Events, resp.Files = found.events, int64(len(found.files))
+		resp.Events = found.events
+		resp.Files = int64(len(found.files))
 		for _, f := range found.files {
 			resp.FileBytes += f.size
 		}
@@ -157,7 +158,8 @@ func (s *Server) update(ctx context.Context, req *ingestv1.UpdateRetentionReques
 	if err != nil {
 		return nil, err
 	}
-	channel, days := req.GetChannel(), req.GetDays()
+	channel := req.GetChannel()
+	days := req.GetDays()
 	p, err := readPolicy(ctx, s.DB.Pool, community, channel)
 	if err != nil || req.Days == nil {
 		return p, err

@@ -161,7 +161,8 @@ func (f *findings) refresh(ctx context.Context, conn *pgx.Conn) error {
 func hashes(text []byte) iter.Seq[blossom.Hash] {
 	return func(yield func(blossom.Hash) bool) {
 		var hash blossom.Hash
-		for start, end := 0, 0; end <= len(text); end++ {
+		start := 0
+		for end := 0; end <= len(text); end++ {
 			if end < len(text) && isHex(text[end]) {
 				continue
 			}

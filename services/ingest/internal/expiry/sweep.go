@@ -145,7 +145,8 @@ func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 		var times []int64
 		for _, hash := range page {
 			if f := w.files[hash]; f != nil {
-				keys, times = append(keys, hash[:]), append(times, f.uploadedAt)
+				keys = append(keys, hash[:])
+				times = append(times, f.uploadedAt)
 			}
 		}
 		return tx.Conn.QueryRow(ctx, sqlExpireFiles, w.community, w.lease, keys, times).Scan(&n)
@@ -163,7 +164,8 @@ func (w *sweep) deleteEvents(ctx context.Context) (err error) {
 		var ids [][]byte
 		more, err = w.scanPage(ctx, w.policy, e, false, func() {
 			if w.expires(e) {
-				times, ids = append(times, e.createdAt), append(ids, e.id)
+				times = append(times, e.createdAt)
+				ids = append(ids, e.id)
 			}
 		})
 		for i := 0; i < len(ids) && err == nil; i += deletePage {

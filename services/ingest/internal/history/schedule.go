@@ -56,7 +56,8 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 		if n, visited := next[j]; visited {
 			return n
 		}
-		c, wave := j.Candidate, 0
+		c := j.Candidate
+		wave := 0
 		for _, id := range targets(c) {
 			target := byID[id]
 			if target != nil {
@@ -66,7 +67,8 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 				j.Verdict = deferred
 			}
 		}
-		switch next[j] = 0; {
+		next[j] = 0
+		switch {
 		case j.Verdict == deferred:
 		case isRemoval(c):
 			removals = append(removals, j)
@@ -79,7 +81,8 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 			if wave == len(waves) {
 				waves = append(waves, nil)
 			}
-			waves[wave], next[j] = append(waves[wave], j), wave+1
+			waves[wave] = append(waves[wave], j)
+			next[j] = wave + 1
 		}
 		return next[j]
 	}
@@ -93,15 +96,18 @@ func schedule(jobs []*verify.Job, missing map[nostr.ID]bool) (waves [][]*verify.
 func split(jobs []*verify.Job) (batches [][]*verify.Job) {
 	for len(jobs) > 0 {
 		n := max(batchLen(jobs), 1)
-		batches, jobs = append(batches, jobs[:n]), jobs[n:]
+		batches = append(batches, jobs[:n])
+		jobs = jobs[n:]
 	}
 	return batches
 }
 
 // batchLen returns the number of leading jobs that can share a transaction.
 func batchLen(jobs []*verify.Job) int {
-	size, inherited := 0, 0
-	channels, removers := map[string]bool{}, map[nostr.PubKey]bool{}
+	size := 0
+	inherited := 0
+	channels := map[string]bool{}
+	removers := map[nostr.PubKey]bool{}
 	for i, j := range jobs {
 		c := j.Candidate
 		size += len(c.Raw)

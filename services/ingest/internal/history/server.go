@@ -121,7 +121,8 @@ func (s *Server) ImportMembers(
 			if role != "" || banned {
 				continue
 			}
-			if role = policy.RoleMember; i < len(req.GetAdmins()) {
+			role = policy.RoleMember
+			if i < len(req.GetAdmins()) {
 				role = policy.RoleAdmin
 			}
 			tx.Audit(audit.MemberAdded, audit.User(key).With("role", string(role)))

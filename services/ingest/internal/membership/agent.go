@@ -108,7 +108,8 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	case err != nil:
 		return st, fmt.Errorf("read attestation state: %w", err)
 	}
-	st.version, st.covered = uint64(version), covered != nil && *covered
+	st.version = uint64(version)
+	st.covered = covered != nil && *covered
 	if owner != nil {
 		st.owner = new(nostr.PubKey(owner))
 	}

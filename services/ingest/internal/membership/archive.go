@@ -97,11 +97,15 @@ func setArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.V
 	case archived == (tx.Event.Kind == nostr.KindIdentityArchiveRequest):
 		return policy.Verdict{}, nil
 	case archived:
-		query, announcement.Kind, keys = sqlUnarchive, nostr.KindIdentityUnarchived, slices.Delete(keys, i, i+1)
+		query = sqlUnarchive
+		announcement.Kind = nostr.KindIdentityUnarchived
+		keys = slices.Delete(keys, i, i+1)
 	case len(keys) >= maxArchived:
 		return policy.Restricted(fmt.Sprintf("archived identity limit reached (maximum %d)", maxArchived)), nil
 	default:
-		query, announcement.Kind, keys = sqlArchive, nostr.KindIdentityArchived, slices.Insert(keys, i, target.String())
+		query = sqlArchive
+		announcement.Kind = nostr.KindIdentityArchived
+		keys = slices.Insert(keys, i, target.String())
 	}
 	list := txn.Draft{Kind: nostr.KindArchivedIdentities, Tags: nostr.Tags{{"-"}}}
 	for _, key := range keys {

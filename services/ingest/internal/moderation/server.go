@@ -110,11 +110,14 @@ func parseChange(req *ingestv1.ModerateRequest) (Change, error) {
 func parseSettings(req *ingestv1.ModerateRequest) (settings Settings, err error) {
 	switch c := req.GetChange().(type) {
 	case *ingestv1.ModerateRequest_Name:
-		settings.Name, err = &c.Name, checkText(c.Name, "name", maxNameBytes)
+		settings.Name = &c.Name
+		err = checkText(c.Name, "name", maxNameBytes)
 	case *ingestv1.ModerateRequest_Description:
-		settings.About, err = &c.Description, checkText(c.Description, "description", maxDescriptionBytes)
+		settings.About = &c.Description
+		err = checkText(c.Description, "description", maxDescriptionBytes)
 	case *ingestv1.ModerateRequest_Icon:
-		settings.Icon, err = &c.Icon, checkIcon(c.Icon)
+		settings.Icon = &c.Icon
+		err = checkIcon(c.Icon)
 	case *ingestv1.ModerateRequest_MinPow:
 		if c.MinPow > maxPowBits {
 			return settings, fault.New(fault.Invalid, fmt.Sprintf("min_pow must be at most %d bits", maxPowBits))

@@ -47,9 +47,11 @@ var ErrTokenUsed = errors.New("token already used")
 //
 // It does not retry: if the first insert had succeeded, the retry would look like a replay.
 func (s *Store) ConsumeToken(ctx context.Context, community int64, id nostr.ID, expires time.Time) error {
-	query, args := sqlConsumeToken, []any{community, id[:], expires}
+	query := sqlConsumeToken
+	args := []any{community, id[:], expires}
 	if community == 0 {
-		query, args = sqlConsumeOperatorToken, args[1:]
+		query = sqlConsumeOperatorToken
+		args = args[1:]
 	}
 	tag, err := s.db.Pool.Exec(ctx, query, args...)
 	switch {

@@ -105,12 +105,14 @@ func (e *Entry) Queue(b *pgx.Batch, maxBytes int) (*Row, error) {
 	if err != nil {
 		return nil, err
 	}
-	partitions, data := make([]uint32, len(messages)), make([][]byte, len(messages))
+	partitions := make([]uint32, len(messages))
+	data := make([][]byte, len(messages))
 	for i, m := range messages {
 		if !e.Imported && maxBytes > 0 && len(m.Data) > maxBytes {
 			return nil, ErrTooLarge
 		}
-		partitions[i], data[i] = m.Partition, m.Data
+		partitions[i] = m.Partition
+		data[i] = m.Data
 	}
 	var audit []byte
 	if len(e.audit) > 0 {

@@ -97,7 +97,8 @@ func markPublished(ctx context.Context, tx pgx.Tx, p Published) error {
 		sequences = append(sequences, r.Sequences...)
 		times = append(times, r.Row.CreatedAt)
 		for _, m := range r.Row.Messages {
-			ids, partitions = append(ids, r.Row.ID), append(partitions, m.Partition)
+			ids = append(ids, r.Row.ID)
+			partitions = append(partitions, m.Partition)
 		}
 	}
 	b := &pgx.Batch{}

@@ -206,7 +206,8 @@ func (p *Publisher) markLoop(ctx context.Context) {
 		}
 		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < markRows && bytes < markBytes; {
 			s := <-p.acked // cannot block: this is the only receiver
-			batch, bytes = append(batch, s), bytes+s.row.Size()
+			batch = append(batch, s)
+			bytes = bytes + s.row.Size()
 		}
 		for !p.mark(ctx, batch) {
 			if !lifecycle.Sleep(ctx, markRetryDelay) {
@@ -263,7 +264,8 @@ func (p *Publisher) finish(row *Row) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.bytes -= row.Size()
-	if p.pending--; p.pending == 0 {
+	p.pending--
+	if p.pending == 0 {
 		close(p.idle)
 	}
 }

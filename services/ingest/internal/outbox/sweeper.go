@@ -125,7 +125,8 @@ func (s *Sweeper) sweep(ctx context.Context) bool {
 	}
 	if found < sweepPage {
 		s.stuck.Store(s.failed)
-		s.after, s.failed = 0, 0
+		s.after = 0
+		s.failed = 0
 		return false
 	}
 	return published > 0

@@ -55,7 +55,8 @@ func (c *Candidate) parseFrame(now time.Time) Verdict {
 	c.AgentLink = &AgentLink{Agent: agent, Frame: true}
 	switch frameType, _ := ev.Tags.First("frame"); {
 	case frameType != "telemetry" && frameType != "control":
-		c.AgentLink.Owner, c.AgentLink.Drop = recipient, true
+		c.AgentLink.Owner = recipient
+		c.AgentLink.Drop = true
 		if recipient == agent {
 			c.AgentLink.Owner = ev.PubKey
 		}

@@ -169,7 +169,8 @@ func (a *Attachment) checkMetadata(hash blossom.Hash, blob Blob) error {
 		return fmt.Errorf("size does not match the stored size %d", blob.Size)
 	}
 	text, present := a.fields["duration"]
-	switch seconds, err := strconv.ParseFloat(text, 64); {
+	seconds, err := strconv.ParseFloat(text, 64)
+	switch {
 	case !present:
 	case err != nil || seconds <= 0 || math.IsNaN(seconds) || math.IsInf(seconds, 0):
 		return errors.New("duration must be a positive number of seconds")

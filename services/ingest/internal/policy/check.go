@@ -151,7 +151,8 @@ func (c *Candidate) checkChannel() Verdict {
 // channel.
 func newChannelID(id nostr.ID) string {
 	u := id[:16]
-	u[6], u[8] = u[6]&0x0f|0x80, u[8]&0x3f|0x80 // version 8 (custom)
+	u[6] = u[6]&0x0f | 0x80
+	u[8] = u[8]&0x3f | 0x80 // version 8 (custom)
 	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }
 
@@ -208,7 +209,8 @@ func (c *Candidate) checkKindRules(now time.Time) Verdict {
 // parseDeletion parses a deletion's targets. A malformed tag rejects the request, because OK would
 // imply that it was applied and a lenient client might act on it.
 func (c *Candidate) parseDeletion() Verdict {
-	d, malformed := &Deletion{}, false
+	d := &Deletion{}
+	malformed := false
 	ids := map[nostr.ID]bool{}
 	for t := range c.Event.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err != nil {
@@ -221,7 +223,8 @@ func (c *Candidate) parseDeletion() Verdict {
 	addresses := map[Address]bool{}
 	for t := range c.Event.Tags.All("a") {
 		at, author, ok := parseAddress(t.Value())
-		if a := (Address{author, at}); !ok {
+		a := (Address{author, at})
+		if !ok {
 			malformed = true
 		} else if !addresses[a] {
 			addresses[a] = true

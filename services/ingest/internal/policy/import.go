@@ -101,7 +101,8 @@ func (c *Candidate) importedPosition(st *State) (Reply, bool) {
 	r.Root = cmp.Or(r.Root, r.Parent)
 	parent, hasParent := st.Targets[EventKey{c.Community, r.Parent}]
 	root, hasRoot := st.Targets[EventKey{c.Community, r.Root}]
-	if r.Depth = 1; r.Root != r.Parent {
+	r.Depth = 1
+	if r.Root != r.Parent {
 		r.Depth = max(parent.Depth+1, 2)
 	}
 	return r, r.Depth <= MaxDepth && (!hasParent || parent.Channel == c.Channel) &&

@@ -29,10 +29,12 @@ func ReactionOf(ev *nostr.Event) (Reaction, bool) {
 	if ev.Kind != nostr.KindReaction {
 		return Reaction{}, false
 	}
-	r, named := Reaction{Emoji: cmp.Or(ev.Content, like)}, false
+	r := Reaction{Emoji: cmp.Or(ev.Content, like)}
+	named := false
 	for t := range ev.Tags.All("e") {
 		if id, err := nostr.ParseID(t.Value()); err == nil {
-			r.Target, named = id, true
+			r.Target = id
+			named = true
 		}
 	}
 	return r, named

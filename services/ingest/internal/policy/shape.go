@@ -99,7 +99,8 @@ func validSharedTag(tags nostr.Tags) bool {
 
 // CheckOptionalTag rejects a tag that is repeated or whose value exceeds maxBytes.
 func CheckOptionalTag(tags nostr.Tags, name string, maxBytes int) Verdict {
-	switch value, _ := tags.First(name); {
+	value, _ := tags.First(name)
+	switch {
 	case tags.Count(name) > 1:
 		return Invalid("duplicate " + name + " tag")
 	case len(value) > maxBytes:

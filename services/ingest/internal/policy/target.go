@@ -72,7 +72,8 @@ func ResolveTargets(c *Candidate, st *State) *Candidate {
 		ok = t.Channel == "" || c.Import != nil || channelVisible(&resolved, st)
 	}
 	if !ok {
-		resolved.Channel, resolved.Reaction = "", nil
+		resolved.Channel = ""
+		resolved.Reaction = nil
 	}
 	return &resolved
 }

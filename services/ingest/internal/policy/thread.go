@@ -107,12 +107,14 @@ func (c *Candidate) positionUnderParent(st *State) (Reply, Verdict) {
 	if !ok || parent.Channel != c.Channel {
 		return r, noParent
 	}
-	root, depth := parent.Root, parent.Depth+1
+	root := parent.Root
+	depth := parent.Depth + 1
 	if parent.Depth == 0 {
 		root = r.Parent
 		if named, ok := st.target(c.Community, r.Root); ok && named.Channel == c.Channel && named.Depth == 0 &&
 			st.RootNamed[c.Key()] {
-			root, depth = r.Root, 2
+			root = r.Root
+			depth = 2
 		}
 	}
 	switch {
@@ -121,6 +123,7 @@ func (c *Candidate) positionUnderParent(st *State) (Reply, Verdict) {
 	case depth > MaxDepth:
 		return r, threadTooDeep
 	}
-	r.Root, r.Depth = root, depth
+	r.Root = root
+	r.Depth = depth
 	return r, Verdict{}
 }

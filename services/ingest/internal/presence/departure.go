@@ -113,8 +113,10 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 			return err
 		}
 		c := &policy.Candidate{Event: ev}
-		c.Community, c.Raw = d.community, ev.AppendJSON(nil)
-		candidates, departed = append(candidates, c), append(departed, d)
+		c.Community = d.community
+		c.Raw = ev.AppendJSON(nil)
+		candidates = append(candidates, c)
+		departed = append(departed, d)
 	}
 	if len(departed) == 0 {
 		return nil
@@ -129,7 +131,9 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 			continue // there are no subscribers
 		}
 		h := events.NewHeader(c, s.cfg.Partitions)
-		h.CommunityAclVersion, h.HistoryId, h.AuthorizedAt = community.ACLVersion, state.History, state.ReadAt
+		h.CommunityAclVersion = community.ACLVersion
+		h.HistoryId = state.History
+		h.AuthorizedAt = state.ReadAt
 		h.Subject = departed[i].pubkey[:]
 		payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{{Header: h, Raw: c.Raw}}})
 		if err != nil {

@@ -278,7 +278,8 @@ func (s *Service) write(ctx context.Context, writes []write) error {
 		var errs []error
 		for i, w := range chunk {
 			f, err := s.startWrite(ctx, w)
-			futures[i], errs = f, append(errs, err)
+			futures[i] = f
+			errs = append(errs, err)
 		}
 		for i, f := range futures {
 			if f == nil {
@@ -286,7 +287,9 @@ func (s *Service) write(ctx context.Context, writes []write) error {
 			}
 			_, err := f.Wait(ctx)
 			if errors.Is(err, bus.ErrRevision) {
-				chunk[i].conflict, conflict, err = true, err, nil
+				chunk[i].conflict = true
+				conflict = err
+				err = nil
 			}
 			errs = append(errs, err)
 		}

@@ -83,7 +83,8 @@ func (r *registry) record(k userKey, gateway string, record *busv1.PresenceRecor
 		if at > u.announcedAt {
 			u.event = nil
 		}
-		u.status, u.announcedAt = record.GetStatus(), at
+		u.status = record.GetStatus()
+		u.announcedAt = at
 	}
 	e := u.sessions[gateway]
 	if e == nil {
@@ -96,7 +97,9 @@ func (r *registry) record(k userKey, gateway string, record *busv1.PresenceRecor
 	if s.epoch == r.epoch && s.revision == revision {
 		return
 	}
-	s.epoch, s.revision, s.at = r.epoch, revision, now
+	s.epoch = r.epoch
+	s.revision = revision
+	s.at = now
 	r.recorded.MoveToBack(e)
 }
 
@@ -150,7 +153,8 @@ func (r *registry) expire(before time.Time) []departure {
 
 // hasExpired reports whether expire would remove anything.
 func (r *registry) hasExpired(before time.Time) bool {
-	e, m := r.recorded.Front(), r.tombstoneList.Front()
+	e := r.recorded.Front()
+	m := r.tombstoneList.Front()
 	return (e != nil && sessionOf(e).at.Before(before)) || (m != nil && tombstoneOf(m).at.Before(before))
 }
 
@@ -178,7 +182,8 @@ func (r *registry) cachedEvent(k userKey, since int64) []byte {
 // cacheEvent caches a signed status event, unless the user has announced a newer status.
 func (r *registry) cacheEvent(k userKey, announcedAt int64, event []byte, signedAt int64) {
 	if u := r.users[k]; u != nil && u.announcedAt == announcedAt {
-		u.event, u.signedAt = event, signedAt
+		u.event = event
+		u.signedAt = signedAt
 	}
 }
 

@@ -95,7 +95,8 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 		owned     int
 	)
 	err = tx.Conn.QueryRow(ctx, sqlCheck, tx.Community, tx.Actor[:], a.Channel).Scan(&channelID, &role, &archived, &owned)
-	switch adding := a.Channel != current.channel; {
+	adding := a.Channel != current.channel
+	switch {
 	case err != nil && !errors.Is(err, pgx.ErrNoRows):
 		return policy.Verdict{}, fmt.Errorf("read channel: %w", err)
 	case errors.Is(err, pgx.ErrNoRows), adding && role == "":

@@ -104,12 +104,14 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 	} else if err != nil {
 		return err
 	}
-	tags, size := nostr.Tags{{"d", at.Name}, {"h", at.Channel}, {"HEAD", "ref: " + head}, {"p", pusher}}, 0
+	tags := nostr.Tags{{"d", at.Name}, {"h", at.Channel}, {"HEAD", "ref: " + head}, {"p", pusher}}
+	size := 0
 	for _, ref := range slices.Sorted(maps.Keys(refs)) {
 		if !strings.HasPrefix(ref, gitrepo.BranchPrefix) && !strings.HasPrefix(ref, gitrepo.TagPrefix) {
 			continue
 		}
-		if size += len(ref) + len(refs[ref]); size <= maxStateBytes || ref == head {
+		size += len(ref) + len(refs[ref])
+		if size <= maxStateBytes || ref == head {
 			tags = append(tags, nostr.Tag{ref, refs[ref]})
 		}
 	}

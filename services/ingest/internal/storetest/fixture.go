@@ -68,7 +68,8 @@ func New(tb testing.TB) *Fixture {
 
 func (f *Fixture) build() {
 	f.Commands = &command.Registry{}
-	f.cfg.Events.Partitions, f.cfg.Events.Commands = Partitions, f.Commands
+	f.cfg.Events.Partitions = Partitions
+	f.cfg.Events.Commands = f.Commands
 	f.Events = events.New(f.pool, f.cfg.Events)
 	f.Channels = channel.New(f.Events, f.cfg.Channels)
 	f.Members = membership.New(f.Events, f.cfg.JoinPolicy)

@@ -78,7 +78,8 @@ func (f *Fixture) RequireStored(want ...*policy.Candidate) {
 	}
 	require.NoError(f.T, rows.Err())
 	ids := []string{}
-	tags, addresses := 0, 0
+	tags := 0
+	addresses := 0
 	for _, c := range want {
 		ids = append(ids, c.Event.ID.String())
 		tags += indexedTags(c.Event)

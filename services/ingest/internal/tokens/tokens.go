@@ -84,7 +84,9 @@ func scan(row pgx.Row) (*ingestv1.Token, error) {
 	var t ingestv1.Token
 	var created, expires, used time.Time
 	err := row.Scan(&t.Id, &t.Name, &t.Issuer, &t.Scopes, &t.Channels, &created, &expires, &used)
-	t.CreatedAt, t.ExpiresAt, t.LastUsedAt = created.Unix(), expires.Unix(), used.Unix()
+	t.CreatedAt = created.Unix()
+	t.ExpiresAt = expires.Unix()
+	t.LastUsedAt = used.Unix()
 	return &t, err
 }
 

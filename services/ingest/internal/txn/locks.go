@@ -79,7 +79,8 @@ func (l Locks) Queue(b *pgx.Batch) {
 
 // Columns returns the keys in ascending order and their modes, for use as array parameters.
 func (l Locks) Columns() (keys []int64, exclusive []bool) {
-	keys, exclusive = slices.Sorted(maps.Keys(l)), make([]bool, len(l))
+	keys = slices.Sorted(maps.Keys(l))
+	exclusive = make([]bool, len(l))
 	for i, key := range keys {
 		exclusive[i] = l[key]
 	}

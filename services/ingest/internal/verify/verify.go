@@ -65,7 +65,8 @@ const (
 
 // New allocates a pool; its workers start with Run.
 func New(cfg Config) *Pool {
-	cfg.Workers, cfg.LargeWorkers = max(cfg.Workers, 1), max(cfg.LargeWorkers, 1)
+	cfg.Workers = max(cfg.Workers, 1)
+	cfg.LargeWorkers = max(cfg.LargeWorkers, 1)
 	cfg.Wire.Content = 0
 	return &Pool{cfg: cfg, small: newQueue(queuePerWorker * cfg.Workers), large: newQueue(largeQueueSize)}
 }
@@ -122,7 +123,8 @@ func (p *Pool) work(ctx context.Context, q *queue, gather func(first *Job) []*Jo
 // gatherBatch returns first plus this worker's share of the queued jobs. It never waits, so batches
 // grow only under load.
 func (p *Pool) gatherBatch(first *Job) []*Job {
-	batch, bytes := []*Job{first}, len(first.Submission.Raw)
+	batch := []*Job{first}
+	bytes := len(first.Submission.Raw)
 	for share := min(len(p.small.queued)/p.cfg.Workers, maxBatch-1); share > 0 && bytes < maxBatchBytes; share-- {
 		select {
 		case <-p.small.queued:
@@ -159,7 +161,8 @@ func (p *Pool) isolatePanics(ctx context.Context, batch []*Job) {
 	switch {
 	case err == nil:
 	case len(batch) == 1:
-		batch[0].Candidate, batch[0].Verdict = nil, policy.Verdict{Reason: fault.InternalFault}
+		batch[0].Candidate = nil
+		batch[0].Verdict = policy.Verdict{Reason: fault.InternalFault}
 	default:
 		for i := range batch {
 			p.isolatePanics(ctx, batch[i:i+1])
@@ -171,13 +174,15 @@ func (p *Pool) isolatePanics(ctx context.Context, batch []*Job) {
 // syntax, kind, ID, signature, policy. Signatures are verified as a batch, but an invalid one fails
 // only its own job.
 func (p *Pool) check(batch []*Job) {
-	jobs, events := make([]*Job, 0, len(batch)), make([]*nostr.Event, 0, len(batch))
+	jobs := make([]*Job, 0, len(batch))
+	events := make([]*nostr.Event, 0, len(batch))
 	for _, j := range batch {
 		ev := p.decode(j)
 		if ev == nil {
 			continue
 		}
-		jobs, events = append(jobs, j), append(events, ev)
+		jobs = append(jobs, j)
+		events = append(events, ev)
 	}
 	errs := nostr.VerifyEach(events)
 	for i, j := range jobs {

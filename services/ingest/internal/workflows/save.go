@@ -104,7 +104,8 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = tx.Conn.QueryRow(ctx, sqlCountOthers, tx.Community, ch.ID).Scan(&others)
 	}
-	switch expected, conditional := tx.Event.Tags.First("expected-revision"); {
+	expected, conditional := tx.Event.Tags.First("expected-revision")
+	switch {
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read workflow: %w", err)
 	case foreign:
@@ -141,7 +142,8 @@ func (s *secrets) generate(d *workflow.Definition) map[string]any {
 	} else if s.webhookHash == nil {
 		secret := rand.Text()
 		hash := sha256.Sum256([]byte(secret))
-		s.webhookHash, fields["webhook_secret"] = hash[:], secret
+		s.webhookHash = hash[:]
+		fields["webhook_secret"] = secret
 	}
 	// An unused signing key is kept because runs of earlier versions may still need it.
 	if d.CallsWebhooks() && s.signingKey == nil {

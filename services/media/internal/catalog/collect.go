@@ -71,9 +71,11 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 
 // Purge implements commitlog.Consumer.Purge. It queues the objects for Collect.
 func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
-	sql, args := sqlPurgeCommunity, []any{p.Community, batchSize}
+	sql := sqlPurgeCommunity
+	args := []any{p.Community, batchSize}
 	if p.PubKey != nil {
-		sql, args = sqlPurgeUser, append(args, p.PubKey[:], p.Until)
+		sql = sqlPurgeUser
+		args = append(args, p.PubKey[:], p.Until)
 	}
 	err = c.locked(ctx, p.Community, func(tx pgx.Tx) error {
 		if p.PubKey == nil { // a vanished user's repositories stay with their channels
@@ -82,7 +84,8 @@ func (c *Catalog) Purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 			}
 		}
 		tag, err := tx.Exec(ctx, sql, args...)
-		if done = tag.RowsAffected() < batchSize; err != nil || !done {
+		done = tag.RowsAffected() < batchSize
+		if err != nil || !done {
 			return err
 		}
 		// A user's purge can run after the community's, and must not leave the lock row behind.

@@ -18,7 +18,8 @@ import (
 const maxFetchRequest = 10 << 20
 
 func (s *Server) advertise(w *response, r *http.Request, repo *catalog.Repository) error {
-	service, version := requestedService(r), 0
+	service := requestedService(r)
+	version := 0
 	switch service {
 	case "git-upload-pack":
 		version = protocolVersion(r)

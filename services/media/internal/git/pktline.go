@@ -119,7 +119,8 @@ func (c *commands) report(diagnostics string, err error) string {
 			lines = append(lines, packet("ng "+u.Ref+" "+fault.Message(err)+"\n"))
 		}
 	}
-	if lines = append(lines, flushPacket); !c.sideband {
+	lines = append(lines, flushPacket)
+	if !c.sideband {
 		return strings.Join(lines, "")
 	}
 	var b strings.Builder

@@ -62,7 +62,8 @@ func (s *slots) release(u catalog.User) {
 
 func (s *slots) addLocked(u catalog.User, n int) {
 	for _, holder := range []any{nil, u.Community, u} {
-		if s.held[holder] += n; s.held[holder] == 0 {
+		s.held[holder] += n
+		if s.held[holder] == 0 {
 			delete(s.held, holder)
 		}
 	}

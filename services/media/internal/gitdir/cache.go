@@ -128,7 +128,8 @@ func (c *Cache) pin(community tenant.ID, p catalog.Pack, load func(*entry) error
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[p.Key]; e != nil {
-		if e.pins++; e.pins == 1 {
+		e.pins++
+		if e.pins == 1 {
 			c.idle.Remove(e.element)
 		}
 		return e, nil
@@ -153,10 +154,12 @@ func (c *Cache) pin(community tenant.ID, p catalog.Pack, load func(*entry) error
 func (c *Cache) unpin(e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.pins--; e.pins > 0 {
+	e.pins--
+	if e.pins > 0 {
 		return
 	}
-	e.element, e.idleSince = c.idle.PushBack(e), time.Now()
+	e.element = c.idle.PushBack(e)
+	e.idleSince = time.Now()
 	if e.err != nil {
 		c.evictLocked(e)
 	}
@@ -190,7 +193,8 @@ func (c *Cache) release(community tenant.ID, n int64) {
 
 func (c *Cache) addLocked(community tenant.ID, n int64) {
 	c.used += n
-	if c.usedBy[community] += n; c.usedBy[community] == 0 {
+	c.usedBy[community] += n
+	if c.usedBy[community] == 0 {
 		delete(c.usedBy, community)
 	}
 }
@@ -205,7 +209,8 @@ func (c *Cache) reserveLocked(community tenant.ID, n int64) error {
 			return errCacheFull
 		}
 		e := next.Value.(*entry)
-		if next = next.Next(); e.community == community {
+		next = next.Next()
+		if e.community == community {
 			c.evictLocked(e)
 		}
 	}

@@ -111,7 +111,10 @@ func (d *Dir) run(ctx context.Context, c command) (string, error) {
 	ctx, kill := context.WithCancelCause(ctx)
 	defer kill(nil)
 	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = d.path, c.stdin, c.stdout, &stderr
+	cmd.Dir = d.path
+	cmd.Stdin = c.stdin
+	cmd.Stdout = c.stdout
+	cmd.Stderr = &stderr
 	//nolint:forbidigo // git needs the PATH
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...)
 	// Cancellation must also stop git's children.

@@ -58,7 +58,8 @@ func (c *container) fail(err error) {
 
 // next starts a new block and reports whether parsing may continue.
 func (c *container) next() bool {
-	if c.blocks++; c.blocks > maxBlocks {
+	c.blocks++
+	if c.blocks > maxBlocks {
 		c.fail(errTooManyBlocks)
 	}
 	c.start = c.pos
@@ -151,7 +152,8 @@ func (c *container) parseJPEG() {
 		signature, affectsColor := jpegColorSegments[marker]
 		switch {
 		case marker == jpegSOS:
-			if scans++; scans > maxJPEGScans {
+			scans++
+			if scans > maxJPEGScans {
 				c.fail(errors.New("JPEG has too many scans"))
 			}
 			c.skip(n)
@@ -209,7 +211,12 @@ func (c *container) parsePNG() {
 }
 
 func (c *container) parseGIF() {
-	const extension, frame, trailer, graphicControl = 0x21, 0x2c, 0x3b, 0xf9
+	const (
+		extension      = 0x21
+		frame          = 0x2c
+		trailer        = 0x3b
+		graphicControl = 0xf9
+	)
 	paletteSize := func(flags byte) int { return int(flags>>7) * 3 << (flags&7 + 1) }
 	skipSubBlocks := func() {
 		for n := c.readByte(); n > 0; n = c.readByte() {
@@ -241,7 +248,11 @@ func (c *container) parseGIF() {
 }
 
 func (c *container) parseWebP() {
-	const xmpFlag, exifFlag, vp8xSize = 1 << 2, 1 << 3, 10
+	const (
+		xmpFlag  = 1 << 2
+		exifFlag = 1 << 3
+		vp8xSize = 10
+	)
 	header := c.read(12)
 	c.emit(header) // header and features are patched below
 	var features []byte

@@ -81,7 +81,8 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 
 // shrink scales src down to fit a square of the given size, on a white background.
 func shrink(src image.Image, size int, scaler draw.Scaler) *image.RGBA {
-	w, h := src.Bounds().Dx(), src.Bounds().Dy()
+	w := src.Bounds().Dx()
+	h := src.Bounds().Dy()
 	longest := max(w, h, size)
 	dst := image.NewRGBA(image.Rect(0, 0, max(w*size/longest, 1), max(h*size/longest, 1)))
 	draw.Draw(dst, dst.Rect, image.White, image.Point{}, draw.Src)

@@ -40,7 +40,8 @@ func parseMP4(file *io.SectionReader, info *Info) ([]io.Reader, error) {
 	case m.video.Width == 0 && !m.hasAudio:
 		return nil, errors.New("MP4 has no video or audio track")
 	}
-	info.Width, info.Height = int(m.video.GetWidthInt()), int(m.video.GetHeightInt())
+	info.Width = int(m.video.GetWidthInt())
+	info.Height = int(m.video.GetHeightInt())
 	if m.video.Matrix[0] == 0 && m.video.Matrix[1] != 0 { // rotated by 90 or 270 degrees
 		info.Width, info.Height = info.Height, info.Width
 	}
@@ -55,7 +56,8 @@ func parseMP4(file *io.SectionReader, info *Info) ([]io.Reader, error) {
 // whose size the uploader controls.
 func (m *movie) walk(parent string, offset, end int64) error {
 	for end-offset >= mp4.SmallHeaderSize {
-		if m.boxes++; m.boxes > maxBlocks {
+		m.boxes++
+		if m.boxes > maxBlocks {
 			return errTooManyBlocks
 		}
 		if _, err := m.file.Seek(offset, io.SeekStart); err != nil {
@@ -78,7 +80,9 @@ func (m *movie) walk(parent string, offset, end int64) error {
 
 func (m *movie) visit(parent string, box *mp4.BoxInfo) error {
 	name := box.Type.String()
-	start, payload, end := int64(box.Offset), int64(box.Offset+box.HeaderSize), int64(box.Offset+box.Size)
+	start := int64(box.Offset)
+	payload := int64(box.Offset + box.HeaderSize)
+	end := int64(box.Offset + box.Size)
 	if name == "udta" || name == "meta" || name == "uuid" || name == "free" || name == "skip" {
 		m.parts = append(m.parts,
 			io.NewSectionReader(m.file, m.copied, start+4-m.copied), // up to the box's type

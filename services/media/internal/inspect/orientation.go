@@ -15,7 +15,11 @@ const exifPrefix = "Exif\x00\x00"
 // parseOrientation reads the orientation from the first directory of an EXIF block. Like browsers,
 // it treats a malformed block as upright.
 func parseOrientation(exif []byte) orientation {
-	const headerSize, entrySize, orientationTag = 8, 12, 0x0112
+	const (
+		headerSize     = 8
+		entrySize      = 12
+		orientationTag = 0x0112
+	)
 	exif = bytes.TrimPrefix(exif, []byte(exifPrefix))
 	if len(exif) < headerSize {
 		return 0

@@ -85,7 +85,8 @@ func (sl *slot) release() {
 	s.uploads--
 	for _, sh := range sl.shares {
 		sh.bytes -= sl.bytes
-		if sh.uploads--; sh.uploads == 0 {
+		sh.uploads--
+		if sh.uploads == 0 {
 			delete(s.shares, sh.owner)
 		}
 	}
@@ -93,7 +94,8 @@ func (sl *slot) release() {
 
 // Write counts p against the slot's shares of the spool, or returns fault.RateLimited.
 func (sl *slot) Write(p []byte) (int, error) {
-	s, n := sl.slots, int64(len(p))
+	s := sl.slots
+	n := int64(len(p))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, sh := range sl.shares {

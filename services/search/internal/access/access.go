@@ -89,7 +89,8 @@ func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
 	if !t.Exists || (h != "" && t.Channel == nil) {
 		return allowed
 	}
-	admitted, banned := set(t.Open, t.Members), set(false, t.Banned)
+	admitted := set(t.Open, t.Members)
+	banned := set(false, t.Banned)
 	readable := set(true, nil)
 	if h != "" {
 		readable = set(t.Channel.Open, t.Channel.Members)
@@ -106,7 +107,8 @@ func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
 
 // CanModerate reports whether each key is an owner or admin who is not banned.
 func (t *Topic) CanModerate(keys []nostr.PubKey) []bool {
-	isModerator, banned := set(false, t.Moderators), set(false, t.Banned)
+	isModerator := set(false, t.Moderators)
+	banned := set(false, t.Banned)
 	result := make([]bool, len(keys))
 	if !t.Exists {
 		return result

@@ -60,7 +60,8 @@ func appendField(tokens []token, field string, offset int) []token {
 	for field != "" {
 		size, text, c := nextUnit(field)
 		if (field[0] == '+' || field[0] == '#') && last != nil && len(last.text) == 1 {
-			text, c = field[:1], symbol // C++ and C#
+			text = field[:1]
+			c = symbol // C++ and C#
 		}
 		switch {
 		case c == separator:
@@ -70,7 +71,8 @@ func appendField(tokens []token, field string, offset int) []token {
 				last.end = offset + size
 			}
 		case c == letter && last != nil && last.class == letter:
-			last.text, last.end = truncate(last.text+text, maxTokenBytes), offset+size
+			last.text = truncate(last.text+text, maxTokenBytes)
+			last.end = offset + size
 		default:
 			if c == unspaced && last != nil && last.class == unspaced {
 				last.text = truncate(last.text+text, maxTokenBytes)
@@ -78,7 +80,8 @@ func appendField(tokens []token, field string, offset int) []token {
 			tokens = append(tokens, token{truncate(text, maxTokenBytes), c, offset, offset + size})
 			last = &tokens[len(tokens)-1]
 		}
-		field, offset = field[size:], offset+size
+		field = field[size:]
+		offset = offset + size
 	}
 	return tokens
 }
@@ -101,7 +104,8 @@ func nextUnit(s string) (size int, folded string, c class) {
 		return len(cluster), "", separator
 	}
 	folded = fold(cluster)
-	switch first, _ := utf8.DecodeRuneInString(folded); {
+	first, _ := utf8.DecodeRuneInString(folded)
+	switch {
 	case folded == "":
 		c = ignored
 	case unicode.Is(unicode.So, r):
@@ -164,7 +168,8 @@ func identifierParts(text string, tokens []token) []token {
 		start := t.start
 		for i := start + 1; i < t.end; i++ {
 			if isUpper(i) && (isLower(i-1) || i+1 < t.end && isLower(i+1)) {
-				parts, start = appendField(parts, text[start:i], start), i
+				parts = appendField(parts, text[start:i], start)
+				start = i
 			}
 		}
 		if start > t.start {

@@ -92,14 +92,16 @@ func parseAlternatives(clauses []string, prefix bool) []Alternative {
 	list := []Alternative{{}}
 	isEmpty := func(a Alternative) bool { return len(a.Required)+len(a.Excluded) == 0 }
 	for i, c := range clauses {
-		a, last := &list[len(list)-1], i == len(clauses)-1
+		a := &list[len(list)-1]
+		last := i == len(clauses)-1
 		if strings.EqualFold(c, "or") && !last && !isEmpty(*a) {
 			list = append(list, Alternative{})
 			continue
 		}
 		phrases := &a.Required
 		if isExclusion(c) {
-			phrases, c = &a.Excluded, c[1:]
+			phrases = &a.Excluded
+			c = c[1:]
 		}
 		open := strings.HasSuffix(c, "*") || prefix && last && strings.TrimRight(c, quotes) == c
 		if p := newPhrase(strings.TrimLeft(c, quotes), open); len(p.tokens) > 0 {

@@ -46,7 +46,9 @@ func (q *Query) Snippet(text string) []Fragment {
 	}
 	end := len(truncate(text, pos+snippetBytes))
 	for _, m := range matches {
-		if from, to := max(m.start, pos), min(m.end, end); from < to {
+		from := max(m.start, pos)
+		to := min(m.end, end)
+		if from < to {
 			add(text[pos:from], false)
 			add(text[from:to], true)
 			pos = to

@@ -37,12 +37,16 @@ func Traverse(q *nostr.Graph, limit int, fetch Fetch) (Result, error) {
 		fetch: fetch, seed: q.Seed, out: q.Direction != nostr.GraphIn, in: q.Direction != nostr.GraphOut,
 		targets: map[Node][]Node{},
 	}
-	frontier, depth, step := []Node{q.Seed}, q.Depth, t.follows
+	frontier := []Node{q.Seed}
+	depth := q.Depth
+	step := t.follows
 	switch q.Edge {
 	case nostr.GraphPubKeyEvent:
-		depth, step = 1, t.activity
+		depth = 1
+		step = t.activity
 	case nostr.GraphEventEvent:
-		frontier, step = t.remember(t.query(nostr.Filter{Authors: []nostr.PubKey{q.Seed}})), t.references
+		frontier = t.remember(t.query(nostr.Filter{Authors: []nostr.PubKey{q.Seed}}))
+		step = t.references
 	}
 	seen := map[Node]bool{}
 	for len(t.Levels) < depth && len(frontier) > 0 {
@@ -53,7 +57,8 @@ func Traverse(q *nostr.Graph, limit int, fetch Fetch) (Result, error) {
 		if len(frontier) > 0 {
 			t.Levels = append(t.Levels, frontier)
 		}
-		if limit -= len(frontier); limit == 0 && t.Truncated {
+		limit -= len(frontier)
+		if limit == 0 && t.Truncated {
 			break
 		}
 	}
@@ -119,7 +124,8 @@ func (t *traversal) query(f nostr.Filter) []*nostr.Event {
 		return nil
 	}
 	events, truncated, err := t.fetch(&f)
-	t.Truncated, t.err = t.Truncated || truncated, err
+	t.Truncated = t.Truncated || truncated
+	t.err = err
 	return events
 }
 
@@ -127,7 +133,8 @@ func (t *traversal) query(f nostr.Filter) []*nostr.Event {
 func (t *traversal) remember(events []*nostr.Event) []Node {
 	ids := make([]Node, len(events))
 	for i, e := range events {
-		ids[i], t.targets[e.ID] = e.ID, tagged(e, "e")
+		ids[i] = e.ID
+		t.targets[e.ID] = tagged(e, "e")
 	}
 	return ids
 }
@@ -136,7 +143,8 @@ func (t *traversal) remember(events []*nostr.Event) []Node {
 func (t *traversal) distinct(nodes []Node, limit int) []Node {
 	slices.SortFunc(nodes, func(a, b Node) int { return bytes.Compare(a[:], b[:]) })
 	if nodes = slices.Compact(nodes); len(nodes) > limit {
-		nodes, t.Truncated = nodes[:limit], true
+		nodes = nodes[:limit]
+		t.Truncated = true
 	}
 	return nodes
 }

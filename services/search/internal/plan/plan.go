@@ -115,8 +115,10 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	}
 	if page != nil {
 		s.TopLevel = page.TopLevel
-		a["rows"], a["offset"] = int64(rows), int64(page.Offset)
-		a["cursor"], a["after"] = a["until"], append([]byte{}, page.After...)
+		a["rows"] = int64(rows)
+		a["offset"] = int64(page.Offset)
+		a["cursor"] = a["until"]
+		a["after"] = append([]byte{}, page.After...)
 	}
 	if driver == DriverText && !a.addText(f, r, page, out) {
 		return Plan{}, false
@@ -154,17 +156,21 @@ func (a arguments) addTags(tags []condition) TagChecks {
 	case 0:
 		return NoTags
 	case 1:
-		a["tag1"], a["values1"] = tags[0].name, tags[0].values
+		a["tag1"] = tags[0].name
+		a["values1"] = tags[0].values
 		return OneTag
 	}
 	var names []string
 	var values [][]byte
 	for _, t := range tags {
 		for _, v := range t.values {
-			names, values = append(names, t.name), append(values, v)
+			names = append(names, t.name)
+			values = append(values, v)
 		}
 	}
-	a["names"], a["namevalues"], a["conditions"] = names, values, int64(len(tags))
+	a["names"] = names
+	a["namevalues"] = values
+	a["conditions"] = int64(len(tags))
 	return ManyTags
 }
 
@@ -193,12 +199,17 @@ func (a arguments) driverValues(d Driver) int {
 
 // addSteps splits [since, until] into three disjoint ranges, newest first. A range may be empty.
 func (a arguments) addSteps(now int64) {
-	since, until := a["since"].(int64), a["until"].(int64)
+	since := a["since"].(int64)
+	until := a["until"].(int64)
 	newest := max(min(until, now), math.MinInt64+secondStep+1)
-	first, second := newest-firstStep, newest-secondStep
-	a["since1"], a["until1"] = max(since, first), until
-	a["since2"], a["until2"] = max(since, second), min(until, first-1)
-	a["since3"], a["until3"] = since, min(until, second-1)
+	first := newest - firstStep
+	second := newest - secondStep
+	a["since1"] = max(since, first)
+	a["until1"] = until
+	a["since2"] = max(since, second)
+	a["until2"] = min(until, first-1)
+	a["since3"] = since
+	a["until3"] = min(until, second-1)
 }
 
 // chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction

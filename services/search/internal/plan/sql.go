@@ -209,9 +209,11 @@ func render(s Shape) string {
 	case outRows, outKeys, outHits:
 	}
 	// Selecting the columns that the scan is ordered by saves Postgres from sorting its rows again.
-	key, newest := "e.created_at, e.id", newestEvent
+	key := "e.created_at, e.id"
+	newest := newestEvent
 	if src.byKey {
-		key, newest = "k.created_at, k.id", newestKey
+		key = "k.created_at, k.id"
+		newest = newestKey
 	}
 	if s.out == outKeys {
 		return access.ReaderCTE + "\nSELECT " + distinctIf(s.MultiValue) + "x.created_at, x.id FROM (" +
@@ -251,7 +253,10 @@ func stepped(rows, candidates string) string {
 		return ",\ns" + n + " AS MATERIALIZED (\n        SELECT x.created_at, x.id, x.raw FROM (" + in +
 			"\n        ) AS x" + filled + "\n        ORDER BY x.created_at DESC, x.id LIMIT @limit\n)"
 	}
-	const count1, count2 = "(SELECT count(*) FROM s1)", "(SELECT count(*) FROM s2)"
+	const (
+		count1 = "(SELECT count(*) FROM s1)"
+		count2 = "(SELECT count(*) FROM s2)"
+	)
 	return step("1", "") + step("2", "\n        WHERE "+count1+" < @limit") +
 		step("3", "\n        WHERE "+count1+" + "+count2+" < @limit") + withinBytes(`
         SELECT * FROM (SELECT * FROM s1 UNION ALL SELECT * FROM s2 UNION ALL SELECT * FROM s3) AS s

@@ -37,14 +37,19 @@ func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page, out out
 	}
 	var required, excluded []string
 	for _, alt := range q.Alternatives {
-		required, excluded = append(required, patterns(alt.Required)), append(excluded, patterns(alt.Excluded))
+		required = append(required, patterns(alt.Required))
+		excluded = append(excluded, patterns(alt.Excluded))
 	}
-	a["required"], a["excluded"], a["scored"] = required, excluded, q.Scored()
-	a["since"], a["until"] = max(a["since"].(int64), q.Since), min(a["until"].(int64), q.Until)
+	a["required"] = required
+	a["excluded"] = excluded
+	a["scored"] = q.Scored()
+	a["since"] = max(a["since"].(int64), q.Since)
+	a["until"] = min(a["until"].(int64), q.Until)
 	a["rankedat"] = cmp.Or(page.RankedAt, r.Now)
 	if out == outRows {
 		limit := a["limit"].(int64)
-		a["rows"], a["offset"] = limit-int64(page.Offset), int64(page.Offset)
+		a["rows"] = limit - int64(page.Offset)
+		a["offset"] = int64(page.Offset)
 		a["limit"] = (limit + RankWindow - 1) / RankWindow * RankWindow
 	}
 
@@ -59,12 +64,14 @@ func (a arguments) addText(f *nostr.Filter, r access.Reader, page *Page, out out
 	var authors []string
 	for _, key := range f.Authors {
 		prefix := int32(binary.BigEndian.Uint32(key[:]))
-		prefixes, authors = append(prefixes, prefix), append(authors, fmt.Sprintf("'!a%d'", prefix))
+		prefixes = append(prefixes, prefix)
+		authors = append(authors, fmt.Sprintf("'!a%d'", prefix))
 	}
 	if len(authors) > 0 && len(authors) <= maxScopeTerms {
 		terms = append(terms, "("+strings.Join(authors, " | ")+")")
 	}
-	a["prefixes"], a["terms"] = prefixes, strings.Join(terms, " & ")
+	a["prefixes"] = prefixes
+	a["terms"] = strings.Join(terms, " & ")
 	return true
 }
 
@@ -167,7 +174,9 @@ ORDER BY tier, score DESC, created_at DESC, id`
 
 // renderText returns the SQL for a shape with DriverText.
 func renderText(s Shape) string {
-	sql, match, terms := access.ReaderCTE, documentMatches, "@terms::text"
+	sql := access.ReaderCTE
+	match := documentMatches
+	terms := "@terms::text"
 	if s.Channel {
 		sql += channelScope
 		match += " AND d.channel_id = ANY ((SELECT ids FROM scope)::bigint[])"

@@ -155,7 +155,9 @@ func (s *Store) TopicAccess(
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}
-		t.Members, t.Banned, t.Moderators = pubkeys(members), pubkeys(banned), pubkeys(moderators)
+		t.Members = pubkeys(members)
+		t.Banned = pubkeys(banned)
+		t.Moderators = pubkeys(moderators)
 		for _, a := range agents { // 32-byte agent key, 32-byte owner key
 			t.Agents = append(t.Agents, access.Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:])})
 		}

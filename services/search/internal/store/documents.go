@@ -238,8 +238,10 @@ func (w indexWriter) upsert(ctx context.Context, docs []document, replace bool) 
 		var words []string
 		for size := 0; size < batchBytes && len(docs) > 0; docs = docs[1:] {
 			d := &docs[0]
-			times, ids = append(times, d.createdAt), append(ids, d.id)
-			edits, words = append(edits, d.editID), append(words, d.words)
+			times = append(times, d.createdAt)
+			ids = append(ids, d.id)
+			edits = append(edits, d.editID)
+			words = append(words, d.words)
 			size += len(d.words) + len(d.id)
 		}
 		if _, err := w.tx.Exec(ctx, upsertDocuments, w.community, times, ids, edits, words, replace); err != nil {

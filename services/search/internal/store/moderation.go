@@ -120,7 +120,8 @@ func (s *Store) ReportedEvents(
 					continue
 				}
 				reported[id] = reasonOf(t, e.Content)
-				order, latest = append(order, id[:]), append(latest, e.CreatedAt)
+				order = append(order, id[:])
+				latest = append(latest, e.CreatedAt)
 			}
 		})
 		if err != nil {
@@ -191,7 +192,8 @@ func truncate(text string, limit int) string {
 func truncateEntries(entries []Entry) []Entry {
 	size := 0
 	for i, e := range entries {
-		if size += len(e.Value) + len(e.Reason); size > maxListBytes {
+		size += len(e.Value) + len(e.Reason)
+		if size > maxListBytes {
 			return entries[:i]
 		}
 	}

@@ -56,7 +56,8 @@ func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) 
 	var snap Snapshot
 	var results [][]Event
 	err := s.inSnapshot(ctx, plans, func(taken Snapshot) error {
-		snap, results = taken, make([][]Event, 0, len(plans))
+		snap = taken
+		results = make([][]Event, 0, len(plans))
 		return nil
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
 		var events []Event
@@ -90,7 +91,8 @@ func (s *Store) Count(
 	count := 0
 	var seen map[nostr.ID]struct{}
 	err := s.inSnapshot(ctx, plans, func(Snapshot) error {
-		count, seen = 0, make(map[nostr.ID]struct{})
+		count = 0
+		seen = make(map[nostr.ID]struct{})
 		return nil
 	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
 		n := 0
@@ -123,13 +125,15 @@ func (s *Store) Count(
 // Keys runs a plan from plan.Keys and returns the events' timestamps and concatenated IDs.
 func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (createdAt []int64, ids []byte, err error) {
 	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
-		createdAt, ids = nil, nil
+		createdAt = nil
+		ids = nil
 		return nil
 	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
 		var at int64
 		var id pgtype.DriverBytes
 		_, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
-			createdAt, ids = append(createdAt, at), append(ids, id...)
+			createdAt = append(createdAt, at)
+			ids = append(ids, id...)
 			return nil
 		})
 		return len(createdAt), err
@@ -143,7 +147,8 @@ func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
 	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
-		n, registers = 0, hll.Registers{}
+		n = 0
+		registers = hll.Registers{}
 		return nil
 	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
 		for ; rows.Next(); n++ {

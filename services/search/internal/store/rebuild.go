@@ -58,7 +58,8 @@ func (s *Store) RebuildStep(ctx context.Context, limit int) (worked bool, err er
 		var community tenant.ID
 		var after document
 		err := tx.QueryRow(ctx, lockRebuild).Scan(&community, &after.createdAt, &after.id)
-		if worked = !errors.Is(err, pgx.ErrNoRows); !worked {
+		worked = !errors.Is(err, pgx.ErrNoRows)
+		if !worked {
 			return nil
 		}
 		if err != nil {

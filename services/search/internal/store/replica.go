@@ -182,7 +182,8 @@ func (f *fence) enter(ctx context.Context, conn *pgx.Conn) (*Snapshot, error) {
 	case !current || before.Xmax != after.Xmax || !slices.Equal(before.InProgress, after.InProgress):
 		return nil, errReplicaBehind
 	}
-	after.DatabaseID, after.Xmin = f.snapshot.DatabaseID, min(f.snapshot.Xmin, after.Xmax)
+	after.DatabaseID = f.snapshot.DatabaseID
+	after.Xmin = min(f.snapshot.Xmin, after.Xmax)
 	after.TakenAt = f.snapshot.TakenAt + time.Since(f.readAt).Microseconds() // on the primary's clock
 	return &after, nil
 }

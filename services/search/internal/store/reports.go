@@ -174,7 +174,8 @@ func (s *Store) Reports(
 				}
 			}
 			all = append(all, Report{Event: raw})
-			ids, targets = append(ids, append([]byte(nil), e.ID[:]...)), append(targets, append([]byte(nil), target[:]...))
+			ids = append(ids, append([]byte(nil), e.ID[:]...))
+			targets = append(targets, append([]byte(nil), target[:]...))
 			reported = append(reported, e.CreatedAt)
 		})
 		if err != nil {
@@ -192,7 +193,8 @@ func (s *Store) Reports(
 			if (status == "" || r.Status == status) && len(list) < limit {
 				list = append(list, r)
 			}
-			r.DecidedBy, r.DecidedAt = nil, nil
+			r.DecidedBy = nil
+			r.DecidedAt = nil
 			return nil
 		}); err != nil {
 			return fmt.Errorf("read decisions: %w", err)

@@ -63,7 +63,8 @@ ORDER BY e.id, r.created_at DESC`)
 
 // Threads returns summaries for the roots that r can read and that have replies.
 func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
-	ids, keys := make([][]byte, len(roots)), make([][]byte, len(r.Keys))
+	ids := make([][]byte, len(roots))
+	keys := make([][]byte, len(r.Keys))
 	for i := range roots {
 		ids[i] = roots[i][:]
 	}
@@ -81,7 +82,8 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 		var at int64
 		_, err = pgx.ForEachRow(rows, []any{&id, &t.Replies, &t.Descendants, &t.SummaryAt, &at, &author}, func() error {
 			if len(list) == 0 || list[len(list)-1].Root != nostr.ID(id) {
-				t.Root, t.LastReplyAt = nostr.ID(id), at
+				t.Root = nostr.ID(id)
+				t.LastReplyAt = at
 				list = append(list, t)
 			}
 			last := &list[len(list)-1]
@@ -282,8 +284,10 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 // ends early once it reaches 6 MiB.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
 	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ *Snapshot) error {
-		raws, more = nil, false
-		next, bytesLeft := page, maxPageBytes
+		raws = nil
+		more = false
+		next := page
+		bytesLeft := maxPageBytes
 		for maxRows := page.Limit + 1; ; maxRows = min(2*maxRows, maxScanRows) {
 			found, err := next.scan(ctx, conn, r, maxRows, bytesLeft)
 			if err != nil {
@@ -297,13 +301,15 @@ func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [
 					more = true
 					return nil
 				}
-				raws, bytesLeft = append(raws, c.Raw), bytesLeft-len(c.Raw)
+				raws = append(raws, c.Raw)
+				bytesLeft = bytesLeft - len(c.Raw)
 			}
 			if len(found) < maxRows {
 				return nil
 			}
 			last := found[len(found)-1]
-			next.AfterCreatedAt, next.AfterID = last.CreatedAt, last.ID
+			next.AfterCreatedAt = last.CreatedAt
+			next.AfterID = last.ID
 		}
 	})
 	return raws, more, err

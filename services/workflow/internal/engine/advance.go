@@ -56,7 +56,8 @@ func (e *Engine) resume(ctx context.Context, r *run) (time.Duration, error) {
 	if err := e.flushStoredOutbox(ctx, r); err != nil {
 		return 0, err
 	}
-	switch wait := time.Until(r.WakeAt); {
+	wait := time.Until(r.WakeAt)
+	switch {
 	case r.status == workflow.WaitingApproval:
 		return e.resumeApproval(ctx, r, wait)
 	case wait > 0:
@@ -65,7 +66,8 @@ func (e *Engine) resume(ctx context.Context, r *run) (time.Duration, error) {
 		r.result().Output = fields{"slept_secs": int64(r.step().Wait.Seconds())}
 		r.completeStep()
 	default:
-		r.status, r.result().Status = workflow.Pending, workflow.Running
+		r.status = workflow.Pending
+		r.result().Status = workflow.Running
 	}
 	return 0, nil
 }
@@ -88,7 +90,8 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 	}
 	step := r.step()
 	args, err := step.Render(workflow.NewScope(&r.trigger, r.Trace[:r.Step]))
-	switch now := time.Now(); {
+	now := time.Now()
+	switch {
 	case err != nil:
 		r.failStep(&failure{Code: "invalid_argument", Message: err.Error()})
 	case step.Action == workflow.Delay:
@@ -116,7 +119,9 @@ var effects = map[workflow.Action]func(*Engine, context.Context, *run, workflow.
 }
 
 func (e *Engine) attempt(ctx context.Context, r *run, args workflow.Args) error {
-	action, status, start := r.step().Action, workflow.Completed, time.Now()
+	action := r.step().Action
+	status := workflow.Completed
+	start := time.Now()
 	output, err := effects[action](e, ctx, r, args)
 	r.result().Attempts++
 	r.result().Output = output

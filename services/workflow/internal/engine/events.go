@@ -88,7 +88,8 @@ func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Messag
 		src := sourceOf(m.Envelope.GetHeader())
 		if _, seen := listeners[src]; !seen && src.on != "" && src.channel != "" {
 			listeners[src] = nil
-			communities, channels = append(communities, src.community), append(channels, src.channel)
+			communities = append(communities, src.community)
+			channels = append(channels, src.channel)
 		}
 	}
 	if len(channels) == 0 {
@@ -104,7 +105,8 @@ func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Messag
 }
 
 func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []*liveWorkflow) error {
-	src, k := sourceOf(m.Envelope.GetHeader()), nostr.Kind(m.Envelope.GetHeader().GetKind())
+	src := sourceOf(m.Envelope.GetHeader())
+	k := nostr.Kind(m.Envelope.GetHeader().GetKind())
 	if k == nostr.KindTriggerWorkflow { // ingest has inserted the run
 		s.communities[src.community] = true
 	}

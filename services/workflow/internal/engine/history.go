@@ -77,13 +77,17 @@ func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
 	var trigger workflow.Trigger
 	var s state
 	err = row.Scan(&r.ID, &r.Version, &trigger, &r.Status, &s, &r.createdAt, &r.StartedAt, &r.CompletedAt, &r.size)
-	r.WorkflowID, r.Trigger, r.CreatedAt = h.id, trigger.Type, r.createdAt.Unix()
-	r.CurrentStep, r.Trace = s.Step, append([]workflow.StepResult{}, s.Trace...)
+	r.WorkflowID = h.id
+	r.Trigger = trigger.Type
+	r.CreatedAt = r.createdAt.Unix()
+	r.CurrentStep = s.Step
+	r.Trace = append([]workflow.StepResult{}, s.Trace...)
 	if r.Status == workflow.Waiting {
 		r.Status = workflow.Running
 	}
 	if s.Failure != nil {
-		r.ErrorCode, r.ErrorMessage = s.Failure.Code, s.Failure.Message
+		r.ErrorCode = s.Failure.Code
+		r.ErrorMessage = s.Failure.Message
 	}
 	return r, err
 }
@@ -112,7 +116,8 @@ func (h *History) Runs(ctx context.Context, cursor workflow.Cursor, limit int) (
 		if err != nil {
 			return list, fmt.Errorf("list runs: %w", err)
 		}
-		list.Runs, size = append(list.Runs, r.Run), size+r.size
+		list.Runs = append(list.Runs, r.Run)
+		size = size + r.size
 		cursor = workflow.Cursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
 	}
 	return list, rows.Err()

@@ -28,7 +28,8 @@ type draft struct {
 
 // emit adds a status event to the outbox. Its d tag is the workflow ID unless tags has one.
 func (r *run) emit(k nostr.Kind, at time.Time, content fields, tags ...nostr.Tag) {
-	content["workflow_id"], content["run_id"] = r.workflowID, r.id
+	content["workflow_id"] = r.workflowID
+	content["run_id"] = r.id
 	body, _ := json.Marshal(content)
 	if nostr.Tags(tags).Count("d") == 0 {
 		tags = append(tags, nostr.Tag{"d", r.workflowID.String()})

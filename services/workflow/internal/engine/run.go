@@ -102,7 +102,8 @@ func (r *run) startStep() bool {
 			return false
 		}
 		if enabled {
-			r.result().Status, r.result().StartedAt = workflow.Running, r.stepStartedAt.Unix()
+			r.result().Status = workflow.Running
+			r.result().StartedAt = r.stepStartedAt.Unix()
 			r.emit(nostr.KindWorkflowStepStarted, *r.stepStartedAt, fields{"step_id": r.step().ID})
 			return true
 		}
@@ -113,24 +114,30 @@ func (r *run) startStep() bool {
 
 // suspend releases the run's slot until the given time or the step's deadline.
 func (r *run) suspend(status workflow.Status, until time.Time) {
-	r.status, r.result().Status, r.WakeAt = status, status, r.capAtDeadline(until)
+	r.status = status
+	r.result().Status = status
+	r.WakeAt = r.capAtDeadline(until)
 }
 
 func (r *run) completeStep() {
-	r.result().Status, r.result().Error, r.result().CompletedAt = workflow.Completed, "", time.Now().Unix()
+	r.result().Status = workflow.Completed
+	r.result().Error = ""
+	r.result().CompletedAt = time.Now().Unix()
 	r.emit(nostr.KindWorkflowStepCompleted, time.Now(), fields{"step_id": r.step().ID})
 	r.nextStep()
 }
 
 // failStep applies the step's retry and on_error settings.
 func (r *run) failStep(f *failure) {
-	step, result := r.step(), r.result()
+	step := r.step()
+	result := r.result()
 	result.Error = f.Message
 	if f.retryable && result.Attempts < step.Retry.Attempts {
 		r.suspend(workflow.Waiting, time.Now().Add(step.Retry.Delay(result.Attempts)))
 		return
 	}
-	result.Status, result.CompletedAt = workflow.Failed, time.Now().Unix()
+	result.Status = workflow.Failed
+	result.CompletedAt = time.Now().Unix()
 	r.emit(nostr.KindWorkflowStepFailed, time.Now(),
 		fields{"step_id": step.ID, "error_code": f.Code, "error_message": f.Message})
 	switch {
@@ -152,7 +159,8 @@ func (r *run) nextStep() {
 	case r.status == workflow.Running:
 		r.stepStartedAt = new(time.Now())
 	default:
-		r.status, r.stepStartedAt = workflow.Pending, nil
+		r.status = workflow.Pending
+		r.stepStartedAt = nil
 	}
 }
 
@@ -167,15 +175,20 @@ var endings = map[workflow.Status]struct {
 
 // end gives the run a final status. f is nil if the run completed.
 func (r *run) end(status workflow.Status, f *failure) {
-	r.status, r.Failure = status, f
+	r.status = status
+	r.Failure = f
 	if r.stepStarted() && r.result().CompletedAt == 0 {
-		r.result().Status, r.result().CompletedAt = status, time.Now().Unix()
+		r.result().Status = status
+		r.result().CompletedAt = time.Now().Unix()
 	}
-	content, record := fields{"status": status}, r.auditRecord(endings[status].auditAction)
+	content := fields{"status": status}
+	record := r.auditRecord(endings[status].auditAction)
 	r.audit = append(r.audit, record)
 	if f != nil {
-		content["error_code"], content["error_message"] = f.Code, f.Message
-		record.Actor, record.Details["error_code"] = f.actor, f.Code
+		content["error_code"] = f.Code
+		content["error_message"] = f.Message
+		record.Actor = f.actor
+		record.Details["error_code"] = f.Code
 	}
 	r.emit(endings[status].kind, time.Now(), content)
 }

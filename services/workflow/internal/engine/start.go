@@ -132,7 +132,8 @@ func (e *Engine) insertRun(
 	}
 	err = postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, sqlInsertRun, args...)
-		if inserted = tag.RowsAffected() > 0; err != nil || !inserted {
+		inserted = tag.RowsAffected() > 0
+		if err != nil || !inserted {
 			return err
 		}
 		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
@@ -195,7 +196,8 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 		return uuid.Nil, fault.New(fault.Invalid, err.Error())
 	}
 	// Matching the hash in SQL makes a wrong secret take the same path as a missing workflow.
-	secretHash, payloadHash := sha256.Sum256([]byte(hook.Secret)), sha256.Sum256(hook.Body)
+	secretHash := sha256.Sum256([]byte(hook.Secret))
+	payloadHash := sha256.Sum256(hook.Body)
 	found, err := e.findWorkflows(ctx, `community_id = $1 AND id = $2 AND secret_hash = $3`,
 		hook.Community, hook.Workflow, secretHash[:])
 	if err != nil {
@@ -204,7 +206,8 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	if len(found) == 0 {
 		return uuid.Nil, ErrNotFound
 	}
-	w, s := found[0], e.newStarter()
+	w := found[0]
+	s := e.newStarter()
 	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.NewString()))
 	t := &workflow.Trigger{Type: workflow.OnWebhook, Channel: w.Channel, Timestamp: time.Now().Unix(), Inputs: inputs}
 	skipped, err := s.start(ctx, w, t, id, payloadHash[:])

@@ -61,7 +61,8 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read run: %w", err)
 	}
-	if r.deleted = ownerRole == nil; !r.deleted {
+	r.deleted = ownerRole == nil
+	if !r.deleted {
 		r.ownerRole = *ownerRole
 	}
 	r.loadedStatus = r.status

@@ -36,7 +36,8 @@ const (
 func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (fields, error) {
 	// Audit before sending. The transition is discarded if the run is canceled during the request.
 	record := r.auditRecord("workflow_run.webhook_called")
-	record.Actor, record.Details["step_id"] = r.owner, r.step().ID
+	record.Actor = r.owner
+	record.Details["step_id"] = r.step().ID
 	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		return commitlog.AppendAudit(ctx, tx, record)
 	})
@@ -70,7 +71,8 @@ func (e *Engine) send(ctx context.Context, r *run, request *workflow.Request) (s
 	if err != nil {
 		return 0, nil, err
 	}
-	id, timestamp := r.stepKey().String(), strconv.FormatInt(time.Now().Unix(), 10)
+	id := r.stepKey().String()
+	timestamp := strconv.FormatInt(time.Now().Unix(), 10)
 	req.Header.Set("User-Agent", "apiary-workflow")
 	req.Header.Set("Idempotency-Key", id)
 	req.Header.Set("Webhook-Id", id)

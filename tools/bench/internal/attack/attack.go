@@ -114,7 +114,8 @@ func (r *run) repeat(ctx context.Context, attacker int, attacks []attack) error 
 			failures = 0
 			continue
 		}
-		if failures++; failures == maxFailures {
+		failures++
+		if failures == maxFailures {
 			return fmt.Errorf("relay is unreachable: %w", err)
 		}
 		select {

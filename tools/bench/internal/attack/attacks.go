@@ -86,7 +86,8 @@ func controlFlood(s *socket) error {
 // unfinished.
 func fragments(s *socket) error {
 	message := eventFrame(s.event(s.hex(2000), nil))
-	for i, opcode := 0, byte(rawws.Text); i < len(message); opcode = rawws.Continuation {
+	opcode := byte(rawws.Text)
+	for i := 0; i < len(message); opcode = rawws.Continuation {
 		n := min(1+s.rng.IntN(3), len(message)-i)
 		if i+n == len(message) && s.rng.IntN(4) == 0 {
 			opcode |= rawws.Final

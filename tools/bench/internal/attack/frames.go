@@ -34,7 +34,8 @@ func (s *socket) event(content string, tags nostr.Tags) nostr.Event {
 		PubKey: s.secret.PubKey(), Kind: nostr.KindText, Tags: tags, Content: content,
 		CreatedAt: time.Now().Unix() - int64(s.rng.IntN(600)),
 	}
-	event.ID, event.Sig = event.ComputeID(), s.sig
+	event.ID = event.ComputeID()
+	event.Sig = s.sig
 	return event
 }
 

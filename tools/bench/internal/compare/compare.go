@@ -67,7 +67,8 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 		start := func(ctx context.Context) (*relay, error) { return startPeer(ctx, *core, binary, arguments) }
 		return &candidate{name: name, start: start, peer: true, samples: map[string][]float64{}}
 	}
-	before, after := apiary("base", *base, false), apiary("new", *current, false)
+	before := apiary("base", *base, false)
+	after := apiary("new", *current, false)
 	all := []*candidate{before, after, apiary("new+consumers", *current, true), peer("khatru", *khatru, khatruArgs)}
 	if path, err := exec.LookPath("strfry"); err == nil {
 		all = append(all, peer("strfry", path, strfryArgs))
@@ -187,7 +188,9 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 		"ingest_cpu": ingestCPU, "query_cpu": queryCPU, "point_query_p50": pointP50,
 		"wal_bytes": walBytes, "db_bytes": dbBytes, "fanout_cpu": fanoutCPU,
 	} {
-		if b, a := median(before.samples[row]), median(after.samples[row]); b > 0 && a > 0 {
+		b := median(before.samples[row])
+		a := median(after.samples[row])
+		if b > 0 && a > 0 {
 			ratios[key] = math.Round(100*a/b) / 100
 		}
 	}

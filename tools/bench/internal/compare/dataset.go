@@ -40,7 +40,8 @@ func newDataset(size int) (*dataset, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.keys, pubkeys[i] = append(d.keys, key), key.PubKey().String()
+		d.keys = append(d.keys, key)
+		pubkeys[i] = key.PubKey().String()
 	}
 	random := rand.New(rand.NewPCG(1, 2)) //nolint:gosec // reproducible test data
 	words := rand.NewZipf(random, 1.1, 2, vocabularySize-1)
@@ -96,7 +97,8 @@ func (d *dataset) pointFilter(i int) nostr.Filter {
 
 // mixedFilter rotates through five typical filters.
 func (d *dataset) mixedFilter(i int) nostr.Filter {
-	n, chat := i/5, []nostr.Kind{nostr.KindChat}
+	n := i / 5
+	chat := []nostr.Kind{nostr.KindChat}
 	user := d.keys[n%authors].PubKey()
 	tag := func(name byte, value string) []nostr.TagCondition {
 		return []nostr.TagCondition{{Name: name, Values: []string{value}}}
@@ -118,7 +120,8 @@ func (d *dataset) newest(f *nostr.Filter) (n int, oldest int64) {
 			break
 		}
 		if f.Match(e) {
-			n, oldest = n+1, e.CreatedAt
+			n = n + 1
+			oldest = e.CreatedAt
 		}
 	}
 	return n, oldest

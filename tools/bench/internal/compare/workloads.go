@@ -47,7 +47,8 @@ func (r *relay) idleCPU(ctx context.Context) (time.Duration, error) {
 		if err != nil || used-last < interval/20 {
 			return used, err
 		}
-		if last = used; !lifecycle.Sleep(ctx, interval) {
+		last = used
+		if !lifecycle.Sleep(ctx, interval) {
 			return 0, ctx.Err()
 		}
 	}
@@ -92,7 +93,8 @@ func (r *relay) ingest(ctx context.Context, d *dataset) (rate, cpu float64, err 
 	return r.measure(ctx, len(d.frames), publishers, func(ctx context.Context, client int) error {
 		conn, err := r.dial(ctx, share(d.keys, client)...)
 		frames := share(d.frames, client)
-		for sent, acked := 0, 0; err == nil && acked < len(frames); {
+		sent := 0
+		for acked := 0; err == nil && acked < len(frames); {
 			if sent < min(len(frames), acked+maxInFlight) {
 				err = conn.WriteText(frames[sent])
 				sent++
@@ -118,12 +120,14 @@ func share[T any](all []T, publisher int) (part []T) {
 func (r *relay) query(
 	ctx context.Context, d *dataset, n, clients int, filter func(int) nostr.Filter,
 ) (rate, cpu, p50 float64, err error) {
-	latencies, results := make([]float64, n), make([][][]byte, n)
+	latencies := make([]float64, n)
+	results := make([][][]byte, n)
 	rate, cpu, err = r.measure(ctx, n, clients, func(ctx context.Context, client int) error {
 		conn, err := r.dial(ctx, d.keys[client])
 		for i := client; err == nil && i < n; i += clients {
 			id := strconv.Itoa(i)
-			req, start := wire.AppendReq(nil, id, filter(i)), time.Now()
+			req := wire.AppendReq(nil, id, filter(i))
+			start := time.Now()
 			if results[i], err = request(conn, req); err != nil {
 				return err
 			}

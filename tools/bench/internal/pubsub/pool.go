@@ -219,7 +219,9 @@ func (p *Pool) readAcks(s *Socket) {
 func (p *Pool) readDeliveries(sub *subscriber) {
 	prefix := []byte(markerPrefix)
 	for {
-		r, now, received := p.round.Load(), int64(0), int64(0)
+		r := p.round.Load()
+		now := int64(0)
+		received := int64(0)
 		err := sub.socket.ReadBatch(func(payload []byte) {
 			if now == 0 {
 				now = time.Now().UnixNano()
@@ -368,20 +370,26 @@ func (p *Pool) Paced(ctx context.Context, messages int, perSecond float64) (Resu
 func (p *Pool) run(
 	ctx context.Context, r *round, maxMessages int, begin func(), next func(ctx context.Context, i int) (bool, error),
 ) (Result, error) {
-	r.first, r.subscribersPerTopic, r.done = p.published, int64(p.cfg.subscribersPerTopic()), make(chan struct{})
+	r.first = p.published
+	r.subscribersPerTopic = int64(p.cfg.subscribersPerTopic())
+	r.done = make(chan struct{})
 	p.published += maxMessages
 	frames := make([][]byte, maxMessages)
 	for i := range frames {
 		var err error
 		n := r.first + i
-		publisher, topic := p.publishers[i%len(p.publishers)], p.topics[n%len(p.topics)]
+		publisher := p.publishers[i%len(p.publishers)]
+		topic := p.topics[n%len(p.topics)]
 		if frames[i], err = p.cfg.Protocol.Message(publisher, n, topic); err != nil {
 			return Result{}, err
 		}
 	}
 	for _, sub := range p.subscribers {
 		sub.mu.Lock()
-		sub.seen, sub.latencies, sub.received, sub.duplicates = make([]uint64, (maxMessages+63)/64), nil, 0, 0
+		sub.seen = make([]uint64, (maxMessages+63)/64)
+		sub.latencies = nil
+		sub.received = 0
+		sub.duplicates = 0
 		sub.mu.Unlock()
 	}
 	p.round.Store(r)

@@ -125,15 +125,18 @@ func (c *Conn) buffered() ([]byte, error) {
 		if len(b) < 2 {
 			return nil, nil
 		}
-		head, size := 2, int(b[1])
+		head := 2
+		size := int(b[1])
 		switch size {
 		case 126:
-			if head = 4; len(b) < head {
+			head = 4
+			if len(b) < head {
 				return nil, nil
 			}
 			size = int(binary.BigEndian.Uint16(b[2:]))
 		case 127:
-			if head = 10; len(b) < head {
+			head = 10
+			if len(b) < head {
 				return nil, nil
 			}
 			size = int(binary.BigEndian.Uint64(b[2:]))

@@ -75,7 +75,8 @@ func (c *corpus) load(ctx context.Context, db *pgx.Conn, messages int) error {
 		for _, n := range c.rng.Perm(users)[:followsPerUser] {
 			key := userKey(n)
 			e.Tags = append(e.Tags, nostr.Tag{"p", key.String()})
-			c.follows[e.PubKey], c.followers[key] = append(c.follows[e.PubKey], key), append(c.followers[key], e.PubKey)
+			c.follows[e.PubKey] = append(c.follows[e.PubKey], key)
+			c.followers[key] = append(c.followers[key], e.PubKey)
 		}
 		c.add(e, nil)
 	}
@@ -108,7 +109,8 @@ func (c *corpus) createChannels(ctx context.Context, db *pgx.Conn, start time.Ti
 
 // addMessage generates a message of 3 to 30 words. One in ten mentions a user.
 func (c *corpus) addMessage(zipf *rand.Zipf, at int64) {
-	channel, words := c.rng.IntN(channels), make([]string, 3+c.rng.IntN(28))
+	channel := c.rng.IntN(channels)
+	words := make([]string, 3+c.rng.IntN(28))
 	for i := range words {
 		words[i] = c.words[zipf.Uint64()]
 		if !isHidden(channel) && !slices.Contains(words[:i], words[i]) {
@@ -150,6 +152,8 @@ func (c *corpus) flush(ctx context.Context, db *pgx.Conn) error {
 			return fmt.Errorf("copy to %s: %w", t.name, err)
 		}
 	}
-	c.ids, c.events, c.tags = nil, nil, nil
+	c.ids = nil
+	c.events = nil
+	c.tags = nil
 	return nil
 }

@@ -81,7 +81,8 @@ func (c *corpus) index(ctx context.Context, db *pgx.Conn, messages float64) (map
 		return nil, err
 	}
 	start := time.Now()
-	for scanned, advanced := 0, start; scanned >= 0; lifecycle.Sleep(ctx, 200*time.Millisecond) {
+	advanced := start
+	for scanned := 0; scanned >= 0; lifecycle.Sleep(ctx, 200*time.Millisecond) {
 		before := scanned
 		if err := db.QueryRow(ctx, `SELECT coalesce(max(scanned), -1) FROM search.rebuilds`).Scan(&scanned); err != nil {
 			return nil, err
@@ -118,8 +119,10 @@ func report(ctx context.Context, workloads []workload, queries int, result map[s
 			}
 		}
 		slices.Sort(latencies)
-		p50, p99 := latencies[queries/2], latencies[queries*99/100]
-		result[w.name+"_p50_ms"], result[w.name+"_p99_ms"] = p50, p99
+		p50 := latencies[queries/2]
+		p99 := latencies[queries*99/100]
+		result[w.name+"_p50_ms"] = p50
+		result[w.name+"_p99_ms"] = p99
 		fmt.Fprintf(table, "%s\t%.1f ms\t%.1f ms\t%s\n", w.name, p50, p99, w.details)
 	}
 	line, err := json.Marshal(result)

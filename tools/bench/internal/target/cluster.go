@@ -24,7 +24,8 @@ func StartCluster(ctx context.Context, cfg local.Config) (*Cluster, error) {
 		return nil, err
 	}
 	cfg.Data = filepath.Join(dir, "data")
-	cfg.Log, cfg.PostgresLog = slog.New(slog.NewTextHandler(os.Stderr, nil)), slog.New(slog.DiscardHandler)
+	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
+	cfg.PostgresLog = slog.New(slog.DiscardHandler)
 	cluster, err := local.Start(ctx, cfg)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))

@@ -41,7 +41,8 @@ func StartProcess(ctx context.Context, core int, addr, binary string, args ...st
 // launch starts cmd and polls until ready reports true.
 func launch(ctx context.Context, cmd *exec.Cmd, ready func(context.Context) bool) (*Process, error) {
 	p := &Process{cmd: cmd, exited: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = &p.log, &p.log
+	cmd.Stdout = &p.log
+	cmd.Stderr = &p.log
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd, err)
 	}
@@ -65,7 +66,8 @@ func launch(ctx context.Context, cmd *exec.Cmd, ready func(context.Context) bool
 // pinned returns a command that runs on one CPU, as do its children, unless core is negative.
 func pinned(core int, binary string, args []string) *exec.Cmd {
 	if core >= 0 {
-		binary, args = "taskset", append([]string{"--cpu-list", strconv.Itoa(core), binary}, args...)
+		args = append([]string{"--cpu-list", strconv.Itoa(core), binary}, args...)
+		binary = "taskset"
 	}
 	return exec.Command(binary, args...) //nolint:gosec,noctx // the user picks the binary; Stop ends it gracefully
 }

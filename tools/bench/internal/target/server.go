@@ -79,7 +79,8 @@ func StartPinnedServer(ctx context.Context, core int, binary string, flags ...st
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	p.name, p.admin = "apiary", adminAddr
+	p.name = "apiary"
+	p.admin = adminAddr
 	return &Server{Process: p, Addr: addr, dir: dir}, nil
 }
 

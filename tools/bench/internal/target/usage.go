@@ -73,7 +73,8 @@ func StableUsage(ctx context.Context, processes []Monitor, idle time.Duration) (
 			}
 		}
 	}
-	last, stable := 0.0, 0
+	last := 0.0
+	stable := 0
 	for stable < stableSamples {
 		if time.Now().After(deadline) {
 			fmt.Fprintln(os.Stderr, "bench: resident memory is still changing; using the current value")
@@ -87,8 +88,10 @@ func StableUsage(ctx context.Context, processes []Monitor, idle time.Duration) (
 			}
 			sum += rss
 		}
-		if stable++; math.Abs(sum-last) > stableTolerance*sum {
-			last, stable = sum, 0
+		stable++
+		if math.Abs(sum-last) > stableTolerance*sum {
+			last = sum
+			stable = 0
 		}
 		if !lifecycle.Sleep(ctx, sampleInterval) {
 			return nil, ctx.Err()

@@ -19,14 +19,16 @@ type AuditReport struct {
 // CheckAudit checks that each acknowledged change has exactly one entry. A change that was never
 // acknowledged may have none.
 func (l *Log) CheckAudit(entries []*auditlog.Entry) (r AuditReport) {
-	events, commands := map[string]int{}, map[string]int{} // by event ID
-	changes := map[string]int{}                            // by channel
+	events := map[string]int{}
+	commands := map[string]int{} // by event ID
+	changes := map[string]int{}  // by channel
 	for _, e := range entries {
 		switch e.Action {
 		case auditlog.EventCreated:
 			events[e.ObjectID]++
 		case "channel_member.set", "channel_member.removed":
-			if commands[e.EventID]++; commands[e.EventID] > 1 {
+			commands[e.EventID]++
+			if commands[e.EventID] > 1 {
 				r.Extra++
 			} else {
 				changes[e.Channel]++
@@ -59,7 +61,8 @@ func (r *AuditReport) expect(acked time.Duration, found int) {
 	if acked == never {
 		return
 	}
-	if r.Expected++; found <= 0 {
+	r.Expected++
+	if found <= 0 {
 		r.Missing++
 	}
 }

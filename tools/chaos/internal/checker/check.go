@@ -216,7 +216,8 @@ func (c *check) pauses(s *Subscription, firstArrival map[int]time.Duration) {
 			continue
 		}
 		if arrived-acked > c.report.Longest {
-			c.report.Longest, longest = arrived-acked, i
+			c.report.Longest = arrived - acked
+			longest = i
 		}
 		for k, kill := range kills {
 			if arrived >= kill.from && acked < kill.until {
@@ -260,7 +261,8 @@ func (c *check) isolatedKills() []span {
 		if !f.killsFanout() {
 			continue
 		}
-		s, isolated := span{f.from, never}, true
+		s := span{f.from, never}
+		isolated := true
 		for _, other := range c.log.faults {
 			if other.from > f.from {
 				s.until = min(s.until, other.from-margin)

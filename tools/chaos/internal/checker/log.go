@@ -220,7 +220,8 @@ func (p *Period) EOSE(at time.Duration) {
 func (p *Period) Closed(message string, at time.Duration) {
 	p.sub.mu.Lock()
 	defer p.sub.mu.Unlock()
-	p.closed, p.message = at, message
+	p.closed = at
+	p.message = message
 }
 
 // Ended records that either side closed the period's connection before the run ended.

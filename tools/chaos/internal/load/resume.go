@@ -48,7 +48,8 @@ func (s *subscriber) runSDK(ctx context.Context) {
 // its reconnects.
 func (s *subscriber) follow(ctx context.Context, c *sdk.Client, sub *subscription) {
 	now := s.load.cfg.Log.Now
-	period, opened := sub.log.Request("the SDK", now(), s.load.start), false
+	period := sub.log.Request("the SDK", now(), s.load.start)
+	opened := false
 	onReady := func(resumed bool) {
 		switch {
 		case resumed:

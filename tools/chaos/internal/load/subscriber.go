@@ -154,7 +154,8 @@ func (s *subscriber) serve(
 	}()
 	request := func(sub *subscription) {
 		requests++
-		sub.id, sub.retryAt = strconv.Itoa(requests), 0
+		sub.id = strconv.Itoa(requests)
+		sub.retryAt = 0
 		since := s.load.start - 1
 		if sub.newest > 0 {
 			since = max(since, sub.newest-int64(overlap/time.Second))

@@ -79,7 +79,8 @@ func Run(ctx context.Context, stop <-chan struct{}, host, address string) (Resul
 	var inFlight errgroup.Group
 	for {
 		// The prefix keeps random text from looking like an executable, which media rejects.
-		text, file := strconv.Itoa(len(files)), bytes.Repeat([]byte("file "+rand.Text()[:11]), fileSize/16)
+		text := strconv.Itoa(len(files))
+		file := bytes.Repeat([]byte("file "+rand.Text()[:11]), fileSize/16)
 		files = append(files, sha256.Sum256(file))
 		inFlight.Go(func() error { return s.send(ctx, nostr.KindChat, text) })
 		inFlight.Go(func() error { return s.upload(ctx, file) })

@@ -64,7 +64,8 @@ func Run(ctx context.Context, cfg local.Config, out io.Writer) (err error) {
 		return fmt.Errorf("mount a file system for Postgres: %w: %s", err, text)
 	}
 	defer func() { _, _ = output(context.WithoutCancel(ctx), "umount", "--lazy", t.disk) }()
-	cfg.HA, cfg.Environment = true, []string{
+	cfg.HA = true
+	cfg.Environment = []string{
 		"APIARY_AUDIT_VERIFY_INTERVAL=20s",
 		// Unlimited quotas have no metrics.
 		"APIARY_GATEWAY_COMMUNITY_CONNECTIONS=10000", "APIARY_GATEWAY_COMMUNITY_EVENT_RATE=10000",

@@ -54,7 +54,8 @@ func startPrometheus(ctx context.Context, dir, rules string, plan *topology.Plan
 	//nolint:gosec // the arguments are not user input
 	p.cmd = exec.CommandContext(ctx, "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=tsdb",
 		"--log.level=error", "--web.listen-address="+p.address)
-	p.cmd.Dir, p.cmd.Stderr = dir, os.Stderr
+	p.cmd.Dir = dir
+	p.cmd.Stderr = os.Stderr
 	return p, p.cmd.Start()
 }
 

@@ -68,7 +68,8 @@ func (t *Target) UnmarshalText(text []byte) error {
 	}
 	*t = Target{Service: m[2], Next: m[1] != ""}
 	if m[3] != "" || t.Service == "nats" || t.Service == "postgres" {
-		t.Process, t.Next = m[2]+m[3], false
+		t.Process = m[2] + m[3]
+		t.Next = false
 	}
 	return nil
 }

@@ -109,7 +109,8 @@ func (s *session) observe(ctx context.Context, ended, effects int, onApproval fu
 		if err != nil {
 			return fmt.Errorf("wait for workflow events: %w", err)
 		}
-		switch run, _ := ev.Tags.First("run"); {
+		run, _ := ev.Tags.First("run")
+		switch {
 		case ev.PubKey == s.key.PubKey(): // a trigger
 		case ev.Kind == nostr.KindChat:
 			s.record(ev.Content, ev.ID.String())
@@ -138,7 +139,9 @@ type figure struct {
 func (s *session) report(out io.Writer, runs, effects int, extra ...figure) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stuck, lost, double := runs-len(s.ended), effects-len(s.effects), 0
+	stuck := runs - len(s.ended)
+	lost := effects - len(s.effects)
+	double := 0
 	for _, ids := range s.effects {
 		double += len(ids) - 1
 	}

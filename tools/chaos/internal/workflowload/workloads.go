@@ -59,7 +59,8 @@ func Chaos(ctx context.Context, cluster *local.Cluster, runs int, out io.Writer)
 	if err := s.open(ctx, cluster, fmt.Sprintf(chaosWorkflow, receiver.URL)); err != nil {
 		return err
 	}
-	start, kills := time.Now(), 0
+	start := time.Now()
+	kills := 0
 	g, ctx := errgroup.WithContext(ctx)
 	killCtx, stopKilling := context.WithCancel(ctx)
 	defer stopKilling()
@@ -111,7 +112,8 @@ func Burst(ctx context.Context, cluster *local.Cluster, runs int, out io.Writer)
 	}
 	slices.Sort(latencies)
 
-	start, total := time.Now(), idleSamples+runs
+	start := time.Now()
+	total := idleSamples + runs
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(64)
 	g.Go(func() error { return s.observe(ctx, total, total, nil) })

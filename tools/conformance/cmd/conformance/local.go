@@ -131,7 +131,8 @@ func start(ctx context.Context, program string, args ...string) (*process, error
 	p := &process{exited: make(chan error, 1), output: &outputWatcher{ready: make(chan string, 1)}}
 	// CommandContext would kill the process without letting it clean up.
 	p.cmd = exec.Command(program, args...) //nolint:gosec,noctx // trusted program; see above
-	p.cmd.Stdout, p.cmd.Stderr = p.output, p.output
+	p.cmd.Stdout = p.output
+	p.cmd.Stderr = p.output
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // keep Ctrl-C from reaching the child
 	if err := p.cmd.Start(); err != nil {
 		return nil, err

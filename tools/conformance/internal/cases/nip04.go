@@ -15,7 +15,8 @@ var nip04 = []suite.Case{
 		ID:    "visible-to-parties",
 		Title: "the sender and recipient can read a direct message",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Event(t.Now(), kindDirectMessage, "?iv=", nostr.Tag{"p", bob.Hex})
 			alice.MustPublish(e)
 			f := model.Filter{Kinds: []nostr.Kind{kindDirectMessage}, Tags: map[string][]string{"p": {bob.Hex}}}
@@ -38,8 +39,11 @@ var nip04 = []suite.Case{
 // checkHiddenFromOthers sends two events from alice to bob, one before and one after other users
 // subscribe with various filters. Only bob may receive them.
 func checkHiddenFromOthers(t *suite.T, sign func(alice, bob *suite.User, content string) *nostr.Event) {
-	alice, bob, others := t.User(), t.User(), []*suite.User{t.User(), t.Unauthenticated()}
-	stored, live := sign(alice, bob, "stored"), sign(alice, bob, "live")
+	alice := t.User()
+	bob := t.User()
+	others := []*suite.User{t.User(), t.Unauthenticated()}
+	stored := sign(alice, bob, "stored")
+	live := sign(alice, bob, "live")
 	alice.MustPublish(stored)
 	for _, f := range []model.Filter{
 		suite.ByID(stored, live),

@@ -57,7 +57,8 @@ var nip09 = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			at := t.Timestamps(3)
-			a, b := alice.Event(at[0], suite.KindReplaceable, ""), alice.Event(at[1], 10_003, "")
+			a := alice.Event(at[0], suite.KindReplaceable, "")
+			b := alice.Event(at[1], 10_003, "")
 			alice.MustPublish(a, b)
 			alice.MustPublish(deletion(alice, at[2], refAddress(a)))
 			t.CheckOrdered("the other kind", []*nostr.Event{b}, eventsExceptDeletions(alice, alice))
@@ -114,7 +115,8 @@ var nip09 = []suite.Case{
 		ID: "not-others-by-id", Required: true,
 		Title: "an e tag does not delete another author's event",
 		Run: func(t *suite.T) {
-			alice, mallory := t.User(), t.User()
+			alice := t.User()
+			mallory := t.User()
 			e := alice.Note("mine")
 			alice.MustPublish(e)
 			mallory.Publish(deletion(mallory, t.Now(), refID(e)))
@@ -125,7 +127,8 @@ var nip09 = []suite.Case{
 		ID: "not-others-by-address", Required: true,
 		Title: "an a tag does not delete another author's event",
 		Run: func(t *suite.T) {
-			alice, mallory := t.User(), t.User()
+			alice := t.User()
+			mallory := t.User()
 			at := t.Timestamps(2)
 			e := alice.Event(at[0], suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			alice.MustPublish(e)
@@ -137,7 +140,8 @@ var nip09 = []suite.Case{
 		ID: "own-address-untouched", Required: true,
 		Title: "an a tag for another author does not affect the requester's own event",
 		Run: func(t *suite.T) {
-			alice, mallory := t.User(), t.User()
+			alice := t.User()
+			mallory := t.User()
 			at := t.Timestamps(2)
 			byAlice := alice.Event(at[0], suite.KindAddressable, "", nostr.Tag{"d", "a"})
 			byMallory := mallory.Event(at[0], suite.KindAddressable, "", nostr.Tag{"d", "a"})
@@ -152,7 +156,8 @@ var nip09 = []suite.Case{
 		ID: "is-served", Required: true,
 		Title: "the deletion itself is stored and served",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Note("removed")
 			alice.MustPublish(e)
 			d := deletion(alice, t.Now(), refID(e), nostr.Tag{"k", "1"})
@@ -168,7 +173,8 @@ var nip09 = []suite.Case{
 		ID: "resubmission", Required: true,
 		Title: "a deleted event that is sent again stays deleted",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Note("removed")
 			alice.MustPublish(e)
 			alice.MustPublish(deletion(alice, t.Now(), refID(e)))

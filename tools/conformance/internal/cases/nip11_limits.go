@@ -161,7 +161,8 @@ const firstPlainKind nostr.Kind = 2100
 // checkMaxSubscriptions opens limit subscriptions and requires the next one to be rejected. Each
 // uses a different kind, so that an event matches exactly one of them.
 func checkMaxSubscriptions(t *suite.T, limit int) {
-	alice, bob := t.User(), t.User()
+	alice := t.User()
+	bob := t.User()
 	mark := bob.Conn().Mark()
 	for i := range limit {
 		bob.Send("REQ", fmt.Sprintf("many-%d", i),

@@ -103,7 +103,8 @@ var nip29 = []suite.Case{
 		Run: func(t *suite.T) {
 			g := newGroup(t)
 			t.Eventually("kinds 39000 and 39001", func() (string, bool) {
-				named, listed := false, false
+				named := false
+				listed := false
 				for _, e := range g.owner.Query(g.stateFilter(kindGroup, kindGroupAdmins)) {
 					name, _ := e.Tags.First("name")
 					named = named || (e.Kind == kindGroup && name == "Conformance")
@@ -119,7 +120,8 @@ var nip29 = []suite.Case{
 		ID: "join-duplicate", Required: true,
 		Title: "a member's join request is rejected with duplicate:",
 		Run: func(t *suite.T) {
-			g, bob := newGroup(t), t.User()
+			g := newGroup(t)
+			bob := t.User()
 			g.join(bob)
 			again := g.event(bob, kindJoinGroup, "again")
 			v := bob.Publish(again)
@@ -130,7 +132,8 @@ var nip29 = []suite.Case{
 		ID:    "join-event",
 		Title: "joining produces a kind 9000 event for the user",
 		Run: func(t *suite.T) {
-			g, bob := newGroup(t), t.User()
+			g := newGroup(t)
+			bob := t.User()
 			g.join(bob)
 			f := g.eventFilter(kindPutUser)
 			f.Tags["p"] = []string{bob.Hex}
@@ -141,7 +144,8 @@ var nip29 = []suite.Case{
 		ID:    "leave-event",
 		Title: "leaving produces a kind 9001 event for the user",
 		Run: func(t *suite.T) {
-			g, bob := newGroup(t), t.User()
+			g := newGroup(t)
+			bob := t.User()
 			g.join(bob)
 			bob.MustPublish(g.event(bob, kindLeaveGroup, ""))
 			f := g.eventFilter(kindRemoveUser)
@@ -153,7 +157,8 @@ var nip29 = []suite.Case{
 		ID:    "moderation-requires-role",
 		Title: "a user without a role cannot moderate a group",
 		Run: func(t *suite.T) {
-			g, eve := newGroup(t), t.User()
+			g := newGroup(t)
+			eve := t.User()
 			for _, e := range []*nostr.Event{
 				g.event(eve, kindEditGroup, "", nostr.Tag{"name", "Taken"}),
 				g.event(eve, kindRemoveUser, "", nostr.Tag{"p", g.owner.Hex}),
@@ -168,7 +173,8 @@ var nip29 = []suite.Case{
 		ID:    "private",
 		Title: "messages in a private group are hidden from non-members",
 		Run: func(t *suite.T) {
-			g, eve := newGroup(t, nostr.Tag{"private"}), t.User()
+			g := newGroup(t, nostr.Tag{"private"})
+			eve := t.User()
 			message := g.event(g.owner, kindGroupChat, "secret")
 			g.owner.MustPublish(message)
 			t.Check(!eve.Has(message), "no events", "the message")
@@ -178,7 +184,8 @@ var nip29 = []suite.Case{
 		ID:    "invite",
 		Title: "joining a closed group requires a valid invite code",
 		Run: func(t *suite.T) {
-			g, bob := newGroup(t, nostr.Tag{"private"}, nostr.Tag{"closed"}), t.User()
+			g := newGroup(t, nostr.Tag{"private"}, nostr.Tag{"closed"})
+			bob := t.User()
 			code := g.owner.Hex[24:48]
 			if v := g.owner.Publish(g.event(g.owner, kindInviteCode, "", nostr.Tag{"code", code})); !v.OK {
 				t.Skip("the relay rejected the invite: %s", v)
@@ -191,7 +198,8 @@ var nip29 = []suite.Case{
 		ID:    "delete-event",
 		Title: "an admin can delete another member's event",
 		Run: func(t *suite.T) {
-			g, bob := newGroup(t), t.User()
+			g := newGroup(t)
+			bob := t.User()
 			g.join(bob)
 			message := g.event(bob, kindGroupChat, "to be deleted")
 			bob.MustPublish(message)

@@ -30,7 +30,8 @@ var nip40 = []suite.Case{
 		ID: "served-before-expiry", Required: true,
 		Title: "an event that expires in an hour is served",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			e := alice.Note("for an hour", expires(t.Now()+3600))
 			alice.MustPublish(e)
@@ -42,7 +43,8 @@ var nip40 = []suite.Case{
 		ID: "expired-on-arrival", Required: true,
 		Title: "an event that has expired is not stored and not delivered",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			e := alice.Note("too late", expires(t.Now()-1))
 			alice.Publish(e)

@@ -127,7 +127,8 @@ var authCases = []suite.Case{
 		ID: "challenge-differs", Required: true,
 		Title: "each connection gets a different challenge",
 		Run: func(t *suite.T) {
-			a, b := t.Unauthenticated().Challenge(), t.Unauthenticated().Challenge()
+			a := t.Unauthenticated().Challenge()
+			b := t.Unauthenticated().Challenge()
 			t.Check(a != b && a != "" && b != "", "two different challenges", "%q and %q", a, b)
 		},
 	},
@@ -218,7 +219,8 @@ var authCases = []suite.Case{
 		ID: "rejects-another-author", Required: true,
 		Title: "an AUTH for a key that did not sign it gets OK false",
 		Run: func(t *suite.T) {
-			alice, mallory := t.Unauthenticated(), t.Unauthenticated()
+			alice := t.Unauthenticated()
+			mallory := t.Unauthenticated()
 			e := mallory.AuthEvent(mallory.Challenge())
 			e.PubKey = alice.Pub
 			e.ID = e.ComputeID()

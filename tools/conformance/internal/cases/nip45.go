@@ -49,7 +49,8 @@ var nip45 = []suite.Case{
 		ID: "several-filters", Required: true,
 		Title: "COUNT includes events that match any filter",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			alice.MustPublish(alice.Notes(t.Timestamps(3))...)
 			bob.MustPublish(bob.Notes(t.Timestamps(4))...)
 			checkCount(t, 7, alice.Count(suite.ByAuthor(alice), suite.ByAuthor(bob)))

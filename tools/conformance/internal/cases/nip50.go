@@ -25,7 +25,8 @@ type searchCorpus struct {
 func newSearchCorpus(t *suite.T) *searchCorpus {
 	c := &searchCorpus{alice: t.User()}
 	bob := t.User()
-	c.apple, c.pear = "apple"+c.alice.Hex[:12], "pear"+c.alice.Hex[:12]
+	c.apple = "apple" + c.alice.Hex[:12]
+	c.pear = "pear" + c.alice.Hex[:12]
 	at := t.Timestamps(4)
 	c.both = c.alice.Event(at[0], articleKinds[0], fmt.Sprintf("An %s and a %s.", c.apple, c.pear), nostr.Tag{"d", "both"})
 	c.pearOnly = c.alice.Event(at[1], articleKinds[0], "Only the "+c.pear+" here", nostr.Tag{"d", "one"})

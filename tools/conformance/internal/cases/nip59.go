@@ -27,7 +27,8 @@ var nip59 = []suite.Case{
 		ID: "one-time-key", Required: true,
 		Title: "a gift wrap is accepted although its key never authenticated",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			alice.MustPublish(giftWrap(t, nostr.KindGiftWrap, bob))
 		},
 	},
@@ -35,7 +36,8 @@ var nip59 = []suite.Case{
 		ID: "recipient", Required: true,
 		Title: "the recipient gets a gift wrap, live and stored",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(wrapsFor(bob))
 			e := giftWrap(t, nostr.KindGiftWrap, bob)
 			alice.MustPublish(e)
@@ -56,7 +58,9 @@ var nip59 = []suite.Case{
 		ID: "count-hidden-from-others", Needs: []int{45},
 		Title: "only the recipient can count gift wraps (NIP-45)",
 		Run: func(t *suite.T) {
-			alice, bob, eve := t.User(), t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
+			eve := t.User()
 			alice.MustPublish(giftWrap(t, nostr.KindGiftWrap, bob))
 			f := eve.Count(wrapsFor(bob))
 			t.Check(f.Label == client.LabelClosed || *f.Count.Count == 0, "CLOSED, or 0", "%s", f)
@@ -67,7 +71,8 @@ var nip59 = []suite.Case{
 		ID: "deleted-by-recipient", Needs: []int{9},
 		Title: "the recipient can delete a gift wrap (NIP-09)",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := giftWrap(t, nostr.KindGiftWrap, bob)
 			alice.MustPublish(e)
 			bob.MustPublish(deletion(bob, t.Now(), refID(e)))
@@ -78,7 +83,9 @@ var nip59 = []suite.Case{
 		ID: "not-deleted-by-others", Required: true, Needs: []int{9},
 		Title: "other users cannot delete a gift wrap",
 		Run: func(t *suite.T) {
-			alice, bob, eve := t.User(), t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
+			eve := t.User()
 			e := giftWrap(t, nostr.KindGiftWrap, bob)
 			alice.MustPublish(e)
 			eve.Publish(deletion(eve, t.Now(), refID(e)))
@@ -90,7 +97,8 @@ var nip59 = []suite.Case{
 		ID: "ephemeral", Required: true,
 		Title: "a gift wrap of kind 21059 is delivered live but not stored",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			f := model.Filter{Kinds: []nostr.Kind{kindEphemeralGiftWrap}, Tags: map[string][]string{"p": {bob.Hex}}}
 			sub := bob.Subscribe(f)
 			e := giftWrap(t, kindEphemeralGiftWrap, bob)

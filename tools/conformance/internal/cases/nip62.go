@@ -28,7 +28,8 @@ var nip62 = []suite.Case{
 		ID: "vanish", Required: true,
 		Title: "a request to vanish removes all of the author's events, including deletions",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(6)
 			list := append(alice.Notes(at[:3]), alice.Event(at[3], suite.KindReplaceable, ""),
 				alice.Event(at[4], suite.KindAddressable, "", nostr.Tag{"d", "a"}))
@@ -46,7 +47,8 @@ var nip62 = []suite.Case{
 		ID: "all-relays", Required: true,
 		Title: "a request to vanish from ALL_RELAYS is honored",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
 			alice.MustPublish(alice.Event(at[0], nostr.KindText, "removed"))
 			alice.MustPublish(vanish(alice, at[1], "ALL_RELAYS"))
@@ -60,7 +62,8 @@ var nip62 = []suite.Case{
 		ID: "another-relay", Required: true,
 		Title: "a request to vanish from another relay has no effect",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
 			e := alice.Event(at[0], nostr.KindText, "stays")
 			alice.MustPublish(e)
@@ -72,7 +75,8 @@ var nip62 = []suite.Case{
 		ID: "other-authors-kept", Required: true,
 		Title: "a request to vanish does not affect other authors",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
 			e := bob.Event(at[0], nostr.KindText, "stays", nostr.Tag{"p", alice.Hex})
 			bob.MustPublish(e)
@@ -84,9 +88,11 @@ var nip62 = []suite.Case{
 		ID: "no-republish", Required: true,
 		Title: "events older than a request to vanish cannot be published",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(3)
-			e, late := alice.Event(at[0], nostr.KindText, "removed"), alice.Event(at[1], nostr.KindText, "never here before")
+			e := alice.Event(at[0], nostr.KindText, "removed")
+			late := alice.Event(at[1], nostr.KindText, "never here before")
 			alice.MustPublish(e)
 			alice.MustPublish(vanish(alice, at[2], t.Relay().URL))
 			alice.Publish(e)
@@ -98,7 +104,8 @@ var nip62 = []suite.Case{
 		ID: "newer-events-kept", Required: true,
 		Title: "events newer than a request to vanish are stored",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(3)
 			alice.MustPublish(alice.Event(at[0], nostr.KindText, "removed"))
 			alice.MustPublish(vanish(alice, at[1], t.Relay().URL))
@@ -114,7 +121,8 @@ var nip62 = []suite.Case{
 		ID: "gift-wraps", Needs: []int{59},
 		Title: "a request to vanish removes gift wraps addressed to the author",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			alice.MustPublish(giftWrap(t, nostr.KindGiftWrap, bob))
 			bob.MustPublish(vanish(bob, t.Now(), t.Relay().URL))
 			t.Eventually("no events", func() (string, bool) {
@@ -127,9 +135,11 @@ var nip62 = []suite.Case{
 		ID: "not-deletable", Required: true, Needs: []int{9},
 		Title: "deleting a request to vanish has no effect (NIP-09)",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(3)
-			e, v := alice.Event(at[0], nostr.KindText, "removed"), vanish(alice, at[1], t.Relay().URL)
+			e := alice.Event(at[0], nostr.KindText, "removed")
+			v := vanish(alice, at[1], t.Relay().URL)
 			alice.MustPublish(e)
 			alice.MustPublish(v)
 			alice.Publish(deletion(alice, at[2], refID(v)))
@@ -141,7 +151,8 @@ var nip62 = []suite.Case{
 		ID: "no-relay", Required: true,
 		Title: "a request to vanish without a relay tag has no effect",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
 			e := alice.Event(at[0], nostr.KindText, "stays")
 			alice.MustPublish(e)

@@ -23,7 +23,8 @@ var nip70 = []suite.Case{
 		ID: "other-user", Required: true,
 		Title: "a protected event sent by another user is rejected",
 		Run: func(t *suite.T) {
-			alice, mallory := t.User(), t.User()
+			alice := t.User()
+			mallory := t.User()
 			e := alice.Note("protected", nostr.Tag{"-"})
 			mallory.ExpectRejected(e)
 			t.Check(!alice.Has(e), "nothing stored", "the protected event")
@@ -45,7 +46,8 @@ var nip70 = []suite.Case{
 		ID: "resent-by-other-user", Required: true,
 		Title: "a stored protected event resent by another user is rejected or reported as a duplicate",
 		Run: func(t *suite.T) {
-			alice, mallory := t.Unauthenticated(), t.User()
+			alice := t.Unauthenticated()
+			mallory := t.User()
 			v := alice.Authenticate(alice.AuthEvent(alice.Challenge()))
 			t.Check(v.OK, "authentication", "%s", v)
 			e := alice.Note("protected", nostr.Tag{"-"})
@@ -58,7 +60,8 @@ var nip70 = []suite.Case{
 		ID:    "repost",
 		Title: "a repost that embeds a protected event is rejected",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Note("protected", nostr.Tag{"-"})
 			for _, kind := range []nostr.Kind{kindRepost, kindGenericRepost} {
 				bob.ExpectRejected(bob.Event(t.Now(), kind, string(e.AppendJSON(nil)), refID(e), nostr.Tag{"p", alice.Hex}))
@@ -69,7 +72,8 @@ var nip70 = []suite.Case{
 		ID: "repost-unprotected", Required: true,
 		Title: "a repost of an unprotected event is accepted",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Note("for all", nostr.Tag{"x", "-"})
 			bob.MustPublish(bob.Event(t.Now(), kindRepost, string(e.AppendJSON(nil)), refID(e), nostr.Tag{"p", alice.Hex}))
 		},

@@ -23,7 +23,8 @@ const (
 
 // negOpen sends a NEG-OPEN and returns the NEG-MSG or NEG-ERR response.
 func negOpen(t *suite.T, u *suite.User, f any, message string) *client.Frame {
-	id, mark := u.Conn().NewSub(), u.Conn().Mark()
+	id := u.Conn().NewSub()
+	mark := u.Conn().Mark()
 	u.Send("NEG-OPEN", id, f, message)
 	ctx, cancel := t.WithTimeout()
 	defer cancel()
@@ -97,13 +98,15 @@ func (r *negReader) varint() int {
 			return n
 		}
 	}
-	r.err, r.b = errors.New("bad varint"), nil
+	r.err = errors.New("bad varint")
+	r.b = nil
 	return 0
 }
 
 func (r *negReader) bytes(n int) []byte {
 	if n < 0 || n > len(r.b) {
-		r.err, r.b = errors.New("truncated message"), nil
+		r.err = errors.New("truncated message")
+		r.b = nil
 		return nil
 	}
 	b := r.b[:n]

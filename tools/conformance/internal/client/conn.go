@@ -75,7 +75,8 @@ func (c *Conn) read(ctx context.Context) {
 func (c *Conn) record(f Frame) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.size += len(f.Raw); c.size > maxRecorded {
+	c.size += len(f.Raw)
+	if c.size > maxRecorded {
 		return fmt.Errorf("the relay sent more than %d bytes", maxRecorded)
 	}
 	c.frames = append(c.frames, f)
@@ -145,7 +146,8 @@ func (c *Conn) Since(mark int) []Frame {
 func (c *Conn) Await(ctx context.Context, mark int, match func(*Frame) bool) (*Frame, int, error) {
 	for {
 		c.mu.Lock()
-		frames, changed := c.frames, c.changed
+		frames := c.frames
+		changed := c.changed
 		c.mu.Unlock()
 		for ; mark < len(frames); mark++ {
 			if match(&frames[mark]) {

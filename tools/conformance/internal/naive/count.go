@@ -91,7 +91,9 @@ func (c *conn) negOpen(id string, raw []json.RawMessage) {
 	}
 	events := c.relay.query(c, &filters[0])
 	response := []byte{0x61}
-	switch mode, payload := b[3], b[4:]; {
+	mode := b[3]
+	payload := b[4:]
+	switch {
 	case mode == 1 && bytes.Equal(payload, fingerprint(events)):
 	case mode == 1 && len(payload) == 16, mode == 2 && payload[0] == 0 && len(payload) == 1:
 		if c.relay.hasFault(NegentropyOmitsID) {
@@ -114,7 +116,8 @@ func fingerprint(events []*nostr.Event) []byte {
 	for _, e := range events {
 		carry := uint64(0)
 		for i := 0; i < 32; i += 8 {
-			a, b := binary.LittleEndian.Uint64(sum[i:]), binary.LittleEndian.Uint64(e.ID[i:])
+			a := binary.LittleEndian.Uint64(sum[i:])
+			b := binary.LittleEndian.Uint64(e.ID[i:])
 			s, out := bits.Add64(a, b, carry)
 			carry = out
 			binary.LittleEndian.PutUint64(sum[i:], s)

@@ -105,7 +105,8 @@ func (c *conn) store(e *nostr.Event) string {
 // policy returns a rejection message for e, or "" if it is allowed.
 func (c *conn) policy(e *nostr.Event) string {
 	r := c.relay
-	now, limits := time.Now().Unix(), r.opts.Limitation
+	now := time.Now().Unix()
+	limits := r.opts.Limitation
 	exceeds := func(limit *int64, n int) bool { return limit != nil && int64(n) > *limit && !r.hasFault(AnyLength) }
 	_, protected := e.Tags.First("-")
 	vanishedAt, hasVanished := r.vanished[e.PubKey]

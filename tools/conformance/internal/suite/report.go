@@ -43,7 +43,8 @@ func (r Report) Print(w io.Writer) error {
 // byNIP splits the report by NIP.
 func (r Report) byNIP() []Report {
 	var parts []Report
-	for from, i := 0, 1; i <= len(r); i++ {
+	from := 0
+	for i := 1; i <= len(r); i++ {
 		if i == len(r) || r[i].Case.NIP != r[from].Case.NIP {
 			parts = append(parts, r[from:i])
 			from = i

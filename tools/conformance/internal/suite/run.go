@@ -65,7 +65,8 @@ func runCase(ctx context.Context, r *Relay, c Case, o *Options) Result {
 		defer t.close()
 		defer func() {
 			if p := recover(); p != nil {
-				t.result.Outcome, t.result.Expected = Failed, "the case to finish"
+				t.result.Outcome = Failed
+				t.result.Expected = "the case to finish"
 				t.result.Got = fmt.Sprintf("panic: %v\n%s", p, debug.Stack())
 			}
 		}()

@@ -188,7 +188,8 @@ func (u *User) Has(e *nostr.Event) bool {
 
 // Count sends a COUNT (NIP-45) and returns the COUNT or CLOSED response.
 func (u *User) Count(filters ...any) *client.Frame {
-	id, mark := u.conn.NewSub(), u.conn.Mark()
+	id := u.conn.NewSub()
+	mark := u.conn.Mark()
 	ctx, cancel := u.t.WithTimeout()
 	defer cancel()
 	err := u.conn.SendJSON(ctx, append([]any{"COUNT", id}, filters...)...)
@@ -236,7 +237,8 @@ func (t *T) CheckUnordered(desc string, want, got []*nostr.Event) {
 // CheckUnchanged fails the case unless got contains only e, with every field intact.
 func (t *T) CheckUnchanged(e *nostr.Event, got []*nostr.Event) {
 	t.CheckOrdered("the event", []*nostr.Event{e}, got)
-	wantJSON, gotJSON := e.AppendJSON(nil), got[0].AppendJSON(nil)
+	wantJSON := e.AppendJSON(nil)
+	gotJSON := got[0].AppendJSON(nil)
 	t.Check(string(wantJSON) == string(gotJSON), client.Excerpt(wantJSON), "%s", client.Excerpt(gotJSON))
 }
 

@@ -51,7 +51,9 @@ func (t *T) Rand() *rand.Rand {
 
 // Fail records a failure and stops the case. format and args describe the actual behavior.
 func (t *T) Fail(expected, format string, args ...any) {
-	t.result.Outcome, t.result.Expected, t.result.Got = Failed, expected, fmt.Sprintf(format, args...)
+	t.result.Outcome = Failed
+	t.result.Expected = expected
+	t.result.Got = fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
 
@@ -64,7 +66,8 @@ func (t *T) Check(ok bool, expected, format string, args ...any) {
 
 // Skip stops the case because it does not apply to the relay.
 func (t *T) Skip(format string, args ...any) {
-	t.result.Outcome, t.result.SkipReason = Skipped, fmt.Sprintf(format, args...)
+	t.result.Outcome = Skipped
+	t.result.SkipReason = fmt.Sprintf(format, args...)
 	runtime.Goexit()
 }
 

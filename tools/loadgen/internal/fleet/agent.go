@@ -38,7 +38,10 @@ func runAgent(ctx context.Context, u *user, due time.Time) {
 
 // ciphertext returns random data that a relay cannot distinguish from a 256-byte NIP-44 message.
 func ciphertext(random *rand.Rand) string {
-	const version, size = 2, 1 + 32 + 2 + 256 + 32
+	const (
+		version = 2
+		size    = 1 + 32 + 2 + 256 + 32
+	)
 	payload := []byte{version}
 	for len(payload) < size {
 		payload = append(payload, byte(random.Uint32()))

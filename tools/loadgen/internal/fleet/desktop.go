@@ -76,7 +76,8 @@ func newDesktop(ctx context.Context, u *user) *desktop {
 		user: u, reads: newReader(ctx, u), legacy: u.run.Desktop.Mode == scenario.ModeLegacy, started: time.Now(),
 	}
 	size := channelsPerBatch
-	if d.replaysApart = !d.legacy && len(u.channels) > channelsPerBatch; d.replaysApart {
+	d.replaysApart = !d.legacy && len(u.channels) > channelsPerBatch
+	if d.replaysApart {
 		size = maxLiveChannels
 	}
 	d.batches = slices.Collect(slices.Chunk(u.channels, size))
@@ -96,7 +97,8 @@ func newDesktop(ctx context.Context, u *user) *desktop {
 }
 
 func (d *desktop) beginSession(conn *socket, renewed bool) *desktopSession {
-	n, floor := firstChannelSub+len(d.batches), d.started.Add(-startOverlap).Unix()
+	n := firstChannelSub + len(d.batches)
+	floor := d.started.Add(-startOverlap).Unix()
 	s := &desktopSession{
 		desktop: d, socket: conn, cold: d.previous == nil, renewed: renewed && !d.legacy,
 		resumed: make([]bool, n), caughtUp: make([]atomic.Bool, n), replaced: time.Now(),
@@ -245,7 +247,8 @@ func (s *desktopSession) tick(ctx context.Context) {
 		s.probe(ctx)
 	}
 	s.lastFrames = frames
-	if now := time.Now(); overdue(s.replaced) && s.replaceChannels(ctx) {
+	now := time.Now()
+	if overdue(s.replaced) && s.replaceChannels(ctx) {
 		s.replaced = now
 	}
 }

@@ -97,7 +97,9 @@ func (h *human) pickChannel(random *rand.Rand) string {
 // session loads the client's data and waits for a reason to disconnect. If that is a reconnect
 // storm, it returns the time of the storm.
 func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
-	load, renewed, recovered := h.load, h.renewed, h.recovered
+	load := h.load
+	renewed := h.renewed
+	recovered := h.recovered
 	if h.desktop != nil {
 		session := h.desktop.beginSession(s, renewed)
 		defer session.end()
@@ -123,7 +125,8 @@ func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
 	h.renewed = false
 	select {
 	case <-renewal:
-		h.renewed, h.renewAt = true, time.Now().Add(h.run.Desktop.Renewal.Duration())
+		h.renewed = true
+		h.renewAt = time.Now().Add(h.run.Desktop.Renewal.Duration())
 	case storm = <-h.storm:
 	case <-expiry:
 	case <-s.done:
@@ -134,7 +137,8 @@ func (h *human) session(ctx context.Context, s *socket) (storm time.Time) {
 
 // measureRecovery records the time from a storm until a later session has loaded its data.
 func (h *human) measureRecovery(ctx context.Context, storm time.Time) {
-	recovered, stopped := make(chan error, 1), ctx.Done()
+	recovered := make(chan error, 1)
+	stopped := ctx.Done()
 	h.recovered = recovered
 	h.run.spawn(func() {
 		_ = h.complete(ctx, "storm_recovery", storm, recoveryTimeout, func(ctx context.Context) error {
@@ -193,7 +197,8 @@ func (u *user) peers(n int) (keys []string) {
 		roster := u.run.rosters[u.Community][channel]
 		for i := 0; i < len(roster) && len(keys) < n; i++ {
 			if m := roster[(u.Index+i)%len(roster)]; m.Role == scenario.Human && !seen[m.Index] {
-				seen[m.Index], keys = true, append(keys, u.run.pubKey(m.Index))
+				seen[m.Index] = true
+				keys = append(keys, u.run.pubKey(m.Index))
 			}
 		}
 	}

@@ -78,7 +78,8 @@ func (l *ledger) publish(event *nostr.Event, send func() error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if m.confirmed.IsZero() {
-		if m.confirmed = time.Now(); err != nil {
+		m.confirmed = time.Now()
+		if err != nil {
 			delete(l.messages, event.ID)
 		}
 	}

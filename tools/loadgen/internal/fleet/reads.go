@@ -75,7 +75,8 @@ func (r *reader) enqueue(name string, read func(due time.Time) error) {
 	if r.statuses[name].done != nil {
 		return
 	}
-	due, done := time.Now(), make(chan struct{})
+	due := time.Now()
+	done := make(chan struct{})
 	r.statuses[name] = readStatus{requested: due, done: done}
 	r.user.run.spawn(func() {
 		defer close(done)
@@ -188,7 +189,9 @@ func (r *reader) paginate(
 		if err != nil || c == nil {
 			return err
 		}
-		f["until"], f["before_id"], due = c.CreatedAt, c.ID, time.Now()
+		f["until"] = c.CreatedAt
+		f["before_id"] = c.ID
+		due = time.Now()
 	}
 	return nil
 }

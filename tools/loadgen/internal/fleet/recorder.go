@@ -144,7 +144,8 @@ func isThrottled(err error) bool {
 func isOverload(err error) bool {
 	var status int
 	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
-		if status = rejected.StatusCode; status == 0 {
+		status = rejected.StatusCode
+		if status == 0 {
 			return overloadMessage.MatchString(rejected.Message)
 		}
 	} else if response, ok := errors.AsType[*client.StatusError](err); ok {
@@ -173,8 +174,10 @@ func (r *recorder) takeSample() report.Ops {
 // takeStep returns the results and error messages since its previous call.
 func (r *recorder) takeStep() (report.Ops, map[string]int64) {
 	r.mu.Lock()
-	step, failures := r.step, r.failures
-	r.step, r.failures = tallies{}, map[string]int64{}
+	step := r.step
+	failures := r.failures
+	r.step = tallies{}
+	r.failures = map[string]int64{}
 	r.addPendingTo(step)
 	r.mu.Unlock()
 	return step.summarize(), failures

@@ -85,7 +85,8 @@ func Run(ctx context.Context, s *scenario.Scenario, opts Options) *report.Report
 	})
 	for i := range s.Ramp {
 		step := r.step(ctx, i, func(m scenario.Member, due time.Time) { r.start(running, m, due) })
-		if result.Steps = append(result.Steps, step); step.AbortReason != "" {
+		result.Steps = append(result.Steps, step)
+		if step.AbortReason != "" {
 			break
 		}
 	}
@@ -124,8 +125,10 @@ func (r *run) warnings(steps []report.Step) (warnings []string) {
 
 // step ramps up and holds. The schedule covers all shards, so that their steps are equally long.
 func (r *run) step(ctx context.Context, index int, start func(scenario.Member, time.Time)) report.Step {
-	plan, members := r.Ramp[index], r.Added(index)
-	step, due := report.Step{Users: plan.Users, Start: r.elapsed()}, time.Now()
+	plan := r.Ramp[index]
+	members := r.Added(index)
+	step := report.Step{Users: plan.Users, Start: r.elapsed()}
+	due := time.Now()
 	for _, m := range members {
 		if r.opts.Shard.Runs(m) && r.sleepUntil(ctx, due) {
 			start(m, due)
@@ -137,7 +140,8 @@ func (r *run) step(ctx context.Context, index int, start func(scenario.Member, t
 			offer(h.storm, due)
 		}
 	}
-	step.HoldStart, step.Clients = r.elapsed(), int(r.clients.Load())
+	step.HoldStart = r.elapsed()
+	step.Clients = int(r.clients.Load())
 	if !r.sleepUntil(ctx, due.Add(plan.Hold.Duration())) {
 		step.AbortReason = "interrupted"
 	}
@@ -177,7 +181,8 @@ func (r *run) shutdown(ctx context.Context, kill context.CancelCauseFunc) report
 
 // finish fills in a step's results and applies the abort rules.
 func (r *run) finish(step report.Step) report.Step {
-	step.End, step.Deliveries = r.elapsed(), r.ledger.take()
+	step.End = r.elapsed()
+	step.Deliveries = r.ledger.take()
 	step.Ops, step.Failures = r.recorder.takeStep()
 	if crash := r.crash.Swap(nil); crash != nil {
 		step.AbortReason = *crash
@@ -216,7 +221,8 @@ func exceeded(step report.Step, limits scenario.Abort) string {
 func neverSucceeded(total report.Step) string {
 	const minAttempts = 20
 	for _, name := range total.Ops.Names() {
-		op, incomplete := total.Ops[name], total.Failures[name+": "+errIncomplete.Error()]
+		op := total.Ops[name]
+		incomplete := total.Failures[name+": "+errIncomplete.Error()]
 		if op.Count >= minAttempts && op.Errors-incomplete == op.Count {
 			return fmt.Sprintf("%s failed all %d times", name, op.Count)
 		}

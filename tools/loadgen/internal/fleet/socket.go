@@ -54,7 +54,8 @@ type subscription struct {
 // close ends the connection. Requests in flight fail with the first cause.
 func (s *socket) close(cause error) (first bool) {
 	s.mu.Lock()
-	if first = s.err == nil; first {
+	first = s.err == nil
+	if first {
 		s.err = cause
 	}
 	s.mu.Unlock()
@@ -86,7 +87,8 @@ func (s *socket) read(ctx context.Context) {
 func (s *socket) dispatch(frame wire.RelayFrame) {
 	s.frames.Add(1)
 	s.mu.Lock()
-	sub, ack := s.subs[frame.SubID], s.acks[frame.EventID]
+	sub := s.subs[frame.SubID]
+	ack := s.acks[frame.EventID]
 	if s.wakeup != nil {
 		close(s.wakeup)
 		s.wakeup = nil
@@ -182,7 +184,8 @@ func (s *socket) publish(ctx context.Context, event *nostr.Event) error {
 func (s *socket) subscribe(ctx context.Context, sub *subscription) error {
 	s.mu.Lock()
 	s.lastID++
-	sub.id, sub.result = strconv.Itoa(s.lastID), make(chan error, 1)
+	sub.id = strconv.Itoa(s.lastID)
+	sub.result = make(chan error, 1)
 	s.subs[sub.id] = sub
 	s.mu.Unlock()
 	if sub.oneShot {

@@ -73,7 +73,8 @@ func newUser(r *run, m scenario.Member) *user {
 		u.channels = append(u.channels, r.ChannelID(m.Community, channel))
 	}
 	if m.Community == 0 && r.NoisyTenant.Multiplier > 1 {
-		u.opPrefix, u.speed = noisyPrefix, r.NoisyTenant.Multiplier
+		u.opPrefix = noisyPrefix
+		u.speed = r.NoisyTenant.Multiplier
 	}
 	return u
 }
@@ -106,14 +107,16 @@ func (u *user) poisson(ctx context.Context, name string, perHour float64, fn fun
 	if perHour == 0 {
 		return
 	}
-	random, next := u.Rand(name), time.Now()
+	random := u.Rand(name)
+	next := time.Now()
 	u.run.spawn(func() {
 		for {
 			next = next.Add(exponential(random, scenario.Seconds(3600/perHour/u.speed)))
 			if !u.run.sleepUntil(ctx, next) {
 				return
 			}
-			due, choices := next, rand.New(rand.NewPCG(random.Uint64(), random.Uint64())) //nolint:gosec // reproducible
+			due := next
+			choices := rand.New(rand.NewPCG(random.Uint64(), random.Uint64())) //nolint:gosec // reproducible
 			u.run.spawn(func() { _ = fn(due, choices) })
 		}
 	})
@@ -177,7 +180,8 @@ func (u *user) connect(ctx context.Context, due time.Time) (*socket, error) {
 func (u *user) setSocket(s *socket) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.socket = s; s == nil {
+	u.socket = s
+	if s == nil {
 		u.connected = make(chan struct{})
 	} else {
 		close(u.connected)
@@ -201,7 +205,8 @@ func (u *user) publish(ctx context.Context, op string, due time.Time, event *nos
 func (u *user) acquireSocket(ctx context.Context, stopped <-chan struct{}) (*socket, error) {
 	for {
 		u.mu.Lock()
-		s, connected := u.socket, u.connected
+		s := u.socket
+		connected := u.connected
 		if s != nil {
 			s.inFlight.Add(1)
 			u.mu.Unlock()
@@ -231,7 +236,8 @@ func (u *user) post(ctx context.Context, op string, due time.Time, event *nostr.
 // send signs event and calls transmit. A chat message gets timed content and is tracked.
 func (u *user) send(event *nostr.Event, due time.Time, transmit func() error) error {
 	event.CreatedAt = time.Now().Unix()
-	timed, stamp := event.Kind == nostr.KindChat, strconv.FormatInt(due.UnixNano(), 10)
+	timed := event.Kind == nostr.KindChat
+	stamp := strconv.FormatInt(due.UnixNano(), 10)
 	if timed {
 		event.Content = u.run.Text(timedPrefix + stamp)
 	} else {

@@ -55,8 +55,10 @@ type line struct {
 
 // plots returns the overview plots, followed by a latency plot for each operation.
 func (r *Report) plots() (plots []plot) {
-	charts, latencies := map[string]chart{}, map[string]chart{}
-	names, start := r.Total().Ops.Names(), 0.0
+	charts := map[string]chart{}
+	latencies := map[string]chart{}
+	names := r.Total().Ops.Names()
+	start := 0.0
 	for _, s := range r.Timeline {
 		add := func(group map[string]chart, title, series string, y float64) {
 			if group[title] == nil {

@@ -60,7 +60,8 @@ func Merge(reports []*Report) (*Report, error) {
 
 func (s *Step) add(other Step) {
 	if s.Ops == nil {
-		s.Ops, s.Failures = Ops{}, map[string]int64{}
+		s.Ops = Ops{}
+		s.Failures = map[string]int64{}
 	}
 	s.Ops.add(other.Ops)
 	for message, n := range other.Failures {

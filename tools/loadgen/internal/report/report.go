@@ -135,7 +135,11 @@ func NewHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, time.Ho
 // SetLatencies stores h and its percentiles.
 func (o *Op) SetLatencies(h *hdrhistogram.Histogram) {
 	ms := func(percentile float64) float64 { return float64(h.ValueAtPercentile(percentile)) / 1000 }
-	o.P50, o.P99, o.P999, o.Max, o.Histogram = ms(50), ms(99), ms(99.9), ms(100), compact(h)
+	o.P50 = ms(50)
+	o.P99 = ms(99)
+	o.P999 = ms(99.9)
+	o.Max = ms(100)
+	o.Histogram = compact(h)
 }
 
 // Names returns the operation names in order.

@@ -73,7 +73,8 @@ func (o Ops) WriteTable(w io.Writer, seconds float64) {
 
 // holdUsage returns each process's samples that lie within a step's hold.
 func (r *Report) holdUsage(s Step) map[string][]Usage {
-	samples, start := map[string][]Usage{}, 0.0
+	samples := map[string][]Usage{}
+	start := 0.0
 	for _, sample := range r.Timeline {
 		if start >= s.HoldStart && sample.End <= s.End {
 			for name, u := range sample.Usage {
@@ -101,8 +102,10 @@ func (r *Report) usageTable(s Step) table {
 	t := table{{"PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "OUTBOX ROWS"}}
 	usage := r.holdUsage(s)
 	for _, name := range slices.Sorted(maps.Keys(usage)) {
-		all, n := usage[name], len(usage[name])
-		middle, last := mean(all[n/3:max(1, 2*n/3)]), mean(all[2*n/3:])
+		all := usage[name]
+		n := len(usage[name])
+		middle := mean(all[n/3 : max(1, 2*n/3)])
+		last := mean(all[2*n/3:])
 		t.addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
 			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.OutboxRows, last.OutboxRows)
 	}
@@ -144,25 +147,30 @@ func Compare(w io.Writer, before, after *Report) {
 		fmt.Fprintln(w, "warning:", warning)
 	}
 	for i := range min(len(before.Steps), len(after.Steps)) {
-		a, b := before.Steps[i], after.Steps[i]
+		a := before.Steps[i]
+		b := after.Steps[i]
 		fmt.Fprintf(w, "step %d: %d -> %d clients\n", i+1, a.Clients, b.Clients)
 		ops := table{{"OPERATION", "PER SEC", "P50 MS", "P99 MS", "ERRORS", "THROTTLED"}}
 		for _, name := range allKeys(a.Ops, b.Ops) {
-			x, y := a.Ops[name], b.Ops[name]
+			x := a.Ops[name]
+			y := b.Ops[name]
 			ops.addf("%s\t%s\t%s\t%s\t%d -> %d\t%d -> %d",
 				name, change(rate(x.Count, a.End-a.Start), rate(y.Count, b.End-b.Start)),
 				change(x.P50, y.P50), change(x.P99, y.P99), x.Errors, y.Errors, x.Throttled, y.Throttled)
 		}
 		ops.write(w)
 		processes := table{{"PROCESS", "CPU MILLICORES", "MEMORY MIB"}}
-		usageA, usageB := before.holdUsage(a), after.holdUsage(b)
+		usageA := before.holdUsage(a)
+		usageB := after.holdUsage(b)
 		for _, name := range allKeys(usageA, usageB) {
-			x, y := mean(usageA[name]), mean(usageB[name])
+			x := mean(usageA[name])
+			y := mean(usageB[name])
 			processes.addf("%s\t%s\t%s", name, change(1000*x.Cores, 1000*y.Cores), change(x.MemoryMiB, y.MemoryMiB))
 		}
 		processes.write(w)
 	}
-	a, b := before.Total(), after.Total()
+	a := before.Total()
+	b := after.Total()
 	fmt.Fprintf(w, "lost: %d -> %d, duplicated: %d -> %d\n", a.Lost, b.Lost, a.Duplicated, b.Duplicated)
 }
 

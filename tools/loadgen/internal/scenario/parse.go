@@ -21,7 +21,8 @@ var runIDPattern = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,39}$`)
 // Parse decodes and validates a TOML scenario. Each override is a TOML assignment, such as
 // "population.humans=5". Errors start with name and the line number.
 func Parse(name, text string, overrides ...string) (*Scenario, error) {
-	s, p := defaults(), parser{name: name, positions: map[string]string{}}
+	s := defaults()
+	p := parser{name: name, positions: map[string]string{}}
 	p.decode(s, text, func(line int) string { return fmt.Sprintf("%s:%d", name, line) })
 	for _, override := range overrides {
 		p.decode(s, override, func(int) string { return "--set " + override })
@@ -62,12 +63,15 @@ func (p *parser) decode(s *Scenario, text string, position func(line int) string
 
 	// The decoder does not expose the positions of valid keys.
 	var doc unstable.Parser
-	table, elements := "", map[string]int{}
+	table := ""
+	elements := map[string]int{}
 	for doc.Reset([]byte(text)); doc.NextExpression(); {
 		var parts []string
-		expr, line := doc.Expression(), 0
+		expr := doc.Expression()
+		line := 0
 		for it := expr.Key(); it.Next(); {
-			parts, line = append(parts, string(it.Node().Data)), doc.Shape(it.Node().Raw).Start.Line
+			parts = append(parts, string(it.Node().Data))
+			line = doc.Shape(it.Node().Raw).Start.Line
 		}
 		key := strings.Join(parts, ".")
 		switch expr.Kind {
@@ -148,7 +152,8 @@ func (p *parser) checkTarget(s *Scenario) {
 
 func (p *parser) checkSchedule(s *Scenario) {
 	const tooMany = "exceeds the %d channels per community that are not wide"
-	pop, regular := s.Population, max(0, s.Shape.Channels-s.Shape.WideChannels)
+	pop := s.Population
+	regular := max(0, s.Shape.Channels-s.Shape.WideChannels)
 	p.require(pop.Channels <= regular, "population.channels_per_member", tooMany, regular)
 	total := 0.0
 	for i, tier := range pop.Tiers {

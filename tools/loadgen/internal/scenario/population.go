@@ -82,7 +82,8 @@ func (s *Scenario) member(role Role, index int) Member {
 		return m
 	}
 	m.Community = index % s.Shape.Communities
-	count, wide := s.Population.Channels, s.Shape.WideChannels
+	count := s.Population.Channels
+	wide := s.Shape.WideChannels
 	if role == Human {
 		random := m.Rand("membership")
 		m.Desktop = random.Float64() < s.Desktop.Fraction
@@ -91,7 +92,8 @@ func (s *Scenario) member(role Role, index int) Member {
 		}
 		draw := random.Float64()
 		for _, tier := range s.Population.Tiers {
-			if draw -= tier.Fraction; draw < 0 {
+			draw -= tier.Fraction
+			if draw < 0 {
 				count = tier.Channels
 				break
 			}

@@ -55,7 +55,8 @@ func (s *Scenario) config(base, host string, key *nostr.SecretKey) client.Config
 	// Addr is always set, so that traffic never goes through a proxy from the environment.
 	cfg := client.Config{URL: u.String(), Addr: dialAddr(u), Key: key}
 	if s.Target.HostTemplate != "" && s.Target.ConnectAddr != "" {
-		cfg.Addr, cfg.Plaintext = s.Target.ConnectAddr, true
+		cfg.Addr = s.Target.ConnectAddr
+		cfg.Plaintext = true
 	}
 	if dial := s.Target.Dial; dial != nil {
 		cfg.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -66,7 +67,8 @@ func (s *Scenario) config(base, host string, key *nostr.SecretKey) client.Config
 }
 
 func dialAddr(u *url.URL) string {
-	host, port := u.Hostname(), "80"
+	host := u.Hostname()
+	port := "80"
 	if strings.HasSuffix(host, ".localhost") { // not every resolver implements RFC 6761
 		host = "localhost"
 	}

@@ -113,7 +113,8 @@ func (s *Sampler) Sample(ctx context.Context) (map[string]report.Usage, error) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
 	names := slices.Sorted(maps.Keys(s.Sources))
-	readings, errs := make([]reading, len(names)), make([]error, len(names))
+	readings := make([]reading, len(names))
+	errs := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
@@ -123,7 +124,8 @@ func (s *Sampler) Sample(ctx context.Context) (map[string]report.Usage, error) {
 		})
 	}
 	wg.Wait()
-	current, sample := map[string]reading{}, map[string]report.Usage{}
+	current := map[string]reading{}
+	sample := map[string]report.Usage{}
 	for i, name := range names {
 		if errs[i] != nil {
 			errs[i] = fmt.Errorf("sample %s: %w", name, errs[i])

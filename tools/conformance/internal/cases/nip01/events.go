@@ -56,7 +56,8 @@ var eventCases = []suite.Case{
 		ID: "events/duplicate-live", Required: true,
 		Title: "a duplicate event is not delivered again",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			e := alice.Note("once")
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			alice.MustPublish(e)
@@ -80,8 +81,10 @@ var eventCases = []suite.Case{
 		ID: "events/other-signature", Required: true,
 		Title: "an event signed by another key is rejected and not stored",
 		Run: func(t *suite.T) {
-			alice, mallory := t.User(), t.User()
-			e, other := alice.Note("mine"), mallory.Note("mine")
+			alice := t.User()
+			mallory := t.User()
+			e := alice.Note("mine")
+			other := mallory.Note("mine")
 			other.PubKey = alice.Pub
 			other.ID = other.ComputeID()
 			alice.ExpectRejected(other)
@@ -104,9 +107,11 @@ var eventCases = []suite.Case{
 		ID: "events/bad-id-live", Required: true,
 		Title: "a rejected event is not delivered",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
-			e, good := alice.Note("forged"), alice.Note("good")
+			e := alice.Note("forged")
+			good := alice.Note("good")
 			e.Sig[40] ^= 1
 			alice.ExpectRejected(e)
 			alice.MustPublish(good)
@@ -186,7 +191,8 @@ var eventCases = []suite.Case{
 		ID:    "public/ephemeral",
 		Title: "an unknown key may publish ephemeral events",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			e := alice.Event(t.Now(), suite.KindEphemeral, "ephemeral")
 			alice.PublishOrSkip(e)
@@ -197,7 +203,8 @@ var eventCases = []suite.Case{
 		ID: "ephemeral/live", Required: true,
 		Title: "an ephemeral event is delivered live",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(model.Filter{Kinds: []nostr.Kind{suite.KindEphemeral}, Authors: []string{alice.Hex}})
 			e := alice.Event(t.Now(), suite.KindEphemeral, "now")
 			alice.MustPublish(e)

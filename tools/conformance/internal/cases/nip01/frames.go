@@ -110,7 +110,8 @@ func frameCases() []suite.Case {
 // checkSurvives sends the frame and checks that the relay still serves other clients. The sender
 // must be served too, after reconnecting if necessary.
 func checkSurvives(t *suite.T, tc *invalidFrame) {
-	mallory, bob := t.User(), t.User()
+	mallory := t.User()
+	bob := t.User()
 	sub := bob.Subscribe(suite.ByAuthor(bob))
 	frame := []byte(tc.frame(t))
 	ctx, cancel := t.WithTimeout()
@@ -135,7 +136,8 @@ func checkSurvives(t *suite.T, tc *invalidFrame) {
 func disconnected(t *suite.T, u *suite.User) bool {
 	ctx, cancel := t.WithTimeout()
 	defer cancel()
-	mark, id := u.Conn().Mark(), u.Conn().NewSub()
+	mark := u.Conn().Mark()
+	id := u.Conn().NewSub()
 	if err := u.Conn().SendJSON(ctx, "REQ", id, suite.ByAuthor(u)); err != nil {
 		return true
 	}

@@ -17,7 +17,8 @@ func fieldsOf(t *suite.T, e *nostr.Event) fields {
 	var f fields
 	err := json.Unmarshal(e.AppendJSON(nil), &f)
 	t.Check(err == nil, "an event as a JSON object", "%v", err)
-	f["created_at"], f["kind"] = e.CreatedAt, e.Kind // avoid float64 rounding
+	f["created_at"] = e.CreatedAt
+	f["kind"] = e.Kind // avoid float64 rounding
 	return f
 }
 

@@ -63,10 +63,12 @@ var orderCases = []suite.Case{
 		ID: "order/limit-by-tag", Required: true,
 		Title: "limit returns the newest events for a tag filter",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			topic := nostr.Tag{"t", "topic-" + alice.Hex}
 			at := t.Timestamps(10)
-			byAlice, byBob := alice.Notes(at, topic), bob.Notes(at, topic)
+			byAlice := alice.Notes(at, topic)
+			byBob := bob.Notes(at, topic)
 			alice.MustPublish(byAlice...)
 			bob.MustPublish(byBob...)
 			f := suite.ByTag("t", topic.Value())
@@ -78,12 +80,16 @@ var orderCases = []suite.Case{
 		ID:    "order/limit-per-filter",
 		Title: "limit applies to each filter separately",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
-			byAlice, byBob := alice.Notes(t.Timestamps(6)), bob.Notes(t.Timestamps(6))
+			alice := t.User()
+			bob := t.User()
+			byAlice := alice.Notes(t.Timestamps(6))
+			byBob := bob.Notes(t.Timestamps(6))
 			alice.MustPublish(byAlice...)
 			bob.MustPublish(byBob...)
-			two, three := suite.ByAuthor(alice), suite.ByAuthor(bob)
-			two.Limit, three.Limit = new(2), new(3)
+			two := suite.ByAuthor(alice)
+			three := suite.ByAuthor(bob)
+			two.Limit = new(2)
+			three.Limit = new(3)
 			want := slices.Concat(suite.NewestFirst(byAlice...)[:2], suite.NewestFirst(byBob...)[:3])
 			t.CheckUnordered("the newest of each filter", want, alice.Query(two, three))
 		},
@@ -93,7 +99,8 @@ var orderCases = []suite.Case{
 		Title: "limit 0 returns only live events",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			before, after := alice.Note("before"), alice.Note("after")
+			before := alice.Note("before")
+			after := alice.Note("after")
 			control := alice.Subscribe(suite.ByAuthor(alice))
 			alice.MustPublish(before)
 			control.Expect(before)
@@ -137,9 +144,11 @@ var orderCases = []suite.Case{
 			list := alice.Notes(t.Timestamps(5))
 			alice.MustPublish(list...)
 			f := suite.ByAuthor(alice)
-			f.Since, f.Until = new(list[1].CreatedAt), new(list[3].CreatedAt)
+			f.Since = new(list[1].CreatedAt)
+			f.Until = new(list[3].CreatedAt)
 			t.CheckOrdered("the events in the range", suite.NewestFirst(list[1:4]...), alice.Query(f))
-			f.Since, f.Until = new(list[2].CreatedAt), new(list[2].CreatedAt)
+			f.Since = new(list[2].CreatedAt)
+			f.Until = new(list[2].CreatedAt)
 			t.CheckOrdered("the event at that timestamp", list[2:3], alice.Query(f))
 		},
 	},
@@ -151,7 +160,8 @@ var orderCases = []suite.Case{
 			list := alice.Notes(t.Timestamps(3))
 			alice.MustPublish(list...)
 			f := suite.ByAuthor(alice)
-			f.Since, f.Until = new(list[2].CreatedAt), new(list[0].CreatedAt)
+			f.Since = new(list[2].CreatedAt)
+			f.Until = new(list[0].CreatedAt)
 			sub, end := alice.Request(f)
 			checkClosedOrEmpty(t, sub, end)
 		},

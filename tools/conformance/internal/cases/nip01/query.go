@@ -17,7 +17,8 @@ type corpus struct {
 
 func newCorpus(t *suite.T) *corpus {
 	c := &corpus{alice: t.User(), bob: t.User()}
-	c.a, c.b = "a-"+c.alice.Hex, "b-"+c.alice.Hex
+	c.a = "a-" + c.alice.Hex
+	c.b = "b-" + c.alice.Hex
 	at := t.Timestamps(5)
 	c.note = c.alice.Event(at[0], nostr.KindText, "no tags")
 	c.noteAB = c.alice.Event(at[1], nostr.KindText, "a and b", nostr.Tag{"t", c.a}, nostr.Tag{"t", c.b},

@@ -37,7 +37,8 @@ func raceCases() []suite.Case {
 
 // raceVersions publishes many versions of one address concurrently.
 func raceVersions(t *suite.T, v *replaceableKind, tie bool) {
-	alice, reader := t.User(), t.User()
+	alice := t.User()
+	reader := t.User()
 	at := t.Timestamps(writers)
 	all := make([]*nostr.Event, writers)
 	for i := range all {
@@ -68,7 +69,8 @@ func raceVersions(t *suite.T, v *replaceableKind, tie bool) {
 
 // raceDuplicates publishes the same event on many connections concurrently.
 func raceDuplicates(t *suite.T) {
-	alice, reader := t.User(), t.User()
+	alice := t.User()
+	reader := t.User()
 	e := alice.Note("the same")
 	all := make([]*nostr.Event, writers)
 	for i := range all {

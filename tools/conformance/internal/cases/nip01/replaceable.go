@@ -79,7 +79,8 @@ func replaceableCases() []suite.Case {
 		add("older-removed", "a replaced version is not returned by ID", false, func(t *suite.T) {
 			alice := t.User()
 			at := t.Timestamps(2)
-			older, newer := v.version(alice, at[0]), v.version(alice, at[1])
+			older := v.version(alice, at[0])
+			newer := v.version(alice, at[1])
 			alice.MustPublish(older, newer)
 			t.Check(!alice.Has(older), "no events", "the older version")
 		})
@@ -87,23 +88,27 @@ func replaceableCases() []suite.Case {
 			for range 3 { // repeat, because a single round can pass by chance
 				alice := t.User()
 				now := t.Now()
-				a, b := v.version(alice, now, nostr.Tag{"x", "a"}), v.version(alice, now, nostr.Tag{"x", "b"})
+				a := v.version(alice, now, nostr.Tag{"x", "a"})
+				b := v.version(alice, now, nostr.Tag{"x", "b"})
 				alice.Publish(a)
 				alice.Publish(b)
 				t.CheckOrdered("the lower id", suite.NewestFirst(a, b)[:1], alice.Query(v.filter(alice)))
 			}
 		})
 		add("by-author", "events by different authors do not replace each other", true, func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
-			byAlice, byBob := v.version(alice, at[0]), v.version(bob, at[1])
+			byAlice := v.version(alice, at[0])
+			byBob := v.version(bob, at[1])
 			alice.MustPublish(byAlice)
 			bob.MustPublish(byBob)
 			t.CheckOrdered("alice's", []*nostr.Event{byAlice}, bob.Query(v.filter(alice)))
 			t.CheckOrdered("bob's", []*nostr.Event{byBob}, bob.Query(v.filter(bob)))
 		})
 		add("live", "a newer event is delivered live", true, func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(v.filter(alice))
 			for _, createdAt := range t.Timestamps(3) {
 				e := v.version(alice, createdAt)
@@ -112,7 +117,8 @@ func replaceableCases() []suite.Case {
 			}
 		})
 		add("older-not-live", "an older event is not delivered", false, func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			at := t.Timestamps(2)
 			alice.MustPublish(v.version(alice, at[1]))
 			sub := bob.Subscribe(v.filter(alice))
@@ -130,7 +136,8 @@ var addressCases = []suite.Case{
 		Run: func(t *suite.T) {
 			alice := t.User()
 			at := t.Timestamps(2)
-			a, b := alice.Event(at[0], 10_002, ""), alice.Event(at[1], 10_003, "")
+			a := alice.Event(at[0], 10_002, "")
+			b := alice.Event(at[1], 10_003, "")
 			alice.MustPublish(a, b)
 			t.CheckUnordered("both", []*nostr.Event{a, b}, alice.Query(suite.ByAuthor(alice)))
 		},

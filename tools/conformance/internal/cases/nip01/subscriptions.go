@@ -28,7 +28,8 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/live", Required: true,
 		Title: "a subscription receives events published on other connections after EOSE",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			for _, e := range alice.Notes(t.Timestamps(5)) {
 				alice.MustPublish(e)
@@ -54,9 +55,11 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/only-matching", Required: true,
 		Title: "a subscription receives only matching events",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			f := suite.ByTag("t", "wanted")
-			f.Authors, f.Kinds = []string{alice.Hex}, []nostr.Kind{nostr.KindText}
+			f.Authors = []string{alice.Hex}
+			f.Kinds = []nostr.Kind{nostr.KindText}
 			sub := bob.Subscribe(f)
 			wanted := alice.Note("wanted", nostr.Tag{"t", "other"}, nostr.Tag{"t", "wanted"})
 			alice.MustPublish(alice.Note("no tag"), alice.Event(t.Now(), nostr.KindReaction, "+", nostr.Tag{"t", "wanted"}),
@@ -87,7 +90,8 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/several", Required: true,
 		Title: "every subscription that matches gets the event",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			subs := []*suite.Sub{
 				bob.Subscribe(suite.ByAuthor(alice)),
 				bob.Subscribe(model.Filter{Kinds: []nostr.Kind{nostr.KindText}, Authors: []string{alice.Hex}}),
@@ -105,7 +109,8 @@ var subscriptionCases = []suite.Case{
 		Title: "a subscription by ID stays open while some events are missing",
 		Run: func(t *suite.T) {
 			alice := t.User()
-			stored, later := alice.Note("here"), alice.Note("later")
+			stored := alice.Note("here")
+			later := alice.Note("later")
 			alice.MustPublish(stored)
 			sub := alice.Subscribe(suite.ByID(stored, later))
 			t.CheckOrdered("the one that is stored", []*nostr.Event{stored}, sub.Stored)
@@ -145,7 +150,8 @@ var subscriptionCases = []suite.Case{
 			alice := t.User()
 			at := t.Timestamps(3)
 			f := suite.ByAuthor(alice)
-			f.Since, f.Until = new(at[1]), new(at[1])
+			f.Since = new(at[1])
+			f.Until = new(at[1])
 			sub := alice.Subscribe(f)
 			list := alice.Notes(at)
 			alice.MustPublish(list...)
@@ -157,8 +163,10 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/close", Required: true,
 		Title: "CLOSE ends a subscription",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
-			closed, control := bob.Subscribe(suite.ByAuthor(alice)), bob.Subscribe(suite.ByAuthor(alice))
+			alice := t.User()
+			bob := t.User()
+			closed := bob.Subscribe(suite.ByAuthor(alice))
+			control := bob.Subscribe(suite.ByAuthor(alice))
 			closed.Close()
 			// A response to a later REQ confirms that the CLOSE was processed.
 			bob.Query(suite.ByAuthor(bob))
@@ -184,7 +192,9 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/replace", Required: true,
 		Title: "a REQ that reuses an ID replaces the subscription",
 		Run: func(t *suite.T) {
-			alice, bob, carol := t.User(), t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
+			carol := t.User()
 			stored := bob.Note("stored")
 			bob.MustPublish(stored)
 			first := carol.SubscribeAs("same", suite.ByAuthor(alice))
@@ -192,7 +202,8 @@ var subscriptionCases = []suite.Case{
 			second := carol.SubscribeAs("same", suite.ByAuthor(bob))
 			t.CheckOrdered("stored events of the new filter", []*nostr.Event{stored}, second.Stored)
 			control := carol.Subscribe(suite.ByAuthor(alice))
-			old, fresh := alice.Note("the old filter"), bob.Note("the new filter")
+			old := alice.Note("the old filter")
+			fresh := bob.Note("the new filter")
 			alice.MustPublish(old)
 			control.Expect(old)
 			bob.MustPublish(fresh)
@@ -204,8 +215,11 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/ids-per-connection", Required: true,
 		Title: "subscription IDs are scoped to their connection",
 		Run: func(t *suite.T) {
-			alice, bob, carol := t.User(), t.User(), t.User()
-			first, second := bob.SubscribeAs("same", suite.ByAuthor(alice)), carol.SubscribeAs("same", suite.ByAuthor(alice))
+			alice := t.User()
+			bob := t.User()
+			carol := t.User()
+			first := bob.SubscribeAs("same", suite.ByAuthor(alice))
+			second := carol.SubscribeAs("same", suite.ByAuthor(alice))
 			first.Close()
 			bob.Query(suite.ByAuthor(bob))
 			e := alice.Note("one of them is open")
@@ -245,7 +259,8 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/many", Required: true,
 		Title: "a connection can have 20 open subscriptions",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			var subs []*suite.Sub
 			for range 20 {
 				subs = append(subs, bob.Subscribe(suite.ByAuthor(alice)))
@@ -281,7 +296,8 @@ var subscriptionCases = []suite.Case{
 		ID: "subscription/idle", Required: true,
 		Title: "an idle subscription stays open",
 		Run: func(t *suite.T) {
-			alice, bob := t.User(), t.User()
+			alice := t.User()
+			bob := t.User()
 			sub := bob.Subscribe(suite.ByAuthor(alice))
 			t.Sleep(t.Options().IdlePeriod)
 			e := alice.NewConn().Note("after a while")
@@ -335,7 +351,8 @@ var subscriptionCases = []suite.Case{
 // publishToOverlappingFilters publishes one event that matches one filter of a subscription and
 // another that matches both. It returns the published and the delivered events.
 func publishToOverlappingFilters(t *suite.T) (want, got []*nostr.Event) {
-	alice, bob := t.User(), t.User()
+	alice := t.User()
+	bob := t.User()
 	sub := bob.Subscribe(model.Filter{Kinds: []nostr.Kind{nostr.KindReaction}, Authors: []string{alice.Hex}},
 		suite.ByAuthor(alice))
 	want = []*nostr.Event{alice.Note("one filter"), alice.Event(t.Now(), nostr.KindReaction, "both")}
@@ -346,7 +363,8 @@ func publishToOverlappingFilters(t *suite.T) (want, got []*nostr.Event) {
 // subscribeWhilePublishing opens subscriptions during a stream of publishes. It returns the
 // published events and the events that each subscription received.
 func subscribeWhilePublishing(t *suite.T) (want []*nostr.Event, got [][]*nostr.Event) {
-	alice, bob := t.User(), t.User()
+	alice := t.User()
+	bob := t.User()
 	want = alice.Notes(t.Timestamps(60))
 	published := make(chan error, 1)
 	go func() {

@@ -58,7 +58,8 @@ func timestampCases() []suite.Case {
 				t.Check(allowed, "a rejection, because NIP-11 states limits for created_at", "OK true")
 				t.CheckUnchanged(e, alice.Query(suite.ByID(e)))
 				f := suite.ByAuthor(alice)
-				f.Since, f.Until = new(at), new(at)
+				f.Since = new(at)
+				f.Until = new(at)
 				t.CheckOrdered("the event, with since and until equal to its timestamp", []*nostr.Event{e}, alice.Query(f))
 			},
 		})
@@ -68,7 +69,9 @@ func timestampCases() []suite.Case {
 
 // withinWindow reports whether the advertised created_at limits allow the timestamp.
 func withinWindow(t *suite.T, at int64) bool {
-	limits, now := t.Relay().Limits(), t.Now()
-	lower, upper := limits.CreatedAtLowerLimit, limits.CreatedAtUpperLimit
+	limits := t.Relay().Limits()
+	now := t.Now()
+	lower := limits.CreatedAtLowerLimit
+	upper := limits.CreatedAtUpperLimit
 	return (lower == nil || at >= now-*lower) && (upper == nil || at <= now+*upper)
 }
