@@ -24,9 +24,8 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -36,6 +35,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
@@ -93,10 +93,10 @@ type Service struct {
 	members     *membership.Store
 	moderation  *moderation.Store
 	tokens      *tokens.Server
-	directory   *directory.Store
+	communities *communities.Store
 	relayKeys   *relaykey.Store
 	repos       *repos.Store
-	expiry      *expiry.Server
+	retention   *retention.Server
 	verifier    *verify.Pool
 	commits     *commit.Queue
 	ephemerals  *commit.Queue
@@ -167,11 +167,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
-		ingestv1.RegisterDirectoryServiceServer(r, &directory.Server{
-			Store: s.directory, Announce: s.announce, WakePurge: s.deleted.fire,
+		ingestv1.RegisterDirectoryServiceServer(r, &communities.Server{
+			Store: s.communities, Announce: s.announce, WakePurge: s.deleted.fire,
 		})
 		ingestv1.RegisterHistoryServiceServer(r, &history.Server{
-			Store: s.store, Directory: s.directory, Verifier: s.verifier, Key: key, Now: s.now,
+			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.fire, Imported: x.imported,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
@@ -179,7 +179,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)
-		ingestv1.RegisterRetentionServiceServer(r, s.expiry)
+		ingestv1.RegisterRetentionServiceServer(r, s.retention)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,

@@ -12,8 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
+	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 )
 
 // Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
@@ -45,10 +45,10 @@ func (s *Service) jobs() []job {
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
 		{name: "partitions", interval: time.Hour, step: s.ensurePartitions},
-		{name: "retention", interval: time.Minute, timeout: expiry.Lease, step: s.applyRetention},
+		{name: "retention", interval: time.Minute, timeout: retention.Lease, step: s.applyRetention},
 		{name: "age-metrics", interval: time.Minute, step: sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
-			sample(s.metrics.sweepLag, s.expiry.Lag),
+			sample(s.metrics.sweepLag, s.retention.Lag),
 		)},
 		{
 			name: "expired-events", interval: s.cfg.ExpiryInterval,
@@ -76,8 +76,8 @@ func (s *Service) jobs() []job {
 			untilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
 		)},
 		{name: "expired-rows", interval: time.Minute, step: sequence(
-			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTokens)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneOperatorTokens)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumed)),
+			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumedByOperators)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
 			whileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
@@ -188,7 +188,7 @@ func (s *Service) expireEvents(ctx context.Context, now time.Time, limit int) (i
 }
 
 func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {
-	deleted, more, err := s.expiry.Sweep(ctx)
+	deleted, more, err := s.retention.Sweep(ctx)
 	s.metrics.oldEvents.Add(ctx, deleted.Events)
 	s.metrics.oldFiles.Add(ctx, deleted.Files)
 	return more, err
@@ -212,7 +212,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, purgeTimeout)
 	defer cancel()
 	start := time.Now()
-	page, err := s.directory.PurgeCommunity(ctx, s.replicaID, purgeLease, rowPage)
+	page, err := s.communities.PurgeCommunity(ctx, s.replicaID, purgeLease, rowPage)
 	if err != nil || page.RequestID == "" {
 		return false, err
 	}
@@ -225,7 +225,7 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	if err := s.presence.Purge(ctx, page.Community); err != nil {
 		return false, err
 	}
-	finished, err := s.directory.FinishDeletion(ctx, page.RequestID, s.replicaID)
+	finished, err := s.communities.FinishDeletion(ctx, page.RequestID, s.replicaID)
 	if finished {
 		s.log.LogAttrs(ctx, slog.LevelInfo, "community deleted", slog.String("request", page.RequestID))
 	}

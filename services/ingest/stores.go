@@ -8,14 +8,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -42,8 +42,8 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
 	s.moderation = moderation.New(s.store)
-	s.directory = directory.New(s.store, s.cfg.CommunitiesPerOwner)
-	s.expiry = &expiry.Server{DB: s.store, Directory: s.directory}
+	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
+	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
 
 	s.channels.Register(commands)
 	s.members.Register(commands)

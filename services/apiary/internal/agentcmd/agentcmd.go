@@ -18,8 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/agent"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/harness"
 	"github.com/apiary-relay/apiary/services/apiary/internal/mcpserver"
 )
 
@@ -71,26 +71,26 @@ func (c *runCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return harness.Run(ctx, relay, cfg)
+		return agent.Run(ctx, relay, cfg)
 	})
 }
 
-func (c *runCmd) config(env command.Env, self nostr.PubKey) (harness.Config, error) {
+func (c *runCmd) config(env command.Env, self nostr.PubKey) (agent.Config, error) {
 	attestation, _ := auth.DecodeAttestation(c.Attestation, self) // already validated, or empty
 	owner := cmp.Or(c.Owner.Key, attestation.Owner)
 	if owner == self {
-		return harness.Config{}, command.Usagef("the agent needs its own key; use --key with a new file name")
+		return agent.Config{}, command.Usagef("the agent needs its own key; use --key with a new file name")
 	}
 	keyFile, err := c.Path()
 	if err == nil {
 		keyFile, err = filepath.Abs(keyFile)
 	}
 	if err != nil {
-		return harness.Config{}, err
+		return agent.Config{}, err
 	}
 	program, err := os.Executable()
 	if err != nil {
-		return harness.Config{}, err
+		return agent.Config{}, err
 	}
 	relay, _ := url.Parse(c.Relay) // already validated
 	state := cmp.Or(c.State, filepath.Join(filepath.Dir(keyFile), "agent-state"))
@@ -99,8 +99,8 @@ func (c *runCmd) config(env command.Env, self nostr.PubKey) (harness.Config, err
 		handler = slog.NewJSONHandler(env.Err, nil)
 	}
 	others := command.Keys(c.RespondTo)
-	return harness.Config{
-		Agent: harness.AgentConfig{Command: c.Command, Allow: c.Allow, Stderr: env.Err, MCPCommand: []string{
+	return agent.Config{
+		Agent: agent.AgentConfig{Command: c.Command, Allow: c.Allow, Stderr: env.Err, MCPCommand: []string{
 			program, "mcp", "--relay", c.Relay, "--connect", c.Connect, "--key", keyFile,
 			"--attestation", c.Attestation, "--read-only=" + strconv.FormatBool(c.ReadOnly),
 		}},

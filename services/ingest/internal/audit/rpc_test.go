@@ -16,11 +16,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
-	"github.com/apiary-relay/apiary/services/ingest/internal/expiry"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -66,8 +66,8 @@ func call[Req proto.Message, Resp any](method func(context.Context, Req) (Resp, 
 // and build on each other.
 func TestAudit_CoversEveryRPC(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t).WithKey()}
-	dir := &directory.Server{
-		Store: f.Directory, Announce: func(context.Context, txn.Revocation) error { return nil }, WakePurge: func() {},
+	dir := &communities.Server{
+		Store: f.Communities, Announce: func(context.Context, txn.Revocation) error { return nil }, WakePurge: func() {},
 	}
 	invites := &membership.InviteServer{Store: f.Members}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
@@ -165,7 +165,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `history.exported community`,
 		},
 		{
-			call((&expiry.Server{DB: f.Events, Directory: f.Directory}).UpdateRetention,
+			call((&retention.Server{DB: f.Events, Communities: f.Communities}).UpdateRetention,
 				&ingestv1.UpdateRetentionRequest{Host: "one.example", Days: new(int32(90))}),
 			"operator", `retention.updated community days=90`,
 		},

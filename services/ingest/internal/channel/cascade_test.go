@@ -60,13 +60,13 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("carol"), nostrtest.Tag("role", "admin"))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("dave"), nostrtest.Tag("role", "bot"))
 	before := h.channelVersion()
-	_, err := h.Directory.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("alice"))
+	_, err := h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("alice"))
 	require.NoError(t, err)
 	require.Equal(t, rolesByKey("bob", "member", "carol", "owner", "dave", "bot"), h.members())
 	require.Equal(t, before+1, h.channelVersion())
 	requireSnapshots(h.Fixture, "hall")
 	for _, name := range []string{"carol", "bob"} {
-		_, err := h.Directory.RemoveMember(t.Context(), h.Community, nostrtest.PubKey(name))
+		_, err := h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey(name))
 		require.NoError(t, err)
 	}
 	require.Equal(t, rolesByKey("dave", "bot", "owner", "owner"), h.members(),
@@ -77,7 +77,7 @@ func TestRemoveFromAll_UpdatesMemberLists(t *testing.T) {
 		v := h.Submit(h.Command(h.Community, "erin", nostr.KindCreateGroup, nostrtest.Channel("room-"+string(rune('a'+i)))))
 		require.Equal(t, policy.Verdict{}, v)
 	}
-	_, err = h.Directory.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("erin"))
+	_, err = h.Communities.RemoveMember(t.Context(), h.Community, nostrtest.PubKey("erin"))
 	require.NoError(t, err)
 	require.Equal(t, 2, pendingLists(h.Fixture))
 	h.MakeListsDue()
@@ -100,7 +100,7 @@ func TestRemoveFromAll_RevokesPrivateChannelAccess(t *testing.T) {
 SELECT community_id, id, sha256('bob'), 'member' FROM ingest.channels`)
 	require.NoError(t, err)
 	before := f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'private'`)
-	_, err = f.Directory.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("alice"))
+	_, err = f.Communities.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("alice"))
 	require.NoError(t, err)
 	require.Equal(t, policy.NotChannelMember, f.Submit(chat("alice", "2")))
 	require.Equal(t, before+1, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'private'`))

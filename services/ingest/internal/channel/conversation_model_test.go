@@ -11,7 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -36,7 +36,7 @@ func TestConversation_MatchesModel(t *testing.T) {
 	communities := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		communities++
-		f.Community = f.NewCommunity("host-"+strconv.Itoa(communities)+".example", directory.AccessClosed)
+		f.Community = f.NewCommunity("host-"+strconv.Itoa(communities)+".example", communities.AccessClosed)
 		for _, name := range names {
 			f.PutMember(f.Community, name, policy.RoleMember)
 		}
@@ -106,11 +106,11 @@ func (f *commandFixture) step(rt *rapid.T, m *conversationModel, names []string,
 	}
 	switch command := rapid.IntRange(0, 9).Draw(rt, "command"); {
 	case command == 0:
-		_, err := s.Directory.RemoveMember(f.T.Context(), f.Community, nostrtest.PubKey(actor))
+		_, err := s.Communities.RemoveMember(f.T.Context(), f.Community, nostrtest.PubKey(actor))
 		require.NoError(rt, err)
 		m.members[actor] = false
 	case command == 1:
-		_, err := s.Directory.PutMember(f.T.Context(), f.Community, nostrtest.PubKey(actor), policy.RoleMember)
+		_, err := s.Communities.PutMember(f.T.Context(), f.Community, nostrtest.PubKey(actor), policy.RoleMember)
 		require.NoError(rt, err)
 		m.members[actor] = true
 	case command < 5:

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -89,7 +89,7 @@ func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 
 	// The same participants get a different conversation in another community.
 	here := f.Community
-	f.Community = f.NewCommunity("two.example", directory.AccessOpen)
+	f.Community = f.NewCommunity("two.example", communities.AccessOpen)
 	require.NotEqual(t, both, f.open("alice", "bob"))
 	f.Community = here
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.channels WHERE type = 'dm'`))
@@ -159,7 +159,7 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 		require.Equal(t, c.want, v.Message, "%s %d", c.by, c.kind)
 		require.Nil(t, row)
 	}
-	_, err := f.Directory.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("bob"))
+	_, err := f.Communities.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("bob"))
 	require.NoError(t, err)
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member"), membersOf(f.Fixture, h))
@@ -175,7 +175,7 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 
 func TestOpenConversation_ChecksParticipants(t *testing.T) {
 	f := newCommandFixture(t)
-	f.Community = f.NewCommunity("closed.example", directory.AccessClosed)
+	f.Community = f.NewCommunity("closed.example", communities.AccessClosed)
 	f.PutMember(f.Community, "alice", policy.RoleMember)
 	f.PutMember(f.Community, "bob", policy.RoleMember)
 	try := func(by string, with ...string) policy.Verdict {

@@ -235,7 +235,7 @@ func TestCommit_RejectsOversizedBusMessage(t *testing.T) {
 		h.Command(h.Community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("bob")),
 	})
 	require.ErrorAs(t, err, &rejected)
-	_, err = h.Directory.PutMember(t.Context(), h.Community, nostrtest.PubKey("dave"), policy.RoleAdmin)
+	_, err = h.Communities.PutMember(t.Context(), h.Community, nostrtest.PubKey("dave"), policy.RoleAdmin)
 	require.ErrorAs(t, err, &rejected)
 	require.Equal(t, policy.EmitTooLarge, rejected.Verdict)
 	require.NotContains(t, h.members(), "bob")

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -170,7 +170,7 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	}()
 	f.AwaitWaiters("advisory", 1)
 	// Other communities are not blocked.
-	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", directory.AccessOpen), "alice"))
+	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", communities.AccessOpen), "alice"))
 	release()
 	require.NoError(t, <-done)
 	f.RequireStored(f.CandidateIn(2, "alice"))
@@ -180,8 +180,8 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 // version v must have committed before version v+1 did.
 func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	f := storetest.New(t)
-	closed := f.NewCommunity("closed.example", directory.AccessClosed)
-	_, err := f.Directory.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
+	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	_, err := f.Communities.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
 	require.NoError(t, err)
 
 	ctx, stop := context.WithCancel(t.Context())
@@ -222,13 +222,13 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	}
 	removals := map[uint64]snapshot{}
 	for range 15 {
-		done, err := f.Directory.RemoveMember(t.Context(), closed, nostrtest.PubKey("alice"))
+		done, err := f.Communities.RemoveMember(t.Context(), closed, nostrtest.PubKey("alice"))
 		require.NoError(t, err)
 		var s snapshot
 		require.NoError(t, f.Admin.QueryRow(t.Context(),
 			`SELECT pg_snapshot_xmax(pg_current_snapshot()), pg_current_snapshot()::text`).Scan(&s.xmax, &s.text))
 		removals[done.ACLVersion] = s
-		_, err = f.Directory.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
+		_, err = f.Communities.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
 		require.NoError(t, err)
 	}
 	stop()
@@ -259,7 +259,7 @@ func TestModify_WaitsForBatchesInFlight(t *testing.T) {
 	release := f.HoldLock(txn.CommunityLock(f.Community), false)
 	done := make(chan error, 1)
 	go func() {
-		_, err := f.Directory.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("owner"))
+		_, err := f.Communities.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("owner"))
 		done <- err
 	}()
 	f.AwaitWaiters("advisory", 1)

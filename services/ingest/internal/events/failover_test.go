@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -36,11 +36,11 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 			return err
 		},
 		"add host": func() error {
-			_, err := f.Directory.AddHost(t.Context(), f.Community, "alias.example")
+			_, err := f.Communities.AddHost(t.Context(), f.Community, "alias.example")
 			return err
 		},
 		"create community": func() error {
-			_, err := f.Directory.CreateCommunity(t.Context(), directory.Spec{Host: "two.example", Access: directory.AccessOpen})
+			_, err := f.Communities.CreateCommunity(t.Context(), communities.Spec{Host: "two.example", Access: communities.AccessOpen})
 			return err
 		},
 	} {
@@ -57,5 +57,5 @@ func TestCreateCommunity_DoesNotReuseIDsAfterRestore(t *testing.T) {
 	f := storetest.New(t)
 	_, err := f.Admin.Exec(t.Context(), `TRUNCATE ingest.communities RESTART IDENTITY CASCADE`)
 	require.NoError(t, err)
-	require.Greater(t, f.NewCommunity("two.example", directory.AccessOpen), f.Community)
+	require.Greater(t, f.NewCommunity("two.example", communities.AccessOpen), f.Community)
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -15,7 +15,7 @@ import (
 
 func TestTryCommit_SkipsLockedCommunity(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	other := f.NewCommunity("two.example", directory.AccessOpen)
+	other := f.NewCommunity("two.example", communities.AccessOpen)
 	inChannel := nostrtest.Tag("h", "c")
 	target := f.Candidate("alice", nostrtest.Kind(9), inChannel)
 	create := f.Candidate("alice", storetest.CreateGroup(inChannel, nostrtest.Tag("name", "c"))...)

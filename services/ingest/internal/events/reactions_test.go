@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -67,7 +67,7 @@ func TestReaction_RequiresTargetInChannel(t *testing.T) {
 	f.CreateChannel("general")
 	f.CreateChannel("other")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	present, elsewhere, hidden := f.Chat("alice", "general", "present"), f.Chat("alice", "other", "elsewhere"),
 		f.Chat("owner", "secret", "hidden")
 	deleted, expired, vanished := f.Chat("alice", "general", "deleted"), f.Chat("alice", "general", "expired"),

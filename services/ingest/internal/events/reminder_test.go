@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -170,7 +170,7 @@ func TestCommit_SchedulesOnlyFutureReminders(t *testing.T) {
 	require.Zero(t, scheduledReminders(f))
 	r := newReminder(f, "cake", due)
 	there := *r
-	there.Community = f.NewCommunity("two.example", directory.AccessOpen)
+	there.Community = f.NewCommunity("two.example", communities.AccessOpen)
 	f.MustAccept(r, &there)
 	require.Len(t, remind(f, due), 2)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -119,7 +119,7 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 	f.CreateChannel("general")
 	f.CreateChannel("other")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	first, another, elsewhere, hidden := f.Chat("alice", "general", "1"), f.Chat("alice", "general", "2"),
 		f.Chat("alice", "other", "3"), f.Chat("owner", "secret", "4")
 	deleted, note, foreign := f.Chat("alice", "general", "5"), f.Candidate("alice"), f.CandidateIn(second, "alice")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -24,7 +24,7 @@ func TestEmit_RepeatedChangesGetDistinctEvents(t *testing.T) {
 	alice := nostrtest.PubKey("alice")
 	for range 3 {
 		f.PutMember(f.Community, "alice", policy.RoleMember)
-		_, err := f.Directory.RemoveMember(t.Context(), f.Community, alice)
+		_, err := f.Communities.RemoveMember(t.Context(), f.Community, alice)
 		require.NoError(t, err)
 	}
 	require.Equal(t, map[string]string{nostrtest.PubKey("owner").String(): "owner"}, f.MemberList(f.Community))
@@ -56,7 +56,7 @@ func TestEmit_RollsBackOverBudget(t *testing.T) {
 
 func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	other := f.NewCommunity("two.example", directory.AccessOpen)
+	other := f.NewCommunity("two.example", communities.AccessOpen)
 	release := f.HoldLock(txn.CommunityLock(f.Community), true)
 	maxConns := int(f.Events.Pool.Config().MaxConns)
 	var waiting sync.WaitGroup
@@ -89,7 +89,7 @@ func TestEmit_LastDraftOfCoordinateWins(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
 	// A transfer changes two members, and each change emits the member list.
-	_, err := f.Directory.TransferCommunity(t.Context(), f.Community, bob, &owner)
+	_, err := f.Communities.TransferCommunity(t.Context(), f.Community, bob, &owner)
 	require.NoError(t, err)
 	require.Equal(t, map[string]string{bob.String(): "owner", owner.String(): "member"}, f.MemberList(f.Community))
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -22,7 +22,7 @@ func vanish(created int64, opts ...nostrtest.Option) []nostrtest.Option {
 
 func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	const at = nostrtest.Epoch + 10
 	note := f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
 	profile := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
@@ -68,7 +68,7 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 
 func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("one.example:3000", directory.AccessOpen)
+	second := f.NewCommunity("one.example:3000", communities.AccessOpen)
 	request := func(community int64, relays ...string) *policy.Candidate {
 		opts := []nostrtest.Option{nostrtest.Kind(62)}
 		for _, r := range relays {
@@ -107,7 +107,7 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 	f.Moderate(moderation.AllowKind(9))
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(60))}))
-	_, err := f.Directory.UpdateCommunity(t.Context(), f.Community, directory.Update{Access: new(directory.AccessClosed)})
+	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community, communities.Update{Access: new(communities.AccessClosed)})
 	require.NoError(t, err)
 	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)

@@ -22,7 +22,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -34,9 +34,9 @@ import (
 type Server struct {
 	ingestv1.UnimplementedHistoryServiceServer
 
-	Store     *events.Store
-	Directory *directory.Store
-	Verifier  *verify.Pool
+	Store       *events.Store
+	Communities *communities.Store
+	Verifier    *verify.Pool
 	// Key is the relay's signing key.
 	Key *nostr.SecretKey
 	// Now is the clock.
@@ -59,7 +59,7 @@ func (s *Server) FindCommunity(
 		return nil, fault.Wrap(fault.Invalid, "invalid hostname", err)
 	}
 	resp := &ingestv1.FindCommunityResponse{}
-	if resp.Community, err = s.Directory.CommunityByHost(ctx, host); err == nil {
+	if resp.Community, err = s.Communities.CommunityByHost(ctx, host); err == nil {
 		resp.Access, err = s.access(ctx, resp.GetCommunity())
 	}
 	return resp, rpcError(err)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -53,7 +53,7 @@ func TestAgent_LosesAccessWithOwner(t *testing.T) {
 			f.ModerateIn(community, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		},
 		"removed": func(f *storetest.Fixture, community int64) {
-			_, err := f.Directory.RemoveMember(f.T.Context(), community, nostrtest.PubKey("bob"))
+			_, err := f.Communities.RemoveMember(f.T.Context(), community, nostrtest.PubKey("bob"))
 			require.NoError(f.T, err)
 		},
 		"left": func(f *storetest.Fixture, community int64) {
@@ -154,17 +154,17 @@ func TestAgent_RejectedWhenCommunityRefusesAgents(t *testing.T) {
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	version := f.ACLVersion(closed)
 	change := func(agents string) {
-		_, err := f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: &agents})
+		_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: &agents})
 		require.NoError(t, err)
 	}
-	change(directory.AgentsRefuse)
+	change(communities.AgentsRefuse)
 	require.Equal(t, version+1, f.ACLVersion(closed))
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
-	change(directory.AgentsRefuse)
+	change(communities.AgentsRefuse)
 	require.Equal(t, version+1, f.ACLVersion(closed))
 	f.PutMember(closed, "bot", policy.RoleMember)
 	f.MustAccept(f.CandidateIn(closed, "bot"))
-	change(directory.AgentsAdmit)
+	change(communities.AgentsAdmit)
 }
 
 // This covers every path that adds a member or grants a role.
@@ -177,10 +177,10 @@ func TestAgent_CannotBeAddedWhileOwnerIsBanned(t *testing.T) {
 	before := f.ACLVersion(closed)
 
 	for _, role := range []policy.Role{policy.RoleMember, policy.RoleAdmin, policy.RoleOwner} {
-		_, err := f.Directory.PutMember(t.Context(), closed, bot, role)
+		_, err := f.Communities.PutMember(t.Context(), closed, bot, role)
 		require.ErrorIs(t, err, membership.ErrBanned, role)
 	}
-	_, err := f.Directory.TransferCommunity(t.Context(), closed, bot, nil)
+	_, err := f.Communities.TransferCommunity(t.Context(), closed, bot, nil)
 	require.ErrorIs(t, err, membership.ErrBanned)
 	v := f.Submit(f.Command(closed, "owner", nostr.KindRelayAddMember, storetest.P("bot")))
 	require.Equal(t, membership.TargetBanned, v)
@@ -238,7 +238,7 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	require.Nil(t, moderate(moderation.BanPubKey(bot)), "the agent must not retain access")
 	f.ModerateIn(closed, moderation.UnbanPubKey(bot))
 	removeAsOperator := func(wantRemoved bool) *nostr.PubKey {
-		done, err := f.Directory.RemoveMember(t.Context(), closed, bot)
+		done, err := f.Communities.RemoveMember(t.Context(), closed, bot)
 		require.NoError(t, err)
 		require.Equal(t, wantRemoved, done.Removed)
 		return done.AdmittedBy
@@ -246,7 +246,7 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, &bob, removeAsOperator(false), "the owner is reported even if the agent was not a member")
 	f.PutMember(closed, "bot", policy.RoleMember)
 	require.Equal(t, &bob, removeAsOperator(true))
-	_, err := f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsRefuse)})
+	_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsRefuse)})
 	require.NoError(t, err)
 	require.Nil(t, moderate(moderation.UnallowPubKey(bot)), "agents are refused")
 	require.Nil(t, removeAsOperator(false), "the agent must not retain access")
@@ -277,10 +277,10 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, v, "carol is not an agent")
 	require.Equal(t, policy.Verdict{}, remove(f.Community), "an open community reports no owner")
 
-	_, err := f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsRefuse)})
+	_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsRefuse)})
 	require.NoError(t, err)
 	require.Equal(t, policy.Verdict{}, remove(closed), "agents are refused")
-	_, err = f.Directory.UpdateCommunity(t.Context(), closed, directory.Update{Agents: new(directory.AgentsAdmit)})
+	_, err = f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsAdmit)})
 	require.NoError(t, err)
 	f.MustAccept(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	require.Equal(t, policy.Verdict{}, remove(closed), "the owner is no longer a member")

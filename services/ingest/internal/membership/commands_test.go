@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
@@ -75,7 +75,7 @@ func TestAddMember_AtomicAndIdempotent(t *testing.T) {
 
 func TestCommands_EnforceRoles(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	closed := f.NewCommunity("closed.example", communities.AccessClosed)
 	for name, role := range map[string]policy.Role{
 		"other": policy.RoleOwner, "admin": policy.RoleAdmin, "admin2": policy.RoleAdmin, "member": policy.RoleMember,
 	} {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -23,7 +23,7 @@ import (
 
 func TestInvite_Lifecycle(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	closed := f.NewCommunity("closed.example", communities.AccessClosed)
 	f.PutMember(closed, "member", policy.RoleMember)
 	owner := nostrtest.PubKey("owner")
 	mint := func(ttl time.Duration, uses int) membership.Invite {
@@ -184,7 +184,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 
 func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	closed := f.NewCommunity("closed.example", communities.AccessClosed)
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
 	require.NoError(t, err)
 	join := f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))
@@ -231,7 +231,7 @@ func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 func TestInviteOwner_IgnoresBanOfZeroKey(t *testing.T) {
 	f := storetest.New(t)
 	f.Moderate(moderation.BanPubKey(nostr.PubKey{})) // stored as the creator of owner invites
-	code, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	code, err := f.Communities.InviteOwner(t.Context(), f.Community)
 	require.NoError(t, err)
 	role, err := f.Members.ClaimInvite(t.Context(),
 		membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("alice"), Code: code})
@@ -247,9 +247,9 @@ func TestInviteOwner_WorksOnce(t *testing.T) {
 		return f.Members.ClaimInvite(t.Context(),
 			membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey(name), Code: code})
 	}
-	replaced, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	replaced, err := f.Communities.InviteOwner(t.Context(), f.Community)
 	require.NoError(t, err)
-	code, err := f.Directory.InviteOwner(t.Context(), f.Community)
+	code, err := f.Communities.InviteOwner(t.Context(), f.Community)
 	require.NoError(t, err)
 
 	_, err = claim("carol", replaced)

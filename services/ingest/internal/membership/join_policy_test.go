@@ -8,7 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -18,8 +18,8 @@ func TestJoinPolicy_RequiredToClaimInvite(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	joinPolicy := membership.NewJoinPolicy("Be kind.", "", false, []byte("secret"))
 	f.Configure(func(c *storetest.Config) { c.JoinPolicy = joinPolicy })
-	closed, other := f.NewCommunity("closed.example", directory.AccessClosed),
-		f.NewCommunity("other.example", directory.AccessClosed)
+	closed, other := f.NewCommunity("closed.example", communities.AccessClosed),
+		f.NewCommunity("other.example", communities.AccessClosed)
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 2)
 	require.NoError(t, err)
 	claim := func(name, code, receipt string) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
@@ -43,9 +43,9 @@ WHERE actor = $1 AND command_id IS NULL AND reason = 'because'`,
 
 func TestModerate_RequiresModerator(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	for name, role := range map[string]policy.Role{"admin": "admin", "member": "member"} {
-		_, err := f.Directory.PutMember(t.Context(), f.Community, nostrtest.PubKey(name), role)
+		_, err := f.Communities.PutMember(t.Context(), f.Community, nostrtest.PubKey(name), role)
 		require.NoError(t, err)
 	}
 	for _, c := range []struct {
@@ -141,7 +141,7 @@ func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 
 func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	bad := f.Candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
 	kept, elsewhere := f.Candidate("bob"),
 		f.CandidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
@@ -195,7 +195,7 @@ WHERE c.h = 'hive' AND convert_from(e.raw, 'UTF8')::jsonb ->> 'content' = $1`,
 
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", directory.AccessOpen)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
 	reaction := func(community int64, content string) *policy.Candidate {
 		return f.CandidateIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
 	}

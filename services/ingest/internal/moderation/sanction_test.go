@@ -126,7 +126,7 @@ WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AN
 	// Adding a member does not lift a ban. Only NIP-86 allowpubkey does both.
 	v = f.Submit(f.WithKey().Command(closed, "admin", nostr.KindRelayAddMember, storetest.P("bob")))
 	require.Equal(t, membership.TargetBanned, v)
-	_, err := f.Directory.PutMember(t.Context(), closed, bob, policy.RoleMember)
+	_, err := f.Communities.PutMember(t.Context(), closed, bob, policy.RoleMember)
 	require.ErrorIs(t, err, membership.ErrBanned)
 	f.ModerateIn(closed, moderation.AllowPubKey(bob))
 	f.MustAccept(f.CandidateIn(closed, "bob"))
@@ -205,7 +205,7 @@ func TestRemoval_RevokesOnlyLostAccess(t *testing.T) {
 		f.PutMember(community, "bob", policy.RoleMember)
 		f.ModerateIn(community, moderation.UnallowPubKey(bob))
 		f.PutMember(community, "bob", policy.RoleMember)
-		_, err := f.Directory.RemoveMember(t.Context(), community, bob)
+		_, err := f.Communities.RemoveMember(t.Context(), community, bob)
 		require.NoError(t, err)
 		f.PutMember(community, "bob", policy.RoleMember)
 		v := f.Submit(f.Command(community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -71,7 +72,7 @@ func (s *Server) ConsumeToken(
 	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
 		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
 	}
-	if err := s.Store.ConsumeToken(ctx, req.GetCommunity(), id, expires.AsTime()); err != nil {
+	if err := tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime()); err != nil {
 		return nil, rpcError(err)
 	}
 	return &ingestv1.ConsumeTokenResponse{}, nil
@@ -204,7 +205,7 @@ func rpcError(err error) error {
 		return fault.Wrap(fault.Restricted, "only owners and admins may do this", err)
 	case errors.Is(err, ErrTooManyNetworks):
 		return fault.Wrap(fault.Restricted, fmt.Sprintf("at most %d networks can be blocked", MaxNetworks), err)
-	case errors.Is(err, ErrTokenUsed):
+	case errors.Is(err, tokens.ErrReplayed):
 		return fault.Wrap(fault.Restricted, "token was already used", err)
 	case errors.Is(err, txn.ErrNoCommunity):
 		return fault.Wrap(fault.NotFound, "no such community", err)

@@ -7,14 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
 func TestPrune_KeepsRecentAndNewestEntries(t *testing.T) {
 	f := storetest.New(t)
-	other := f.NewCommunity("two.example", directory.AccessOpen)
+	other := f.NewCommunity("two.example", communities.AccessOpen)
 	write := func(community int64, n int, age string) {
 		_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.moderation_actions (community_id, action, actor, decided_at)
 SELECT $1, 'ban', $2, now() - $4::interval FROM generate_series(1, $3)`, community, storetest.Key("owner"), n, age)

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -44,13 +44,13 @@ type Fixture struct {
 	// Community is the default community for helpers.
 	Community int64
 
-	Commands   *command.Registry
-	Events     *events.Store
-	Channels   *channel.Store
-	Members    *membership.Store
-	Moderation *moderation.Store
-	Directory  *directory.Store
-	Repos      *repos.Store
+	Commands    *command.Registry
+	Events      *events.Store
+	Channels    *channel.Store
+	Members     *membership.Store
+	Moderation  *moderation.Store
+	Communities *communities.Store
+	Repos       *repos.Store
 
 	pool *pgxpool.Pool
 	cfg  Config
@@ -62,7 +62,7 @@ func New(tb testing.TB) *Fixture {
 	tb.Helper()
 	f := &Fixture{T: tb, pool: pgtest.NewAs(tb, "apiary_ingest"), Admin: pgtest.New(tb)}
 	f.build()
-	f.Community = f.NewCommunity("one.example", directory.AccessOpen)
+	f.Community = f.NewCommunity("one.example", communities.AccessOpen)
 	return f
 }
 
@@ -74,7 +74,7 @@ func (f *Fixture) build() {
 	f.Channels = channel.New(f.Events, f.cfg.Channels)
 	f.Members = membership.New(f.Events, f.cfg.JoinPolicy)
 	f.Moderation = moderation.New(f.Events)
-	f.Directory = directory.New(f.Events, f.cfg.MaxOwned)
+	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
 }

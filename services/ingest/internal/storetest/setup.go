@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/directory"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -20,8 +20,8 @@ import (
 func (f *Fixture) NewCommunity(host, access string) int64 {
 	f.T.Helper()
 	owner := nostrtest.PubKey("owner")
-	c, err := f.Directory.CreateCommunity(f.T.Context(),
-		directory.Spec{Host: host, Name: host, Access: access, Owner: &owner})
+	c, err := f.Communities.CreateCommunity(f.T.Context(),
+		communities.Spec{Host: host, Name: host, Access: access, Owner: &owner})
 	require.NoError(f.T, err)
 	require.True(f.T, c.Created)
 	return c.ID
@@ -31,7 +31,7 @@ func (f *Fixture) NewCommunity(host, access string) int64 {
 // members "bob" and "carol".
 func (f *Fixture) NewClosedCommunity() int64 {
 	f.T.Helper()
-	closed := f.NewCommunity("closed.example", directory.AccessClosed)
+	closed := f.NewCommunity("closed.example", communities.AccessClosed)
 	f.PutMember(closed, "admin", policy.RoleAdmin)
 	f.PutMember(closed, "second", policy.RoleAdmin)
 	f.PutMember(closed, "bob", policy.RoleMember)
@@ -48,7 +48,7 @@ func (f *Fixture) CreateChannel(h string, opts ...nostrtest.Option) {
 // PutMember adds a member or changes a member's role.
 func (f *Fixture) PutMember(community int64, name string, role policy.Role) {
 	f.T.Helper()
-	_, err := f.Directory.PutMember(f.T.Context(), community, nostrtest.PubKey(name), role)
+	_, err := f.Communities.PutMember(f.T.Context(), community, nostrtest.PubKey(name), role)
 	require.NoError(f.T, err)
 }
 

@@ -1,5 +1,5 @@
-// Package tokens stores scoped API tokens. Nothing is cached and every lookup reads the primary, so
-// a revocation applies to the next request on every gateway.
+// Package tokens stores scoped API tokens and the IDs of used NIP-98 tokens. Nothing is cached and
+// every lookup reads the primary, so a revocation applies to the next request on every gateway.
 package tokens
 
 import (

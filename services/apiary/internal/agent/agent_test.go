@@ -1,0 +1,145 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/coder/acp-go-sdk"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
+)
+
+// The interop suite tests the runner with a real agent and relay. These tests cover what it cannot
+// trigger reliably.
+
+var discard = slog.New(slog.DiscardHandler)
+
+func TestAnswer_PublishesSavedReplyAfterRestart(t *testing.T) {
+	t.Parallel()
+	for name, stored := range map[string]bool{"already stored": true, "too old to store": false} {
+		file := filepath.Join(t.TempDir(), "queue.json")
+		q, inbox, err := openQueue(file)
+		require.NoError(t, err)
+		j := &job{Message: sdk.Event{Event: nostrtest.Event(t, "alice")}}
+		_, err = q.push(j, inbox)
+		require.NoError(t, err)
+		reply := nostrtest.Event(t, "bot", nostrtest.Content("<saved>"), nostrtest.CreatedAt(1))
+		require.NoError(t, q.setReply(j, reply))
+
+		received := make(chan nostr.ID, 2)
+		relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: relaytest.Start(t, func(r relaytest.Conn) {
+			r.Authenticate()
+			for frame := r.Read(); frame.Label == wire.LabelEvent; frame = r.Read() {
+				received <- frame.EventID
+				r.Send(wire.AppendOK(nil, frame.EventID, stored || frame.EventID != reply.ID, "invalid: too old"))
+			}
+		})})
+		t.Cleanup(relay.Close)
+		r := &runner{Config: Config{Log: discard}, relay: relay} // it has no agent to run a second turn
+		r.queue, _, err = openQueue(file)
+		require.NoError(t, err)
+		require.NoError(t, r.answer(t.Context(), r.queue.heads()[0]), name)
+
+		require.Equal(t, reply.ID, <-received, name)
+		if !stored {
+			q, _, err = openQueue(file)
+			require.NoError(t, err)
+			require.Equal(t, q.heads()[0].Reply.ID, <-received)
+			require.Equal(t, reply.Content, q.heads()[0].Reply.Content)
+		}
+		require.Empty(t, received, name)
+	}
+}
+
+func TestOpenQueue_RejectsDamagedFile(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "queue.json")
+	require.NoError(t, os.WriteFile(file, []byte(`{"inbox":`), 0o600))
+	_, _, err := openQueue(file)
+	require.ErrorContains(t, err, "remove the file")
+}
+
+func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
+	t.Parallel()
+	const script = `read _; echo '{"id":1,"result":{"protocolVersion":1}}'
+		read _; echo '{"id":2,"result":{"sessionId":"s"}}'
+		read _; echo >&2; cat >/dev/null`
+	prompted, stderr := io.Pipe()
+	cfg := AgentConfig{Command: []string{"sh", "-c", script}, MCPCommand: []string{"apiary", "mcp"}, Stderr: stderr}
+	a, err := startAgent(t.Context(), cfg, discard)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancelCause(t.Context())
+	go func() {
+		_, _ = prompted.Read(make([]byte, 1))
+		cancel(errCanceled)
+	}()
+	_, err = a.prompt(ctx, "background", "hello")
+	require.ErrorIs(t, err, errCanceled)
+	require.True(t, a.hasExited())
+}
+
+func TestSession_TruncatesLongResponse(t *testing.T) {
+	t.Parallel()
+	s := newSession(nil, discard)
+	s.apply(acp.UpdateAgentMessageText(strings.Repeat("€", maxReplyBytes)))
+	require.Equal(t, strings.Repeat("€", maxReplyBytes/3)+"\n\n(The response was truncated.)", s.end())
+}
+
+func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
+	t.Parallel()
+	request := acp.RequestPermissionRequest{Options: []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}}}
+	s, canceled := newSession([]string{"all"}, discard), make(chan struct{})
+	require.Nil(t, s.decide(t.Context(), request).Selected)
+	s.begin(canceled)
+	require.NotNil(t, s.decide(t.Context(), request).Selected)
+	close(canceled)
+	require.Nil(t, s.decide(t.Context(), request).Selected)
+}
+
+func TestCommand_AllowsOnlyMentionAsPrefix(t *testing.T) {
+	t.Parallel()
+	profile := nostrtest.Event(t, "bot", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"name":"Code Helper"}`))
+	relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: relaytest.Start(t, func(r relaytest.Conn) {
+		r.Authenticate()
+		for frame := r.Read(); frame.Label != wire.LabelUnknown; frame = r.Read() {
+			if frame.Label == wire.LabelReq {
+				r.SendEvents(frame.SubID, profile)
+				r.Send(wire.AppendEOSE(nil, frame.SubID))
+			}
+		}
+	})})
+	t.Cleanup(relay.Close)
+	r := &runner{Config: Config{Log: discard}, relay: relay}
+	for _, tt := range []struct{ content, want string }{
+		{"!shutdown", "!shutdown"},
+		{" @Helper  !cancel\n", "!cancel"},
+		{"nostr:npub1x !cancel", "!cancel"},
+		{"@Helper please explain !shutdown", ""},
+		{"@Code Helper explain !shutdown", ""},
+		{"nostr:npub1x explain !shutdown", ""},
+		{"@Helper !shutdown means what?", ""},
+		{"@Code Helper !shutdown", "!shutdown"},
+	} {
+		require.Equal(t, tt.want, r.command(t.Context(), tt.content), tt.content)
+	}
+}
+
+func TestReceive_DoesNotSaveForIgnoredMessage(t *testing.T) {
+	t.Parallel()
+	r := &runner{
+		Config: Config{Log: discard, RespondsTo: func(nostr.PubKey) bool { return false }},
+		queue:  &queue{path: filepath.Join(t.TempDir(), "queue.json")},
+	}
+	require.NoError(t, r.receive(t.Context(), sdk.Event{Event: nostrtest.Event(t, "alice")}, &sdk.Inbox{}))
+	require.NoFileExists(t, r.queue.path)
+}

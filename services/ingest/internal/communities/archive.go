@@ -1,0 +1,68 @@
+package communities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: communities_pkey.
+	sqlArchive = `
+UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()) WHERE id = $1 RETURNING archived_at`
+
+	// Index: communities_pkey.
+	sqlUnarchive = `UPDATE ingest.communities SET archived_at = NULL WHERE id = $1`
+)
+
+// ArchiveCommunity stops serving a community and returns it with its new ACL version. If owner is
+// not nil, it must own the community. Archiving is idempotent.
+func (s *Store) ArchiveCommunity(
+	ctx context.Context, id int64, owner *nostr.PubKey,
+) (c Community, version uint64, err error) {
+	version, err = s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+		if err := requireOwner(ctx, tx, owner); err != nil {
+			return err
+		}
+		wasArchived := tx.CommunityState().Archived
+		var archivedAt time.Time
+		switch err := tx.Conn.QueryRow(ctx, sqlArchive, id).Scan(&archivedAt); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return txn.ErrNoCommunity
+		case err != nil || wasArchived:
+			return err
+		}
+		tx.Audit(audit.CommunityArchived, audit.Community())
+		return tx.BumpACL(ctx)
+	})
+	if err != nil {
+		return Community{}, 0, err
+	}
+	c, err = s.community(ctx, id)
+	return c, version, err
+}
+
+// UnarchiveCommunity undoes ArchiveCommunity.
+func (s *Store) UnarchiveCommunity(ctx context.Context, id int64, owner *nostr.PubKey) (Community, error) {
+	if _, err := s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+		if err := requireOwner(ctx, tx, owner); err != nil || !tx.CommunityState().Archived {
+			return err
+		}
+		if _, err := tx.Conn.Exec(ctx, sqlUnarchive, id); err != nil {
+			return fmt.Errorf("unarchive: %w", err)
+		}
+		tx.Audit(audit.CommunityUnarchived, audit.Community())
+		return tx.BumpACL(ctx)
+	}); err != nil {
+		return Community{}, err
+	}
+	return s.community(ctx, id)
+}

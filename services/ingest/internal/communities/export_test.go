@@ -1,0 +1,7 @@
+package communities
+
+const (
+	SQLForceIndexScans = sqlForceIndexScans
+)
+
+var PurgeStatements = purgeStatements

@@ -1,0 +1,203 @@
+package communities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// A host without a community is retired. Index: community_hosts_pkey.
+	sqlHosts = `
+SELECT host, coalesce(community_id, 0), is_primary FROM ingest.community_hosts WHERE host = ANY($1::text[])`
+
+	// Index: community_hosts_community.
+	sqlCountHosts = `SELECT count(*) FROM ingest.community_hosts WHERE community_id = $1`
+
+	// Index: community_hosts_pkey.
+	sqlInsertAlias = `INSERT INTO ingest.community_hosts (host, community_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+
+	// Index: community_hosts_pkey.
+	sqlRemoveAlias = `DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id = $2 AND NOT is_primary`
+
+	// Index: community_hosts_pkey.
+	sqlReleaseHost = `DELETE FROM ingest.community_hosts WHERE host = $1 AND community_id IS NULL`
+)
+
+// MaxHosts is the maximum number of hosts per community. Authentication compares the client's relay
+// URL with each one.
+const MaxHosts = 64
+
+var (
+	// ErrTooManyHosts means that the community already has MaxHosts hosts.
+	ErrTooManyHosts = errors.New("too many hosts")
+	// ErrPrimaryHost is returned for an attempt to remove a community's primary host.
+	ErrPrimaryHost = errors.New("the primary host cannot be removed")
+)
+
+// HostError means that a host is unavailable.
+type HostError struct {
+	Host string
+	// Retired is true if the host's community is deleted or being deleted. The host stays reserved
+	// until it is released.
+	Retired bool
+	// InUse is true if ReleaseHost failed because the host's community still exists.
+	InUse bool
+}
+
+// Error explains why the host is unavailable.
+func (e *HostError) Error() string {
+	if e.Retired {
+		return e.Host + " belonged to a deleted community"
+	}
+	if e.InUse {
+		return e.Host + " is still in use: delete its community and wait for the purge to finish"
+	}
+	return e.Host + " belongs to another community"
+}
+
+type hostRecord struct {
+	community int64 // 0 if the host is retired
+	primary   bool
+}
+
+// lookUpHosts returns the records of the hosts that are in use or retired.
+func (s *Store) lookUpHosts(ctx context.Context, hosts []string) (records map[string]hostRecord, err error) {
+	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
+		records = make(map[string]hostRecord, len(hosts))
+		rows, err := conn.Query(ctx, sqlHosts, hosts)
+		if err != nil {
+			return err
+		}
+		var host string
+		var record hostRecord
+		_, err = pgx.ForEachRow(rows, []any{&host, &record.community, &record.primary}, func() error {
+			records[host] = record
+			return nil
+		})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look up hosts: %w", err)
+	}
+	return records, nil
+}
+
+// CommunityByHost returns the ID of a host's community, or txn.ErrNoCommunity.
+func (s *Store) CommunityByHost(ctx context.Context, host string) (int64, error) {
+	records, err := s.lookUpHosts(ctx, []string{host})
+	if err != nil {
+		return 0, err
+	}
+	if id := records[host].community; id != 0 {
+		return id, nil
+	}
+	return 0, txn.ErrNoCommunity
+}
+
+// Host returns a host's community, or nil if it has none, and whether the host is retired.
+func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bool, err error) {
+	records, err := s.lookUpHosts(ctx, []string{host})
+	record, ok := records[host]
+	if err != nil || !ok || record.community == 0 {
+		return nil, ok, err
+	}
+	found, err := s.community(ctx, record.community)
+	if errors.Is(err, txn.ErrNoCommunity) || (err == nil && found.Deleting) {
+		return nil, true, nil
+	}
+	return &found, false, err
+}
+
+// AddHost adds an alias and reports whether it was new. It can return a *HostError and
+// ErrTooManyHosts.
+func (s *Store) AddHost(ctx context.Context, community int64, host string) (added bool, err error) {
+	_, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
+		var hosts int
+		if err := tx.Conn.QueryRow(ctx, sqlCountHosts, community).Scan(&hosts); err != nil {
+			return fmt.Errorf("count hosts: %w", err)
+		}
+		tag, err := tx.Conn.Exec(ctx, sqlInsertAlias, host, community)
+		if err != nil {
+			return fmt.Errorf("add host: %w", err)
+		}
+		added = tag.RowsAffected() > 0
+		if added && hosts >= MaxHosts {
+			return ErrTooManyHosts
+		}
+		if added {
+			tx.Audit(audit.HostAdded, audit.Host(host))
+		}
+		return nil
+	})
+	if err != nil || added {
+		return added, err
+	}
+	records, err := s.lookUpHosts(ctx, []string{host})
+	if record := records[host]; err == nil && record.community != community {
+		err = &HostError{Host: host, Retired: record.community == 0}
+	}
+	return false, err
+}
+
+// RemoveHost removes an alias. It bumps the ACL version so that gateways disregard stale lookups of
+// the host. It returns ErrPrimaryHost for the primary host, and txn.ErrNoCommunity if the community
+// does not have the host.
+func (s *Store) RemoveHost(ctx context.Context, community int64, host string) error {
+	records, err := s.lookUpHosts(ctx, []string{host})
+	switch {
+	case err != nil:
+		return err
+	case records[host].community != community:
+		return txn.ErrNoCommunity
+	case records[host].primary:
+		return ErrPrimaryHost
+	}
+	_, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
+		tag, err := tx.Conn.Exec(ctx, sqlRemoveAlias, host, community)
+		switch {
+		case err != nil:
+			return fmt.Errorf("remove host: %w", err)
+		case tag.RowsAffected() == 0:
+			return txn.ErrNoCommunity
+		}
+		tx.Audit(audit.HostRemoved, audit.Host(host))
+		tx.RevokeAll() // disconnects the clients that used this host
+		return tx.BumpACL(ctx)
+	})
+	return err
+}
+
+// ReleaseHost makes a retired host available again and reports whether it was retired. It returns a
+// *HostError if the host's community still exists.
+func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, err error) {
+	err = s.db.Transact(ctx, nil, func(tx *txn.Tx) error {
+		tag, err := tx.Conn.Exec(ctx, sqlReleaseHost, host)
+		released = tag.RowsAffected() > 0
+		if released {
+			// The community no longer exists, so the record is relay-wide.
+			tx.Actor = rpc.Operator(ctx)
+			tx.Audit(audit.HostReleased, audit.Host(host))
+		}
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("release host: %w", err)
+	}
+	if released {
+		return true, nil
+	}
+	if _, err := s.CommunityByHost(ctx, host); !errors.Is(err, txn.ErrNoCommunity) {
+		if err == nil {
+			err = &HostError{Host: host, InUse: true}
+		}
+		return false, err
+	}
+	return false, nil
+}

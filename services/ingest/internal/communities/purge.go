@@ -1,0 +1,162 @@
+package communities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Renews the caller's lease or takes over an expired one. The row lock keeps a step that outlives
+	// its lease from overlapping with the next holder.
+	// Index: community_deletions_open.
+	sqlLease = `
+UPDATE ingest.community_deletions d
+SET lease_holder = $1, lease_until = now() + make_interval(secs => $2)
+FROM (
+    SELECT request_id FROM ingest.community_deletions
+    WHERE finished_at IS NULL AND (lease_holder = $1 OR lease_until < now())
+    ORDER BY requested_at, request_id LIMIT 1 FOR UPDATE SKIP LOCKED) AS q
+WHERE d.request_id = q.request_id
+RETURNING d.request_id, d.community_id`
+
+	// Index: community_deletions_pkey.
+	sqlAddRemoved = `
+UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`
+
+	// Index: events_time.
+	sqlPurgeEvents = `
+DELETE FROM ingest.events e
+USING (SELECT created_at, id FROM ingest.events WHERE community_id = $1 LIMIT $2) AS q
+WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id`
+
+	// Index: event_tags_value.
+	sqlPurgeEventTags = `
+DELETE FROM ingest.event_tags t
+USING (SELECT name, value, created_at, id FROM ingest.event_tags WHERE community_id = $1 LIMIT $2) AS q
+WHERE t.community_id = $1 AND t.name = q.name AND t.value = q.value AND t.created_at = q.created_at AND t.id = q.id`
+
+	// Statistics are unreliable while a table is being emptied. Other plans would rescan deleted rows
+	// or read other communities' rows.
+	sqlForceIndexScans = `
+SELECT set_config('enable_seqscan', 'off', true), set_config('enable_hashjoin', 'off', true),
+    set_config('enable_mergejoin', 'off', true), set_config('enable_bitmapscan', 'off', true)`
+
+	// The community's hosts remain and become retired. Index: communities_pkey.
+	sqlDropCommunity = `DELETE FROM ingest.communities WHERE id = $1`
+
+	// Index: community_deletions_pkey.
+	sqlFinishDeletion = `
+UPDATE ingest.community_deletions SET finished_at = now()
+WHERE request_id = $1 AND finished_at IS NULL AND lease_holder = $2
+RETURNING community_id`
+)
+
+// purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
+// ones, to avoid unbounded cascades.
+var purgeStatements = []string{
+	purgeTable("event_ids"), sqlPurgeEvents, sqlPurgeEventTags, purgeTable("addresses"),
+	purgeTable("tombstones"), purgeTable("address_tombstones"),
+	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),
+	purgeTable("channel_invites"), purgeTable("channel_members"), purgeTable("channels"), purgeTable("deleted_channels"),
+	purgeTable("banned_pubkeys"), purgeTable("banned_events"), purgeTable("decided_reports"),
+	purgeTable("report_decisions"),
+	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
+	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
+	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
+	purgeTable("agents"), purgeTable("community_members"),
+}
+
+// purgeTable returns the purge statement for an unpartitioned table with an index that starts with
+// community_id. The rows are no longer updated, so their ctids are stable.
+func purgeTable(table string) string {
+	return `DELETE FROM ingest.` + table + ` WHERE community_id = $1
+    AND ctid = ANY (ARRAY(SELECT t.ctid FROM ingest.` + table + ` t WHERE t.community_id = $1 LIMIT $2))`
+}
+
+// PurgeStep is the result of one PurgeCommunity call.
+type PurgeStep struct {
+	// RequestID identifies the deletion. It is empty if there was no work.
+	RequestID string
+	Community int64
+	// Removed is the number of rows deleted.
+	Removed int
+	// Empty is true if no rows remain, so the caller should call FinishDeletion.
+	Empty bool
+}
+
+// PurgeCommunity deletes up to limit rows of one community that is marked for deletion. Each call
+// leases the community to the named replica, so another replica takes over only after the lease
+// expires.
+func (s *Store) PurgeCommunity(
+	ctx context.Context, replica string, lease time.Duration, limit int,
+) (step PurgeStep, err error) {
+	err = s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {
+		step = PurgeStep{}
+		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return nil
+		case err != nil:
+			return fmt.Errorf("acquire lease: %w", err)
+		}
+		if _, err := conn.Exec(ctx, sqlForceIndexScans); err != nil {
+			return err
+		}
+		if step.Removed, err = purgeRows(ctx, conn, step.Community, limit); err != nil {
+			return err
+		}
+		step.Empty = step.Removed == 0
+		_, err = conn.Exec(ctx, sqlAddRemoved, step.RequestID, step.Removed)
+		return err
+	})
+	if err != nil {
+		return PurgeStep{}, fmt.Errorf("purge community: %w", err)
+	}
+	return step, nil
+}
+
+func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) (removed int, err error) {
+	for _, statement := range purgeStatements {
+		if removed >= limit {
+			break
+		}
+		tag, err := conn.Exec(ctx, statement, community, limit-removed)
+		if err != nil {
+			return 0, fmt.Errorf("purge rows: %w", err)
+		}
+		removed += int(tag.RowsAffected())
+	}
+	return removed, nil
+}
+
+// FinishDeletion deletes the row of a fully purged community, retires its hosts and asks the other
+// services to purge their data. It returns false if another replica has taken over the lease.
+func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (bool, error) {
+	finished := false
+	err := s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {
+		finished = false
+		var community int64
+		switch err := conn.QueryRow(ctx, sqlFinishDeletion, requestID, replica).Scan(&community); {
+		case errors.Is(err, pgx.ErrNoRows):
+			return nil
+		case err != nil:
+			return err
+		}
+		finished = true
+		b := &pgx.Batch{}
+		b.Queue(sqlDropCommunity, community)
+		commitlog.Purge{Community: tenant.ID(community)}.Queue(b)
+		return conn.SendBatch(ctx, b).Close()
+	})
+	if err != nil {
+		return false, fmt.Errorf("finish deletion: %w", err)
+	}
+	return finished, nil
+}

@@ -1,0 +1,150 @@
+// Package communities implements the operator's API for communities: creation, settings, hosts,
+// members, transfer, archival and deletion. Audit records name the key from rpc.Operator as the
+// actor.
+package communities
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Indexes: communities_pkey, community_hosts_community, community_members_pkey.
+	sqlCommunity = `
+SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
+    (SELECT m.pubkey FROM ingest.community_members m
+        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1), c.quotas
+FROM ingest.communities c WHERE c.id = $1`
+
+	// Index: communities_uuid_key.
+	sqlCommunityByUUID = `SELECT id FROM ingest.communities WHERE uuid = $1::uuid`
+
+	// Indexes: community_members_owner, communities_pkey.
+	sqlOwned = `
+SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, false,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey, c.quotas
+FROM ingest.community_members m
+JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
+WHERE m.pubkey = $1 AND m.role = 'owner'
+ORDER BY c.id LIMIT $2`
+)
+
+// maxListedOwned is the maximum number of communities that ListOwned returns.
+const maxListedOwned = 1000
+
+// Store provides the directory operations. It is safe for concurrent use. Host arguments must be
+// normalized with tenant.NormalizeHost.
+type Store struct {
+	db       *events.Store
+	maxOwned int
+}
+
+// New returns a Store that writes through db. maxOwned limits the number of communities that a user
+// can come to own; 0 means unlimited.
+func New(db *events.Store, maxOwned int) *Store { return &Store{db: db, maxOwned: maxOwned} }
+
+// Community is the operator's view of a community.
+type Community struct {
+	// ID is the database key and UUID is the public identifier.
+	ID                int64
+	UUID              string
+	Name, Description string
+	// Access is AccessOpen or AccessClosed.
+	Access  string
+	Created time.Time
+	// Archived is nil unless the community is archived.
+	Archived *time.Time
+	// Deleting is true while the community is being purged.
+	Deleting bool
+	// Hosts holds the primary host, then the aliases in alphabetical order. ListOwned omits the
+	// aliases.
+	Hosts []string
+	// Owner is the longest-serving owner, or nil if there is none.
+	Owner *nostr.PubKey
+	// Quotas holds the overrides of the default quotas.
+	Quotas map[string]int64
+}
+
+// Host returns the primary host.
+func (c *Community) Host() string { return primaryHost(c.Hosts) }
+
+func primaryHost(hosts []string) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	return hosts[0]
+}
+
+// Ref identifies a community by UUID or, if that is empty, by host.
+type Ref struct{ Host, UUID string }
+
+// Find returns a community's ID, or txn.ErrNoCommunity.
+func (s *Store) Find(ctx context.Context, ref Ref) (int64, error) {
+	if ref.UUID == "" {
+		return s.CommunityByHost(ctx, ref.Host)
+	}
+	var id int64
+	err := s.db.Retry(ctx, func(conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, sqlCommunityByUUID, ref.UUID).Scan(&id)
+	})
+	return id, lookupError(err, "look up community")
+}
+
+// lookupError maps a missing row to txn.ErrNoCommunity and wraps other errors with op.
+func lookupError(err error, op string) error {
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return txn.ErrNoCommunity
+	case err != nil:
+		return fmt.Errorf("%s: %w", op, err)
+	}
+	return nil
+}
+
+func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
+	var owner []byte
+	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting,
+		&c.Hosts, &owner, &c.Quotas)
+	if len(owner) == len(nostr.PubKey{}) {
+		c.Owner = new(nostr.PubKey(owner))
+	}
+	return c, err
+}
+
+func (s *Store) community(ctx context.Context, id int64) (c Community, err error) {
+	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
+		rows, err := conn.Query(ctx, sqlCommunity, id)
+		if err != nil {
+			return err
+		}
+		c, err = pgx.CollectExactlyOneRow(rows, scanCommunity)
+		return err
+	})
+	return c, lookupError(err, "read community")
+}
+
+// ListOwned returns up to 1,000 communities that a user owns, oldest first. It omits those being
+// deleted.
+func (s *Store) ListOwned(ctx context.Context, owner nostr.PubKey) (list []Community, err error) {
+	err = s.db.Retry(ctx, func(conn *pgx.Conn) error {
+		rows, err := conn.Query(ctx, sqlOwned, owner[:], maxListedOwned)
+		if err != nil {
+			return err
+		}
+		list, err = pgx.CollectRows(rows, scanCommunity)
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list owned communities: %w", err)
+	}
+	return list, nil
+}

@@ -1,7 +1,0 @@
-package directory
-
-const (
-	SQLForceIndexScans = sqlForceIndexScans
-)
-
-var PurgeStatements = purgeStatements

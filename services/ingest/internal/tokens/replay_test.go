@@ -1,0 +1,34 @@
+package tokens_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+func TestConsume_RejectsReplay(t *testing.T) {
+	f := storetest.New(t)
+	second := f.NewCommunity("two.example", communities.AccessOpen)
+	at := time.Unix(nostrtest.Epoch, 0)
+	for i, community := range []int64{f.Community, second} {
+		require.NoError(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1},
+			at.Add(time.Duration(i)*time.Minute)))
+		require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at), tokens.ErrReplayed)
+	}
+	require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, 999, nostr.ID{1}, at), txn.ErrNoCommunity)
+	server := &tokens.Server{DB: f.Events}
+	for _, want := range []int{1, 0} {
+		removed, err := server.PruneConsumed(t.Context(), at.Add(time.Second), 10)
+		require.NoError(t, err)
+		require.Equal(t, want, removed)
+	}
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.http_tokens WHERE community_id = $1`, second))
+}
