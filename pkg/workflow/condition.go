@@ -25,7 +25,10 @@ const (
 )
 
 // Condition is a compiled Common Expression Language (CEL) expression with a Boolean result.
-type Condition struct{ program cel.Program }
+type Condition struct {
+	program   cel.Program
+	variables []string
+}
 
 // baseEnv adds Buzz's functions to standard CEL. Without macros, an expression cannot loop.
 var baseEnv = sync.OnceValues(func() (*cel.Env, error) {
@@ -63,11 +66,13 @@ func (p *parser) compileCondition(text string, isDefined func(variable string) b
 		return nil, err
 	}
 	var variables []cel.EnvOption
+	var names []string
 	for _, node := range ast.MatchDescendants(root, ast.KindMatcher(ast.IdentKind)) {
 		name := node.AsIdent()
 		if !isDefined(name) {
 			return nil, fmt.Errorf("unknown variable %q; use trigger_FIELD, or steps_ID_output_FIELD of an earlier step", name)
 		}
+		names = append(names, name)
 		variables = append(variables, cel.Variable(name, variableType(name)))
 	}
 	if env, err = env.Extend(variables...); err != nil {
@@ -81,7 +86,7 @@ func (p *parser) compileCondition(text string, isDefined func(variable string) b
 		return nil, errNotBool
 	}
 	program, err := env.Program(checked, cel.CostTracking(argumentCost{}), cel.CostLimit(maxConditionCost))
-	return &Condition{program}, err
+	return &Condition{program, names}, err
 }
 
 // checkComplexity rejects expressions that are slow in ways that maxConditionCost does not cover.
@@ -103,7 +108,7 @@ func variableType(name string) *cel.Type {
 	switch {
 	case name == "trigger_is_reply":
 		return cel.BoolType
-	case strings.HasPrefix(name, "trigger_"):
+	case strings.HasPrefix(name, "trigger_"), strings.HasPrefix(name, "inputs_"):
 		return cel.StringType
 	}
 	return cel.DynType
@@ -138,7 +143,13 @@ func (c *Condition) Eval(scope Scope) (bool, error) {
 	if c == nil {
 		return true, nil
 	}
-	value, _, err := c.program.Eval(map[string]any(scope))
+	values := map[string]any{}
+	for _, name := range c.variables {
+		if value := scope.get(name); value != nil {
+			values[name] = value
+		}
+	}
+	value, _, err := c.program.Eval(values)
 	if err != nil {
 		return false, fmt.Errorf("evaluate condition: %.256s", err.Error()) // CEL errors can quote large values
 	}

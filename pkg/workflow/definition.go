@@ -72,11 +72,42 @@ type Definition struct {
 
 	filter *Condition
 	emoji  string
+	inputs map[string]bool // the paths that conditions and templates read
+}
+
+// CheckChannel returns an error if a step could never run in the channel with the given ID.
+func (d *Definition) CheckChannel(id string) error {
+	for _, s := range d.Steps {
+		literal := s.channel.prefix()
+		if !strings.HasPrefix(id, literal) || len(s.channel) == 1 && literal != "" && literal != id {
+			return fmt.Errorf("step %s: %w", s.ID, errOtherChannel)
+		}
+	}
+	return nil
+}
+
+var errOtherChannel = errors.New("a workflow can post only to its own channel")
+
+// baseEmoji removes variation selectors, skin tones and a shortcode's colons. NIP-25 writes a like
+// as "+" or nothing and a dislike as "-", which clients show as thumbs.
+func baseEmoji(reaction string) string {
+	switch reaction {
+	case "", "+":
+		return "👍"
+	case "-":
+		return "👎"
+	}
+	return strings.Map(func(r rune) rune {
+		if r == '\ufe0e' || r == '\ufe0f' || '\U0001F3FB' <= r && r <= '\U0001F3FF' {
+			return -1
+		}
+		return r
+	}, strings.Trim(reaction, ":"))
 }
 
 // Matches reports whether t passes the trigger's emoji and filter.
 func (d *Definition) Matches(t *Trigger) (bool, error) {
-	if d.emoji != "" && d.emoji != t.Emoji {
+	if d.emoji != "" && baseEmoji(d.emoji) != baseEmoji(t.Emoji) {
 		return false, nil
 	}
 	return d.filter.Eval(NewScope(t, nil))
@@ -148,7 +179,7 @@ func (s *Step) Render(scope Scope) (Args, error) {
 	switch s.Action {
 	case SendMessage:
 		if channel := r.text(s.channel); channel != "" && channel != scope["trigger_channel_id"] {
-			err = errors.New("a workflow can post only to its own channel")
+			err = errOtherChannel
 		}
 	case SendDM:
 		if args.To, err = nip19.ParsePubKey(r.text(s.to)); err != nil {

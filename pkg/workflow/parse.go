@@ -29,6 +29,8 @@ func Parse(source string) (*Definition, error) {
 	m := p.mapping(root)
 	m.require("name", "trigger", "steps")
 	d := &Definition{Name: strings.TrimSpace(m.string("name")), Enabled: m.bool("enabled", true)}
+	d.inputs = map[string]bool{}
+	p.definition = d
 	m.check("name", d.Name != "" && len(d.Name) <= 256, "must be from 1 to 256 bytes long")
 	m.string("description")
 	m.rejectUnknown()
@@ -72,17 +74,49 @@ func (d *Definition) parseCondition(m *mapping, name string) *Condition {
 				maxConditionSize, maxTotalConditionSize)
 		}
 		return m.compileCondition(text, func(variable string) bool {
-			if _, ok := NewScope(&Trigger{}, nil)[variable]; ok {
-				return true
-			}
-			if strings.HasPrefix(variable, "trigger_") {
-				return name != "filter" // inputs are known only at run time, and events have none
-			}
-			return slices.ContainsFunc(d.Steps, func(s *Step) bool {
-				return variable == "steps_"+s.ID+"_status" || strings.HasPrefix(variable, "steps_"+s.ID+"_output_")
-			})
+			_, builtIn := NewScope(&Trigger{}, nil)[variable]
+			return d.use(variable) && (builtIn || name != "filter") // events have no inputs
 		})
 	})
+}
+
+// outputs lists the outputs of each action, except for "error", which every step has.
+var outputs = map[Action][]string{
+	SendMessage:     {"sent", "event_id"},
+	SendDM:          {"sent", "event_id"},
+	SetChannelTopic: {"updated"},
+	AddReaction:     {"added"},
+	CallWebhook:     {"status", "body", "truncated"},
+	RequestApproval: {"approved", "status", "approver", "note"},
+	Delay:           {"slept_secs"},
+}
+
+// use records that the next step reads a variable, and reports whether it can ever be set. Inputs
+// are known only at run time, so they always can.
+func (d *Definition) use(variable string) bool {
+	if path, ok := inputPath(variable); ok {
+		d.inputs[path] = true
+		return true
+	}
+	return slices.ContainsFunc(d.Steps, func(s *Step) bool {
+		name, ok := strings.CutPrefix(variable, "steps_"+s.ID+"_output_")
+		if !ok {
+			return variable == "steps_"+s.ID+"_status"
+		}
+		if strings.HasPrefix(name, "body.") || strings.HasPrefix(name, "body_") {
+			name = "body"
+		}
+		return name == "error" || slices.Contains(outputs[s.Action], name)
+	})
+}
+
+func (d *Definition) useTemplate(t template) error {
+	for _, s := range t {
+		if s.variable != "" && !d.use(s.variable) {
+			return fmt.Errorf("unknown variable %.100s; use the status or an output of an earlier step", s.source)
+		}
+	}
+	return nil
 }
 
 func (d *Definition) parseStep(m *mapping) *Step {

@@ -13,7 +13,8 @@ import (
 
 // withStep returns a definition whose second step, on line 5, has the given fields.
 func withStep(fields string) string {
-	return "name: x\ntrigger: {on: webhook}\nsteps:\n- {id: a, action: delay, duration: 1}\n- {id: b, " + fields + "}"
+	return "name: x\ntrigger: {on: webhook}\nsteps:\n- {id: a, action: call_webhook, url: 'https://a.test'}\n" +
+		"- {id: b, " + fields + "}"
 }
 
 func withTrigger(fields string) string {

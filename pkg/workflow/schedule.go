@@ -1,8 +1,11 @@
 package workflow
 
 import (
+	"cmp"
 	"errors"
 	"math/bits"
+	"regexp"
+	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // container images have no time zone database
@@ -34,15 +37,46 @@ func parseSchedule(m *mapping) *Schedule {
 	return s
 }
 
-// parseCron accepts five fields, with an optional leading second and a trailing year of "*".
+// cronMacros are the abbreviations in crontab(5).
+var cronMacros = map[string]string{
+	"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+	"@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
+}
+
+// untilSunday matches a range of days that ends with Sunday. Its groups are the first day and the step.
+var untilSunday = regexp.MustCompile(`(?i)^([0-6]|mon|tue|wed|thu|fri|sat)-(?:7|sun)(/\d+)?$`)
+
+// sundayAsZero rewrites a day of week field for the cron library, whose week ends with Saturday.
+func sundayAsZero(field string) string {
+	items := strings.Split(field, ",")
+	for i, item := range items {
+		if item == "7" {
+			items[i] = "0"
+		}
+		match := untilSunday.FindStringSubmatch(item)
+		if match == nil {
+			continue
+		}
+		items[i] = match[1] + "-6" + match[2]
+		first, err := cronParser.Parse("* * * * " + match[1])
+		step, _ := strconv.Atoi(cmp.Or(strings.TrimPrefix(match[2], "/"), "1"))
+		if err == nil && step > 0 && (7-bits.TrailingZeros64(first.(*cron.SpecSchedule).Dow))%step == 0 {
+			items[i] += ",0"
+		}
+	}
+	return strings.Join(items, ",")
+}
+
+// parseCron accepts a macro or five fields, with an optional leading second and a trailing year of "*".
 func parseCron(text string) (*cron.SpecSchedule, error) {
-	fields := strings.Fields(text)
+	fields := strings.Fields(cmp.Or(cronMacros[text], text))
 	if len(fields) == 7 && fields[6] == "*" {
 		fields = fields[:6]
 	}
 	if len(fields) < 5 || len(fields) > 6 || strings.Contains(text, "=") {
 		return nil, errors.New("must have five fields: minute, hour, day of month, month and day of week")
 	}
+	fields[len(fields)-1] = sundayAsZero(fields[len(fields)-1])
 	schedule, err := cronParser.Parse(strings.Join(fields, " "))
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 )
@@ -45,9 +46,7 @@ func ParseInputs(body []byte) (map[string]string, error) {
 	}
 	inputs := make(map[string]string, len(fields))
 	for name, raw := range fields {
-		text := string(raw)
-		_ = json.Unmarshal(raw, &text) // changes text only if raw is a string
-		inputs[name] = text
+		inputs[name] = newDocument(raw).text
 	}
 	return inputs, nil
 }
@@ -55,6 +54,27 @@ func ParseInputs(body []byte) (map[string]string, error) {
 // Scope holds the variables of conditions and templates. The template {{steps.a.output.b}} reads
 // the variable steps_a_output_b.
 type Scope map[string]any
+
+// nestedKey holds the document in which a Scope looks up all other variables. No variable has this name.
+const nestedKey = "."
+
+func (s Scope) get(variable string) any {
+	if value, ok := s[variable]; ok {
+		return value
+	}
+	if root, ok := s[nestedKey].(*document); ok {
+		if text, ok := root.find(variable, 0); ok {
+			return text
+		}
+	}
+	return nil
+}
+
+// inputPath returns the field of a payload that a variable can read.
+func inputPath(variable string) (string, bool) {
+	root, path, _ := strings.Cut(variable, "_")
+	return path, path != "" && (root == "trigger" || root == "inputs")
+}
 
 // NewScope returns the variables after the given steps. Inputs can supply the trigger's text but
 // cannot override its other fields.
@@ -70,11 +90,9 @@ func NewScope(t *Trigger, trace []StepResult) Scope {
 		"trigger_parent_message_id": t.ParentID,
 		"trigger_is_reply":          t.ParentID != "",
 	}
-	for name, value := range t.Inputs {
-		if _, reserved := scope["trigger_"+name]; !reserved {
-			scope["trigger_"+name] = value
-		}
-	}
+	inputs := documentOf(t.Inputs)
+	nested := map[string]*document{"trigger": inputs, "inputs": inputs}
+	scope[nestedKey] = &document{fields: nested}
 	for _, step := range trace {
 		prefix := "steps_" + step.StepID
 		scope[prefix+"_status"] = string(step.Status)
@@ -84,6 +102,9 @@ func NewScope(t *Trigger, trace []StepResult) Scope {
 				value = int64(n)
 			}
 			scope[prefix+"_output_"+name] = value
+			if text, ok := value.(string); ok {
+				nested[prefix+"_output_"+name] = &document{text: text}
+			}
 		}
 	}
 	return scope

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -16,7 +17,8 @@ const maxRenderedSize = 64 << 10
 
 var (
 	placeholder    = regexp.MustCompile(`\{\{([^{}]*)\}\}`)
-	variablePath   = regexp.MustCompile(`^(trigger|steps\.\w+(?:\.output)?)\.(.+)$`)
+	variablePath   = regexp.MustCompile(`^(trigger|inputs|steps\.\w+(?:\.output)?)\.(.+)$`)
+	bracketIndex   = regexp.MustCompile(`\[(\d+|\*)\]`)
 	truncateFilter = regexp.MustCompile(`^truncate\(\s*(\d{1,5})\s*\)$`)
 )
 
@@ -36,9 +38,12 @@ func parseTemplate(text string) (template, error) {
 	end := 0
 	for _, match := range placeholder.FindAllStringSubmatchIndex(text, -1) {
 		name, filter, _ := strings.Cut(text[match[2]:match[3]], "|")
-		path := variablePath.FindStringSubmatch(strings.TrimSpace(name))
+		path := variablePath.FindStringSubmatch(bracketIndex.ReplaceAllString(strings.TrimSpace(name), ".$1"))
 		if path == nil {
 			continue
+		}
+		if strings.Count(name, "*") > 1 {
+			return nil, errors.New("a placeholder can have only one *")
 		}
 		s := segment{source: text[match[0]:match[1]], variable: strings.ReplaceAll(path[1], ".", "_") + "_" + path[2]}
 		if err := s.setFilter(strings.TrimSpace(filter)); err != nil {
@@ -130,7 +135,7 @@ func (r *renderer) render(t template, escape escaper) string {
 	var b strings.Builder
 	for _, s := range t {
 		text := s.source
-		switch value := r.scope[s.variable].(type) {
+		switch value := r.scope.get(s.variable).(type) {
 		case nil:
 			s.isJSON = false
 		case string:

@@ -55,7 +55,8 @@ func decodeYAML(source string) (*yaml.Node, error) {
 // callers need not check each read.
 type parser struct {
 	err            error
-	scalarBytes    int // bounds the expansion of YAML aliases
+	definition     *Definition // as parsed so far
+	scalarBytes    int         // bounds the expansion of YAML aliases
 	conditionBytes int
 	conditionNodes int
 }
@@ -143,6 +144,9 @@ func field[T any](m *mapping, name string, fallback T, parse func(string) (T, er
 	m.check(name, node.Kind == yaml.ScalarNode, "must be a single value; quote text that starts with { or [")
 	m.check(name, m.scalarBytes <= MaxSize, "the definition is too large after expanding aliases")
 	value, err := parse(node.Value)
+	if t, isTemplate := any(value).(template); isTemplate && err == nil {
+		err = m.definition.useTemplate(t)
+	}
 	if err != nil {
 		m.check(name, false, err.Error())
 		return fallback

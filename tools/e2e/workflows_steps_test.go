@@ -122,7 +122,7 @@ func testIncomingWebhook(f *workflowFixture) {
 	require.Equal(f, first, call(http.StatusAccepted, "key", `{"n": 1}`))
 	call(http.StatusConflict, "key", `{"n": 2}`)
 	call(http.StatusBadRequest, "", `[`)
-	call(http.StatusRequestEntityTooLarge, "", strings.Repeat(" ", workflow.MaxSize+1))
+	call(http.StatusRequestEntityTooLarge, "", strings.Repeat(" ", workflow.MaxPayloadSize+1))
 
 	rotated := f.accepted(f.save(f.owner, source, nostrtest.Tag("rotate-secrets")))["webhook_secret"]
 	call(http.StatusNotFound, "", "")

@@ -429,7 +429,7 @@ paths:
       summary: Start a run from a webhook
       security: [{webhookSecret: []}]
       parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
-      requestBody: {content: {application/json: {schema: {type: object}}}}
+      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}, text/plain: {}}}
       responses:
         "202":
           description: Accepted

@@ -76,6 +76,10 @@ func parseSave(c *policy.Candidate) (save, policy.Verdict) {
 	if err != nil {
 		return save{}, policy.Invalid("workflow YAML parse error: " + err.Error())
 	}
+	h, _ := c.Event.Channel()
+	if err := definition.CheckChannel(h); err != nil {
+		return save{}, policy.Invalid(err.Error())
+	}
 	return save{id, definition}, policy.Verdict{}
 }
 

@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -21,7 +19,14 @@ const sqlProfiles = `
 SELECT encode(pubkey, 'hex'), profile FROM workflow.channel_members
 WHERE community_id = $1 AND channel_id = $2 ORDER BY added_at LIMIT 5000`
 
-var mentionStart = regexp.MustCompile(`(?:^|[^\pL\pN_])@`)
+// boundary matches a character that does not continue a word. That includes the letters of scripts
+// that are written without spaces. Underscores between it and a mention are Markdown emphasis.
+const boundary = `[^\pL\pM\pN_]|[\p{Han}\p{Hiragana}\p{Katakana}\p{Hangul}\p{Thai}]`
+
+var (
+	mentionStart = regexp.MustCompile(`(?:^|` + boundary + `)_*[@＠]`)
+	mentionEnd   = regexp.MustCompile(`^_*(?:$|` + boundary + `)`)
+)
 
 func hasMentions(text string) bool { return mentionStart.MatchString(text) }
 
@@ -67,8 +72,7 @@ func findMentions(text string, keysByName map[string][]string) []string {
 		longest := ""
 		for name := range keysByName {
 			rest, ok := strings.CutPrefix(text[at[1]:], name)
-			next, _ := utf8.DecodeRuneInString(rest)
-			if ok && len(name) > len(longest) && !unicode.In(next, unicode.L, unicode.N, unicode.Pc) {
+			if ok && len(name) > len(longest) && mentionEnd.MatchString(rest) {
 				longest = name
 			}
 		}

@@ -185,16 +185,13 @@ type Hook struct {
 	// IdempotencyKey is optional. Requests with the same key share one run for as long as it is
 	// retained.
 	IdempotencyKey string
+	ContentType    string
 	Body           []byte
 }
 
 // StartHook starts a run and returns its ID. It returns ErrNotFound for a wrong secret and for a
 // workflow that is missing or cannot run.
 func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
-	inputs, err := workflow.ParseInputs(hook.Body)
-	if err != nil {
-		return uuid.Nil, fault.New(fault.Invalid, err.Error())
-	}
 	// Matching the hash in SQL makes a wrong secret take the same path as a missing workflow.
 	secretHash := sha256.Sum256([]byte(hook.Secret))
 	payloadHash := sha256.Sum256(hook.Body)
@@ -207,6 +204,14 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 		return uuid.Nil, ErrNotFound
 	}
 	w := found[0]
+	d, err := e.definition(ctx, w.Key, w.Version)
+	if err != nil {
+		return uuid.Nil, err
+	}
+	inputs, err := d.ReadPayload(hook.ContentType, hook.Body)
+	if err != nil {
+		return uuid.Nil, fault.New(fault.Invalid, err.Error())
+	}
 	s := e.newStarter()
 	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.NewString()))
 	t := &workflow.Trigger{Type: workflow.OnWebhook, Channel: w.Channel, Timestamp: time.Now().Unix(), Inputs: inputs}

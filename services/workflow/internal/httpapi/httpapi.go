@@ -30,18 +30,21 @@ const (
 	// maxConcurrent keeps requests, which may be anonymous, from taking every database connection.
 	maxConcurrent = 4
 	maxPageSize   = 100
+	// maxLargeBodies bounds the memory of webhook bodies, which are read before their secret is checked.
+	maxLargeBodies = 128
 )
 
 type api struct {
 	engine *engine.Engine
 	log    *slog.Logger
 	slots  *limit.FairSemaphore
+	bodies *limit.Pool
 }
 
 // New returns the handler. Each request's context must carry an httpauth.Caller.
 func New(e *engine.Engine, log *slog.Logger) http.Handler {
 	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
-	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: slots}
+	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: slots, bodies: limit.NewPool(maxLargeBodies)}
 	mux := http.NewServeMux()
 	for pattern, h := range a.routes() {
 		mux.Handle(pattern, h)
@@ -106,9 +109,20 @@ func (a *api) validate(w http.ResponseWriter, r *http.Request) {
 }
 
 func (a *api) hook(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, workflow.MaxSize))
+	if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
+		caller := httpauth.CallerFrom(r.Context())
+		abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
+		release, ok := a.bodies.Acquire(abort, caller.Community, caller.Network())
+		if !ok {
+			httpjson.Fail(w, fault.New(fault.Overloaded, ""))
+			return
+		}
+		defer release()
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, workflow.MaxPayloadSize))
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		httpjson.Error(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body exceeds %d bytes", workflow.MaxSize))
+		httpjson.Error(w, http.StatusRequestEntityTooLarge,
+			fmt.Sprintf("the body exceeds %d bytes", workflow.MaxPayloadSize))
 		return
 	} else if err != nil {
 		httpjson.Error(w, http.StatusBadRequest, "cannot read the body")
@@ -124,6 +138,7 @@ func (a *api) hook(w http.ResponseWriter, r *http.Request) {
 			Workflow:       id,
 			Secret:         cmp.Or(r.Header.Get("X-Webhook-Secret"), r.URL.Query().Get("secret")),
 			IdempotencyKey: r.Header.Get("Idempotency-Key"),
+			ContentType:    r.Header.Get("Content-Type"),
 			Body:           body,
 		})
 		return map[string]any{"run_id": run, "workflow_id": id, "status": workflow.Pending}, err
