@@ -157,6 +157,9 @@ func (a *Authenticator) Do(
 		return err
 	}
 	if signed {
+		if len(req.Body) > 0 && !auth.SignsBody(req.Token) { // a chunked body's length is known only now
+			return unauthorized(auth.ErrPayload)
+		}
 		sum := sha256.Sum256(req.Body)
 		if err := auth.CheckPayload(req.Token, sum[:]); err != nil {
 			return unauthorized(err)
@@ -256,8 +259,7 @@ func (req *Request) verifyToken(r *http.Request) error {
 		return unauthorized(err)
 	}
 	// NIP-98 makes the payload tag optional. Without it, an intercepted token would fit any body.
-	isRead := (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.ContentLength == 0
-	if !isRead && !auth.SignsBody(token) {
+	if r.ContentLength > 0 && !auth.SignsBody(token) {
 		return unauthorized(auth.ErrPayload)
 	}
 	req.Token = token

@@ -71,6 +71,29 @@ func TestDo_ChecksTokenBeforeReadingBody(t *testing.T) {
 	require.Equal(t, len(payload), body.Len())
 }
 
+func TestDo_RequiresPayloadTagOnlyWithBody(t *testing.T) {
+	for name, tc := range map[string]struct {
+		method string
+		body   io.Reader
+		want   fault.Reason
+	}{
+		"DELETE":              {http.MethodDelete, nil, fault.Accepted},
+		"empty POST":          {http.MethodPost, nil, fault.Accepted},
+		"empty chunked PUT":   {http.MethodPut, io.MultiReader(), fault.Accepted},
+		"GET with a body":     {http.MethodGet, strings.NewReader(payload), fault.AuthRequired},
+		"with a chunked body": {http.MethodDelete, io.MultiReader(strings.NewReader(payload)), fault.AuthRequired},
+	} {
+		t.Run(name, func(t *testing.T) {
+			token := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindHTTPAuth), nostrtest.CreatedAt(time.Now().Unix()),
+				nostrtest.Tag("u", "https://a.example/x"), nostrtest.Tag("method", tc.method))
+			r := signedPost(t, "::1", tc.body)
+			r.Method = tc.method
+			r.Header.Set("Authorization", "Nostr "+base64.StdEncoding.EncodeToString(nostrtest.Raw(token)))
+			require.Equal(t, tc.want, authenticate(New(new(tokenCounter), 1, time.Minute), r, Policy{}))
+		})
+	}
+}
+
 func TestDo_DoesNotConsumeRejectedToken(t *testing.T) {
 	var consumed tokenCounter
 	a := New(&consumed, 1, time.Minute)
