@@ -41,7 +41,7 @@ type Import struct {
 	communityFlags `embed:""`
 	importFlags    `embed:""`
 
-	File string `arg:"" help:"JSON Lines file (plain, gzip or zstd), or - for standard input."`
+	File string `arg:"" help:"JSON Lines or JSON array file (plain, gzip or zstd), or - for standard input."`
 }
 
 // Run implements command.Command.
@@ -80,8 +80,8 @@ type importResult struct {
 }
 
 func (r importResult) String() string {
-	text := fmt.Sprintf("imported %d events, %d channels and %d members; %d already stored, %d replaced or deleted, "+
-		"%d rejected", r.Stored, r.Channels, r.Members, r.Duplicate, r.Obsolete, r.Rejected)
+	text := fmt.Sprintf("imported %d events, %d channels and %d members; skipped %d already stored and "+
+		"%d obsolete on arrival; %d rejected", r.Stored, r.Channels, r.Members, r.Duplicate, r.Obsolete, r.Rejected)
 	if r.Report != "" {
 		text += " (see " + r.Report + ")"
 	}

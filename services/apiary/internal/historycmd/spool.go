@@ -115,11 +115,12 @@ func (s *spool) fill(
 		return 0, err
 	}
 	defer plain.Close()
-	r := bufio.NewReaderSize(io.TeeReader(plain, digest), maxLineBytes)
+	r := bufio.NewReaderSize(asLines(io.TeeReader(plain, digest)), maxLineBytes)
 	// Flush reports the errors of these writers.
 	lines := bufio.NewWriterSize(s.lines, bufferBytes)
 	records := bufio.NewWriterSize(s.unsorted, bufferBytes)
 	var offset int64
+	foundEvent := false
 	for line := int64(1); err == nil && ctx.Err() == nil; line++ {
 		var text []byte
 		text, err = r.ReadSlice('\n')
@@ -132,6 +133,7 @@ func (s *spool) fill(
 		}
 		text = unwrapFrame(text)
 		ev, _ := wire.DecodeEvent(text, wire.Limits{}) // ingest explains what is wrong with the line
+		foundEvent = foundEvent || ev != nil
 		rec := newRecord(ev, line, offset, len(text))
 		offset += int64(len(text))
 		_, _ = lines.Write(text)
@@ -142,6 +144,9 @@ func (s *spool) fill(
 	}
 	if err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure, such as a lost connection
 		return 0, cmp.Or(err, ctx.Err())
+	}
+	if n > 0 && !foundEvent {
+		return 0, errors.New("found no Nostr event; use JSON Lines or a JSON array, in UTF-8 and plain, gzip or zstd")
 	}
 	return n, errors.Join(lines.Flush(), records.Flush())
 }
