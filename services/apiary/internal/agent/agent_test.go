@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 	"log/slog"
 	"os"
@@ -93,6 +95,38 @@ func TestSession_TruncatesLongResponse(t *testing.T) {
 	s := newSession(nil, discard)
 	s.apply(acp.UpdateAgentMessageText(strings.Repeat("€", maxReplyBytes)))
 	require.Equal(t, strings.Repeat("€", maxReplyBytes/3)+"\n\n(The response was truncated.)", s.end())
+}
+
+func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
+	t.Parallel()
+	update := func(fields string) string {
+		return `{"method":"session/update","params":{"sessionId":"s","update":{` + fields + "}}}\n"
+	}
+	toolCall := func(output string) string {
+		return update(`"sessionUpdate":"tool_call","toolCallId":"t","title":"cat","rawOutput":` + output + `,"kind":"read"`)
+	}
+	answer := update(`"sessionUpdate":"agent_message_chunk","content":{"type":"text","text":"done"}`)
+	large := `"` + strings.Repeat(`\u00e9\"\\x`, maxLineBytes/10) + `"`
+	for name, tc := range map[string]struct {
+		line      string
+		kind      acp.ToolKind
+		forwarded bool
+	}{
+		"long string": {line: toolCall(large), kind: acp.ToolKindRead},
+		"long list":   {line: toolCall("[" + strings.Repeat("1234567,", maxLineBytes/8) + "1]")},
+		"permission request": {
+			line: `{"id":1,"method":"session/request_permission","params":` + large + "}\n", forwarded: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSession(nil, discard)
+			var rest bytes.Buffer
+			require.NoError(t, s.readUpdates(strings.NewReader(tc.line+answer), &rest))
+			require.Equal(t, "done", strings.TrimSpace(s.end()))
+			require.Equal(t, tc.kind, s.tools["t"])
+			require.Equal(t, tc.forwarded, json.Valid(rest.Bytes()))
+		})
+	}
 }
 
 func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"io"
 	"log/slog"
 	"slices"
@@ -56,23 +56,30 @@ func (s *session) end() string {
 // readUpdates applies the session updates in an agent's output and copies the other messages to
 // rest. The ACP library would drop the connection if a fast agent got 1,024 updates ahead.
 func (s *session) readUpdates(output io.Reader, rest io.Writer) error {
-	lines := bufio.NewScanner(output)
-	lines.Buffer(nil, maxLineBytes)
-	for lines.Scan() {
+	lines := bufio.NewReader(output)
+	for {
+		line, err := readLine(lines)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.Is(err, errLineTooLong) && bytes.Contains(line[:1024], []byte(acp.ClientMethodSessionUpdate)):
+			continue // the agent expects no response to an update
+		case err != nil:
+			return err
+		}
 		var message struct {
 			Method string          `json:"method"`
 			Params json.RawMessage `json:"params"`
 		}
 		var notification acp.SessionNotification
-		if json.Unmarshal(lines.Bytes(), &message) != nil || message.Method != acp.ClientMethodSessionUpdate {
-			if _, err := fmt.Fprintln(rest, lines.Text()); err != nil {
+		if json.Unmarshal(line, &message) != nil || message.Method != acp.ClientMethodSessionUpdate {
+			if _, err := rest.Write(append(line, '\n')); err != nil {
 				return err
 			}
 		} else if json.Unmarshal(message.Params, &notification) == nil {
 			s.apply(notification.Update)
 		}
 	}
-	return lines.Err()
 }
 
 func (s *session) apply(u acp.SessionUpdate) {

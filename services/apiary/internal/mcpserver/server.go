@@ -60,7 +60,7 @@ func add[In, Out any](
 		return
 	}
 	tool := &mcp.Tool{
-		Name: name, Description: description, InputSchema: schemaFor[In](), OutputSchema: schemaFor[Out](),
+		Name: name, Description: description, InputSchema: portable(schemaFor[In]()), OutputSchema: schemaFor[Out](),
 		Annotations: &mcp.ToolAnnotations{ReadOnlyHint: e == reads, DestructiveHint: new(e == overwrites)},
 	}
 	mcp.AddTool(s.mcp, tool, func(ctx context.Context, _ *mcp.CallToolRequest, in In) (*mcp.CallToolResult, Out, error) {
@@ -88,4 +88,25 @@ func schemaFor[T any]() *jsonschema.Schema {
 		panic(err) // T is one of this package's types
 	}
 	return schema
+}
+
+// portable adapts an input schema to strict hosts, which reject a list of types and an object
+// without properties. Output schemas keep their null type, because a nil slice is encoded as null.
+func portable(s *jsonschema.Schema) *jsonschema.Schema {
+	for _, name := range s.Types {
+		if name != "null" {
+			s.Type = name
+		}
+	}
+	s.Types = nil
+	if s.Type == "object" && s.Properties == nil {
+		s.Properties = map[string]*jsonschema.Schema{}
+	}
+	for _, property := range s.Properties {
+		portable(property)
+	}
+	if s.Items != nil {
+		portable(s.Items)
+	}
+	return s
 }

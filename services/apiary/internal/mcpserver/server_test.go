@@ -1,0 +1,49 @@
+package mcpserver_test
+
+import (
+	"testing"
+
+	"github.com/modelcontextprotocol/go-sdk/mcp"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/apiary/internal/mcpserver"
+)
+
+func TestTools_HavePortableInputSchemas(t *testing.T) {
+	relay := sdk.New(sdk.Config{Key: nostrtest.Key("bot"), URL: "ws://relay.invalid"})
+	t.Cleanup(relay.Close)
+	serverSide, clientSide := mcp.NewInMemoryTransports()
+	_, err := mcpserver.New(relay, mcpserver.Options{}).Connect(t.Context(), serverSide, nil)
+	require.NoError(t, err)
+	session, err := mcp.NewClient(&mcp.Implementation{Name: "host"}, nil).Connect(t.Context(), clientSide, nil)
+	require.NoError(t, err)
+	defer session.Close()
+	for tool, err := range session.Tools(t.Context(), nil) {
+		require.NoError(t, err)
+		t.Run(tool.Name, func(t *testing.T) { requirePortable(t, tool.InputSchema) })
+	}
+}
+
+// requirePortable checks a schema against the subset of JSON Schema that strict hosts accept.
+func requirePortable(t *testing.T, value any) {
+	t.Helper()
+	schema := value.(map[string]any)
+	require.IsType(t, "", schema["type"], "a schema needs exactly one type")
+	for keyword := range schema {
+		require.Contains(t, []string{
+			"type", "description", "properties", "additionalProperties", "required", "items", "pattern", "minimum",
+			"maximum", "default",
+		}, keyword)
+	}
+	switch schema["type"] {
+	case "array":
+		requirePortable(t, schema["items"])
+	case "object":
+		require.Contains(t, schema, "properties")
+		for _, property := range schema["properties"].(map[string]any) {
+			requirePortable(t, property)
+		}
+	}
+}
