@@ -18,6 +18,9 @@ const ProtectTag = "buzz-protect"
 // AdoptTag marks an admin's announcement as taking over an existing repository: ["adopt"].
 const AdoptTag = "adopt"
 
+// DefaultBranchTag names the branch that clones check out, as in Buzz's clients: ["default-branch", name].
+const DefaultBranchTag = "default-branch"
+
 const maxRules = 50
 
 var namePattern = regexp.MustCompile(`^[\w-][\w.-]{0,63}$`)
@@ -36,6 +39,8 @@ type Announcement struct {
 	// Channel is the h value of the channel whose members have access.
 	Channel string
 	Rules   Rules
+	// DefaultBranch is a full ref name, or empty. It takes effect whenever that branch exists.
+	DefaultBranch string
 	// Adopt must be explicit, or reusing a name by accident could expose another channel's code.
 	Adopt bool
 }
@@ -44,12 +49,18 @@ type Announcement struct {
 func ParseAnnouncement(ev *nostr.Event) (Announcement, error) {
 	a := Announcement{Name: ev.DTag(), Rules: Rules{}, Adopt: ev.Tags.Count(AdoptTag) > 0}
 	a.Channel, _ = ev.Tags.First(kind.RepositoryChannelTag)
+	if branch, _ := ev.Tags.First(DefaultBranchTag); branch != "" {
+		a.DefaultBranch = BranchPrefix + strings.TrimPrefix(branch, BranchPrefix)
+	}
 	switch {
 	case !ValidName(a.Name):
 		return a, errors.New(`a repository name has 1 to 64 letters, digits, dots, dashes or underscores, ` +
 			`and must not start with a dot, contain ".." or end in ".git"`)
 	case ev.Tags.Count(kind.RepositoryChannelTag) != 1 || !nostr.ValidChannelID(a.Channel):
 		return a, errors.New("a hosted repository needs one " + kind.RepositoryChannelTag + " tag with a channel ID")
+	case len(a.DefaultBranch) > MaxRefLength,
+		strings.ContainsFunc(a.DefaultBranch, func(r rune) bool { return r <= ' ' }):
+		return a, errors.New(DefaultBranchTag + " must be a branch name")
 	case ev.Tags.Count(ProtectTag) > maxRules:
 		return a, fmt.Errorf("a repository can have at most %d protection rules", maxRules)
 	}

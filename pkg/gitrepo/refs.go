@@ -16,9 +16,13 @@ const (
 
 // Limits on refs.
 const (
-	MaxRefs      = 10_000 // per repository
+	MaxRefs      = 10_000 // per repository, and per push
 	MaxRefLength = 256    // bytes
 )
+
+// ErrTooManyRefs reports that a repository or a push would exceed MaxRefs. Most refs of a large
+// mirror are pull requests.
+var ErrTooManyRefs = fmt.Errorf("more than %d refs; push only branches and tags, with --all and --tags", MaxRefs)
 
 // Refs maps full ref names to object IDs in hex.
 type Refs map[string]string
@@ -44,7 +48,7 @@ func (r Refs) Apply(updates []Update) (Refs, error) {
 		}
 	}
 	if len(next) > MaxRefs {
-		return nil, fmt.Errorf("a repository can have at most %d refs", MaxRefs)
+		return nil, ErrTooManyRefs
 	}
 	// Clients store refs as files. Git cannot detect this conflict between two concurrent pushes.
 	for ref := range next {

@@ -118,11 +118,16 @@ type List struct {
 	Tokens []Token `json:"tokens"`
 }
 
-// FromRequest returns the secret that r carries as a bearer token or as a Basic password.
+// FromRequest returns the secret that r carries as a bearer token, or as a Basic password or user
+// name. Tools that were written for GitHub use the user name or the scheme "token".
 func FromRequest(r *http.Request) (secret string, ok bool) {
 	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		_, secret, _ = r.BasicAuth()
+	if !strings.EqualFold(scheme, "Bearer") && !strings.EqualFold(scheme, "token") {
+		var user string
+		user, secret, _ = r.BasicAuth()
+		if !strings.HasPrefix(secret, Prefix) {
+			secret = user
+		}
 	}
 	return secret, strings.HasPrefix(secret, Prefix)
 }

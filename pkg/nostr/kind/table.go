@@ -15,7 +15,10 @@ var standardKinds = []Info{
 		First: nostr.KindMetadata, Name: "Metadata", Description: "user metadata", Source: "NIP-01",
 		Rules: Rules{Scope: Global, Searchable: true},
 	},
-	{First: nostr.KindText, Name: "Text", Description: "text note", Source: "NIP-01", Rules: Rules{Feeds: Mentions}},
+	{
+		First: nostr.KindText, Name: "Text", Description: "text note", Source: "NIP-01",
+		Rules: Rules{Searchable: true, Feeds: Mentions},
+	},
 	{
 		First: nostr.KindContacts, Name: "Contacts", Description: "follow list", Source: "NIP-02",
 		Rules: Rules{Scope: Global},
@@ -52,14 +55,17 @@ var standardKinds = []Info{
 		Description: "gift wrap, signed with a one-time key", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP, MaxAge: giftWrapAge},
 	},
-	{First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94"},
+	{
+		First: nostr.KindFileMetadata, Name: "FileMetadata", Description: "file metadata", Source: "NIP-94",
+		Rules: Rules{Searchable: true},
+	},
 	{
 		First: nostr.KindGitPatch, Name: "GitPatch", Description: "patch", Source: "NIP-34",
 		Rules: Rules{Scope: Global},
 	},
 	{
 		First: nostr.KindGitPullRequest, Name: "GitPullRequest", Description: "pull request", Source: "NIP-34",
-		Rules: Rules{Scope: Global, Feeds: Mentions},
+		Rules: Rules{Scope: Global, Searchable: true, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitPullRequestUpdate, Name: "GitPullRequestUpdate",
@@ -68,7 +74,7 @@ var standardKinds = []Info{
 	},
 	{
 		First: nostr.KindGitIssue, Name: "GitIssue", Description: "issue", Source: "NIP-34",
-		Rules: Rules{Scope: Global, Feeds: Mentions},
+		Rules: Rules{Scope: Global, Searchable: true, Feeds: Mentions},
 	},
 	{
 		First: nostr.KindGitStatusOpen, Name: "GitStatusOpen", Description: "status: open", Source: "NIP-34",

@@ -1085,6 +1085,7 @@ CREATE TABLE media.repositories (
     orphaned_at timestamp with time zone,
     former_owners bytea[] DEFAULT '{}'::bytea[] NOT NULL,
     repack_attempts integer DEFAULT 0 NOT NULL,
+    default_branch text DEFAULT ''::text NOT NULL,
     CONSTRAINT repositories_owner_check CHECK ((octet_length(owner) = 32))
 );
 
@@ -1713,7 +1714,7 @@ ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_communit
 
 ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
 
-CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 9, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
+CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 

@@ -18,14 +18,15 @@ import (
 
 // Commands are the subcommands of "apiary git".
 type Commands struct {
-	Setup      setupCmd      `cmd:"" help:"Configure git to authenticate to the relay with your key."`
-	Create     createCmd     `cmd:"" help:"Create a repository and print its clone URL."`
-	List       listCmd       `cmd:"" help:"List the community's repositories."`
-	Protect    protectCmd    `cmd:"" help:"Set or remove a protection rule in one of your repositories."`
-	Move       moveCmd       `cmd:"" help:"Move one of your repositories to another channel."`
-	Adopt      adoptCmd      `cmd:"" help:"As an admin, take over a repository whose owner has left its channel or whose channel was deleted."`
-	Delete     deleteCmd     `cmd:"" help:"Delete one of your repositories. Creating it again within 7 days restores its contents."`
-	Credential credentialCmd `cmd:"" help:"Act as a Git credential helper. The setup command installs it."`
+	Setup         setupCmd         `cmd:"" help:"Configure git to authenticate to the relay with your key."`
+	Create        createCmd        `cmd:"" help:"Create a repository and print its clone URL."`
+	List          listCmd          `cmd:"" help:"List the community's repositories."`
+	Protect       protectCmd       `cmd:"" help:"Set or remove a protection rule in one of your repositories."`
+	DefaultBranch defaultBranchCmd `cmd:"" help:"Set the branch that clones of one of your repositories check out."`
+	Move          moveCmd          `cmd:"" help:"Move one of your repositories to another channel."`
+	Adopt         adoptCmd         `cmd:"" help:"As an admin, take over a repository whose owner has left its channel or whose channel was deleted."`
+	Delete        deleteCmd        `cmd:"" help:"Delete one of your repositories. Creating it again within 7 days restores its contents."`
+	Credential    credentialCmd    `cmd:"" help:"Act as a Git credential helper. The setup command installs it."`
 }
 
 // repository is the output of most commands.
@@ -137,6 +138,19 @@ func (c *protectCmd) Run(ctx context.Context, env command.Env) error {
 	})
 }
 
+type defaultBranchCmd struct {
+	target `embed:""`
+	Branch string `arg:"" help:"Branch name. It is visible to the whole community, and applies once the branch exists."`
+}
+
+// Run implements command.Command.
+func (c *defaultBranchCmd) Run(ctx context.Context, env command.Env) error {
+	return c.update(ctx, env, func(tags nostr.Tags) nostr.Tags {
+		tags = slices.DeleteFunc(tags, func(t nostr.Tag) bool { return t.Key() == gitrepo.DefaultBranchTag })
+		return append(tags, nostr.Tag{gitrepo.DefaultBranchTag, c.Branch})
+	})
+}
+
 type moveCmd struct {
 	target  `embed:""`
 	Channel string `arg:"" help:"ID of the new channel."`
@@ -173,7 +187,7 @@ func (c *adoptCmd) Run(ctx context.Context, env command.Env) error {
 			}
 		}
 		ev.Tags = slices.DeleteFunc(ev.Tags, func(t nostr.Tag) bool {
-			return !slices.Contains([]string{"d", "name", "description", gitrepo.ProtectTag}, t.Key())
+			return !slices.Contains([]string{"d", "name", "description", gitrepo.ProtectTag, gitrepo.DefaultBranchTag}, t.Key())
 		})
 		ev.Tags = append(ev.Tags, nostr.Tag{gitrepo.AdoptTag}, nostr.Tag{kind.RepositoryChannelTag, c.Channel},
 			nostr.Tag{"clone", relay.HTTP().URL(gitrepo.Path(relay.PubKey(), c.Name))})

@@ -35,11 +35,12 @@ const (
 	        SELECT i.created_at, i.id FROM media.repositories r
 	        JOIN ingest.event_ids i ON i.community_id = $1 AND i.id = r.announcement
 	        WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
-	INSERT INTO media.repositories AS r (community_id, name, owner, pusher, channel_id, announcement, rules)
-	VALUES ($1, $2, $3, $3, $4, $5, $6)
+	INSERT INTO media.repositories AS r (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
+	VALUES ($1, $2, $3, $3, $4, $5, $6, $7)
 	ON CONFLICT (community_id, name) DO UPDATE
 	SET owner = $3, former_owners = array_remove(array_append(r.former_owners, r.owner), $3),
-	    channel_id = $4, announcement = $5, rules = $6, state_key = NULL, orphaned_at = NULL`
+	    channel_id = $4, announcement = $5, rules = $6, state_key = NULL, orphaned_at = NULL,
+	    default_branch = $7, head = CASE WHEN r.refs ? $7 THEN $7 ELSE r.head END`
 )
 
 // Store manages repositories. It is safe for concurrent use, also by multiple replicas.
@@ -109,5 +110,5 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)), nil
 	}
 	return policy.Verdict{}, tx.Exec(ctx, "save repository", sqlSave,
-		tx.Community, a.Name, tx.Actor[:], channelID, tx.Event.ID[:], a.Rules)
+		tx.Community, a.Name, tx.Actor[:], channelID, tx.Event.ID[:], a.Rules, a.DefaultBranch)
 }

@@ -182,3 +182,13 @@ func TestPublishOutdated_CatchesUpAndBoundsTheEvent(t *testing.T) {
 		require.Equal(t, 1, f.Count(`SELECT count(channel_id) FROM ingest.events WHERE kind = 30618`))
 	}
 }
+
+func TestSave_SetsDefaultBranchIfItExists(t *testing.T) {
+	f := newTeam(t)
+	_, err := f.Admin.Exec(t.Context(), `UPDATE media.repositories SET refs = '{"refs/heads/develop": "1"}'`)
+	require.NoError(t, err)
+	for _, branch := range []string{"develop", "missing"} {
+		f.MustAccept(f.announcement("bob", "site", "alice", nostrtest.Tag("default-branch", branch)))
+		require.Equal(t, 1, f.Count(`SELECT count(*) FROM media.repositories WHERE head = 'refs/heads/develop'`))
+	}
+}

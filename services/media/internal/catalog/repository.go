@@ -50,7 +50,8 @@ FROM media.repositories JOIN media.repository_members USING (community_id, name)
 
 	// The delay lets one repack cover a series of pushes.
 	sqlUpdateRefs = `
-UPDATE media.repositories SET refs = $3, head = $4, pusher = $5, state_key = NULL,
+UPDATE media.repositories SET refs = $3, pusher = $5, state_key = NULL,
+    head = CASE WHEN $3::jsonb ? default_branch THEN default_branch ELSE $4 END,
     repack_at = coalesce(repack_at, CASE WHEN $6 THEN now() + interval '1 minute' END)` + whereRepository
 )
 

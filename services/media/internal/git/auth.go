@@ -63,7 +63,8 @@ func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.Pu
 	target := caller.PathPrefix + "/git/" + r.PathValue("owner") + "/" + r.PathValue("repo")
 	token, err := auth.CheckGitToken(header, target, caller.Hosts, time.Now())
 	if err != nil {
-		return nostr.PubKey{}, fault.New(fault.AuthRequired, err.Error()+`; see "apiary git setup --help"`)
+		return nostr.PubKey{}, fault.New(fault.AuthRequired,
+			err.Error()+`; use an API token as the password, or see "apiary git setup --help"`)
 	}
 	// The signature does not cover this header. An attacker could add it to a leaked token and become
 	// the permanent owner of the signer and its repositories.

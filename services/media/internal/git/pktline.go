@@ -75,7 +75,8 @@ func readCommands(r io.Reader) (*commands, error) {
 		if err != nil {
 			return nil, errMalformed
 		}
-		if line == "" {
+		// Past the limit, the list is cut short and the push is rejected in a report that git displays.
+		if line == "" || len(c.updates) > gitrepo.MaxRefs {
 			c.encoded.WriteString(flushPacket)
 			return c, nil
 		}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
@@ -14,17 +13,14 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 
-const (
-	// maxUpdates limits the refs in one push. Each gets an audit record.
-	maxUpdates = 2000
-	// publishTimeout is how long a committed push waits for its state event.
-	publishTimeout = 2 * time.Second
-)
+// publishTimeout is how long a committed push waits for its state event.
+const publishTimeout = 2 * time.Second
 
 // pushRequest is a push in progress.
 type pushRequest struct {
@@ -56,8 +52,8 @@ func (s *Server) push(w *response, r *http.Request, repo *catalog.Repository) er
 func (s *Server) receive(
 	ctx context.Context, w io.Writer, body io.Reader, repo *catalog.Repository, p *pushRequest,
 ) (err error) {
-	if len(p.updates) > maxUpdates {
-		return fault.New(fault.Invalid, fmt.Sprintf("a push can update at most %d refs", maxUpdates))
+	if len(p.updates) > gitrepo.MaxRefs {
+		return fault.New(fault.Invalid, gitrepo.ErrTooManyRefs.Error())
 	}
 	if _, err := repo.CheckPush(p.updates); err != nil {
 		return err

@@ -43,9 +43,22 @@ const config = `
 	fsckObjects = true
 	autoGC = false
 	denyDeleteCurrent = ignore
-[receive "fsck"] # harmless defects that old histories often have
+[receive "fsck"] # defects of old histories that cannot affect a checkout
+	# Every defect of an author, committer or tagger line.
+	badDate = ignore
+	badDateOverflow = ignore
+	badEmail = ignore
+	badName = ignore
 	badTimezone = ignore
+	missingEmail = ignore
+	missingNameBeforeEmail = ignore
 	missingSpaceBeforeDate = ignore
+	missingSpaceBeforeEmail = ignore
+	missingTaggerEntry = ignore
+	multipleAuthors = ignore
+	zeroPaddedDate = ignore
+	# File modes that git normalizes when it reads them.
+	badFilemode = ignore
 	zeroPaddedFilemode = ignore
 `
 

@@ -100,7 +100,8 @@ func nextUnit(s string) (size int, folded string, c class) {
 	}
 	cluster, _, _, _ := uniseg.FirstGraphemeClusterInString(s, -1)
 	r, _ := utf8.DecodeRuneInString(cluster)
-	if r == zeroWidthSpace || !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.So, unicode.Cf) {
+	if r == zeroWidthSpace || strings.ContainsRune(apostrophes, r) ||
+		!unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.So, unicode.Cf) {
 		return len(cluster), "", separator
 	}
 	folded = fold(cluster)
@@ -126,6 +127,9 @@ const (
 	prolongedSound = '\u30fc' // used in kana, but not assigned to a script
 )
 
+// apostrophes are classified as letters by Unicode, but people type them interchangeably with ' and ’.
+const apostrophes = "\u02b9\u02bb\u02bc\u02bd\u02be\u02bf"
+
 // unspacedScripts includes Hangul, because Korean attaches particles to words.
 var unspacedScripts = []*unicode.RangeTable{
 	unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul,
@@ -133,17 +137,33 @@ var unspacedScripts = []*unicode.RangeTable{
 }
 
 // plainLetters maps letters that have no Unicode decomposition to what people type instead.
-var plainLetters = strings.NewReplacer("ø", "o", "ł", "l", "đ", "d", "ħ", "h", "ı", "i", "æ", "ae", "œ", "oe")
+var plainLetters = strings.NewReplacer(
+	"ø", "o", "ł", "l", "đ", "d", "ħ", "h", "ı", "i", "æ", "ae", "œ", "oe",
+	"\u06cc", "\u064a", "\u0649", "\u064a", "\u06a9", "\u0643", // yeh and kaf on Persian and Arabic keyboards
+)
 
 // fold removes differences of case, accent, width and normalization form.
 func fold(s string) string {
 	s = strings.Map(func(r rune) rune {
-		if isAccent(r) || r == tatweel || !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.So) {
+		if isAccent(r) || r == tatweel || strings.ContainsRune(apostrophes, r) ||
+			!unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.So) {
 			return -1
+		}
+		if unicode.IsDigit(r) {
+			return asciiDigit(r)
 		}
 		return r
 	}, cases.Fold().String(norm.NFKD.String(s)))
 	return norm.NFC.String(plainLetters.Replace(s))
+}
+
+// asciiDigit converts a decimal digit of any script. Unicode encodes them in runs from 0 to 9.
+func asciiDigit(r rune) rune {
+	zero := r
+	for unicode.IsDigit(zero - 1) {
+		zero--
+	}
+	return '0' + (r-zero)%10
 }
 
 // isAccent reports whether r is a mark that people omit when typing. Marks that spell a different

@@ -13,8 +13,8 @@ import (
 
 func TestKinds(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, []nostr.Kind{0, 9, 30023, 40002, 45001, 45003}, Kinds())
-	for _, k := range []nostr.Kind{4, 1059, 21059, 1, 1984} {
+	require.Equal(t, []nostr.Kind{0, 1, 9, 1063, 1618, 1621, 30023, 40002, 45001, 45003}, Kinds())
+	for _, k := range []nostr.Kind{4, 1059, 21059, 7, 1984} {
 		require.False(t, IsIndexed(k), k)
 	}
 	require.True(t, IsIndexed(9))
@@ -69,6 +69,52 @@ func TestParse_Matching(t *testing.T) {
 		for query := range strings.SplitSeq(tt.misses, "|") {
 			require.False(t, matches(Parse(query, false), tt.text), "%q must not find %q", query, tt.text)
 		}
+	}
+}
+
+func TestParse_FindsKeyboardVariants(t *testing.T) {
+	t.Parallel()
+	for _, pair := range [][2]string{
+		{"1403", "۱۴۰۳"},
+		{"2024", "٢٠٢٤"},
+		{"v19", "v१९"},
+		{"об'єкт", "об\u02bcєкт"},
+		{"o’zbek", "o\u02bbzbek"},
+		{"\u0643تاب عل\u064a", "\u06a9تاب عل\u06cc"},
+	} {
+		t.Run(pair[0], func(t *testing.T) {
+			require.True(t, matches(Parse(pair[0], false), pair[1]))
+			require.True(t, matches(Parse(pair[1], false), pair[0]))
+			require.Equal(t, NameKey(pair[0]), NameKey(pair[1]))
+		})
+	}
+}
+
+func TestParse_AcceptsNationalQuotationMarks(t *testing.T) {
+	t.Parallel()
+	for _, query := range []string{"”a b”", "«a b»", "»a b«", "« a b »", "„a b“", "「a b」", "＂a b＂"} {
+		t.Run(query, func(t *testing.T) {
+			require.True(t, matches(Parse(query, false), "a b"))
+			require.False(t, matches(Parse(query, false), "b a"))
+		})
+	}
+}
+
+func TestParse_AcceptsOperatorsAsTyped(t *testing.T) {
+	t.Parallel()
+	for typed, plain := range map[string]string{
+		"in: general word":       "in:general word",
+		"from: «Kim Doe» word":   `from:"Kim Doe" word`,
+		"word after: 2026-03-01": "word after:2026-03-01",
+		"in：general word":        "in:general word",
+		"before: lunch today":    "before lunch today",
+	} {
+		t.Run(typed, func(t *testing.T) {
+			got := Parse(typed, false)
+			want := Parse(plain, false)
+			require.Equal(t, []any{want.In, want.From, want.Since}, []any{got.In, got.From, got.Since})
+			require.Equal(t, want.Alternatives, got.Alternatives)
+		})
 	}
 }
 

@@ -48,11 +48,16 @@ func (p Phrase) String() string {
 	return b.String()
 }
 
-// clause matches a quoted string, which may be unterminated, or a run of characters other than
-// whitespace.
-var clause = regexp.MustCompile(`(?i)(?:-|from:|in:)?["“„][^"“”]*["“”]?\*?|[^\s\pZ]+`)
+// Languages disagree on which quotation mark opens and which closes, so any can do either.
+const (
+	quotes = `"“”„‟«»‹›「」『』＂`
+	quoted = `[` + quotes + `][^` + quotes + `]*[` + quotes + `]?\*?`
+)
 
-const quotes = `"“”„`
+// clause matches a quoted string, which may be unterminated, or a run of characters other than
+// whitespace. An operator's colon can be followed by spaces.
+var clause = regexp.MustCompile(`(?i)(?:-|(?:from|in)[:：][\s\pZ]*)?` + quoted +
+	`|(?:from|in|has|before|after)[:：][\s\pZ]+[^\s\pZ]+|[^\s\pZ]+`)
 
 // isExclusion reports whether s has the syntax of an excluded word or phrase.
 func isExclusion(s string) bool { return len(s) > 1 && s[0] == '-' && s[1] != '-' }
@@ -66,7 +71,11 @@ func Parse(query string, prefix bool) *Query {
 		if q.parseOperator(c) {
 			return ""
 		}
-		clauses = append(clauses, c)
+		if strings.ContainsAny(c, quotes) {
+			clauses = append(clauses, c)
+		} else {
+			clauses = append(clauses, strings.Fields(c)...) // "before: lunch" is two words
+		}
 		return c
 	})
 	q.literal = newPhrase(text, false)
@@ -113,8 +122,8 @@ func parseAlternatives(clauses []string, prefix bool) []Alternative {
 
 // parseOperator applies c to q and returns true if c is an operator with a valid value.
 func (q *Query) parseOperator(c string) bool {
-	key, value, _ := strings.Cut(c, ":")
-	if value = strings.Trim(value, quotes+"@#"); value == "" || value[0] == ':' {
+	key, value, _ := strings.Cut(strings.Replace(c, "：", ":", 1), ":")
+	if value = strings.Trim(strings.TrimSpace(value), quotes+"@# "); value == "" || value[0] == ':' {
 		return false
 	}
 	switch strings.ToLower(key) {
