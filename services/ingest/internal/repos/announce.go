@@ -35,7 +35,8 @@ const (
 	        SELECT i.created_at, i.id FROM media.repositories r
 	        JOIN ingest.event_ids i ON i.community_id = $1 AND i.id = r.announcement
 	        WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
-	INSERT INTO media.repositories AS r (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
+	INSERT INTO media.repositories AS r
+	    (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
 	VALUES ($1, $2, $3, $3, $4, $5, $6, $7)
 	ON CONFLICT (community_id, name) DO UPDATE
 	SET owner = $3, former_owners = array_remove(array_append(r.former_owners, r.owner), $3),
