@@ -91,7 +91,7 @@ cluster: postgres web-if-possible build nats-server ## Run each service as a loc
 build: go ## Build all binaries into bin/
 	@mkdir -p bin
 	@[ -e bin/cluster ] || echo "building bin/ (the first time takes a few minutes)"
-	@go build -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s)) ./tools/cluster ./tools/chaos ./tools/bench ./tools/pgtmp ./tools/confdoc
+	@go build -o bin/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s)) ./tools/cluster ./tools/chaos ./tools/bench ./tools/pgtmp
 
 bin/%: FORCE
 	@mkdir -p bin
@@ -326,10 +326,8 @@ gen: $(TOOLS_STAMP) ## Regenerate protobuf code and reference pages
 	@$(MAKE) doc
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
-	@bin/confdoc --bin bin -o services/docs/reference
-	@go run ./tools/kinddoc -o services/docs/reference/kinds.md
+	@go run ./tools/gendoc --bin bin
 	@go run ./tools/conformance/cmd/conformance list -o services/docs/reference/conformance-cases.md
-	@go run ./tools/chartdoc
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)

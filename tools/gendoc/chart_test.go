@@ -16,13 +16,22 @@ const (
 	settingsPath = "../../services/docs/reference/settings.json"
 )
 
+// committedSettings reads settings.json, so that the chart's tests need no binaries.
+func committedSettings(t *testing.T) settings {
+	t.Helper()
+	text, err := os.ReadFile(settingsPath)
+	require.NoError(t, err)
+	known, err := parseSettings(text)
+	require.NoError(t, err)
+	return known
+}
+
 func TestGeneratedFiles_AreUpToDate(t *testing.T) {
-	out := t.TempDir()
-	var stderr bytes.Buffer
-	require.Zero(t, run([]string{"-chart", chart, "-settings", settingsPath, "-o", out}, &stderr), stderr.String())
-	for _, name := range []string{"README.md", "values.schema.json"} {
-		got, err := os.ReadFile(filepath.Join(out, name))
-		require.NoError(t, err)
+	files, err := chartFiles(chart, committedSettings(t))
+	require.NoError(t, err)
+	require.Contains(t, files, "README.md")
+	require.Contains(t, files, "values.schema.json")
+	for name, got := range files {
 		want, err := os.ReadFile(filepath.Join(chart, name))
 		require.NoError(t, err)
 		require.Equal(t, string(want), string(got), "run make doc")
@@ -44,8 +53,7 @@ type rendered struct {
 }
 
 func TestChart_SetsOnlyKnownVariables(t *testing.T) {
-	known, err := readSettings(settingsPath)
-	require.NoError(t, err)
+	known := committedSettings(t)
 	renders, err := filepath.Glob(filepath.Join(chart, "testdata", "*.golden.yaml"))
 	require.NoError(t, err)
 	require.Len(t, renders, 3)
@@ -94,8 +102,7 @@ func TestChart_SetsOnlyKnownVariables(t *testing.T) {
 }
 
 func TestSettings_ExcludesChartManaged(t *testing.T) {
-	known, err := readSettings(settingsPath)
-	require.NoError(t, err)
+	known := committedSettings(t)
 	require.Contains(t, known.configurable("gateway"), "gateway.max-subscriptions")
 	require.NotContains(t, known.configurable("gateway"), "partitions")
 	require.NotContains(t, known.configurable("ingest"), "ingest.relay-key")
@@ -110,13 +117,11 @@ func TestSettings_ExcludesChartManaged(t *testing.T) {
 	require.Subset(t, flags, chartManaged)
 }
 
-func TestRun_Errors(t *testing.T) {
+func TestChartFiles_RejectsInvalidValues(t *testing.T) {
 	dir := t.TempDir()
-	var stderr bytes.Buffer
-	require.Equal(t, exitUsage, run([]string{"-x"}, &stderr))
-	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-settings", settingsPath}, &stderr))
+	_, err := chartFiles(dir, committedSettings(t))
+	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "values.yaml"), []byte("a: 1\n"), 0o600))
-	stderr.Reset()
-	require.Equal(t, exitFailure, run([]string{"-chart", dir, "-settings", settingsPath}, &stderr))
-	require.Contains(t, stderr.String(), "a has no description")
+	_, err = chartFiles(dir, committedSettings(t))
+	require.ErrorContains(t, err, "a has no description")
 }

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 )
 
@@ -31,18 +29,15 @@ type settings []struct {
 	Programs []string `json:"programs"`
 }
 
-func readSettings(path string) (settings, error) {
-	text, err := os.ReadFile(filepath.Clean(path))
-	if err != nil {
-		return nil, err
-	}
+// parseSettings fails if a component has no settings.
+func parseSettings(text []byte) (settings, error) {
 	var s settings
 	if err := json.Unmarshal(text, &s); err != nil {
-		return nil, fmt.Errorf("parse %s: %w", path, err)
+		return nil, fmt.Errorf("parse settings: %w", err)
 	}
 	for _, component := range components {
 		if len(s.of(component)) == 0 {
-			return nil, fmt.Errorf("%s has no settings for %s; run make doc", path, component)
+			return nil, fmt.Errorf("chart component %s has no settings", component)
 		}
 	}
 	return s, nil

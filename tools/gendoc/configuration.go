@@ -18,7 +18,7 @@ import (
 )
 
 //go:embed configuration.md.tmpl
-var pageTemplate string
+var configurationTemplate string
 
 type program struct {
 	name     string
@@ -83,8 +83,8 @@ func merge(programs []program) []*entry {
 	return entries
 }
 
-// render returns the contents of the generated files, by name.
-func render(entries []*entry, programCount int) (map[string][]byte, error) {
+// configurationFiles returns configuration.md for readers and settings.json for tools, by name.
+func configurationFiles(entries []*entry, programCount int) (map[string][]byte, error) {
 	groups := map[string][]*entry{}
 	for _, e := range entries {
 		group := cmp.Or(e.Group, "General")
@@ -98,7 +98,7 @@ func render(entries []*entry, programCount int) (map[string][]byte, error) {
 			}
 			return strings.Join(names, ", ")
 		},
-	}).Parse(pageTemplate)
+	}).Parse(configurationTemplate)
 	if err != nil {
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func schemaOf(root *value, known settings) ([]byte, error) {
 				return nil, err
 			}
 			blockProperties := block["properties"].(object)
-			blockProperties["config"] = config(flags)
+			blockProperties["config"] = configSchema(flags)
 			for _, key := range []string{"resources", "service", "s3", "persistence"} { // absent from the defaults block
 				if keySchema, ok := s["properties"].(object)[key].(object); ok {
 					blockProperties[key] = keySchema
@@ -178,8 +178,8 @@ func schemaOf(root *value, known settings) ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// config returns the schema of a config block that allows the given flags.
-func config(flags []string) object {
+// configSchema returns the schema of a config block that allows the given flags.
+func configSchema(flags []string) object {
 	one := object{"type": []string{"string", "number", "boolean", "array"}, "items": object{"type": "string"}}
 	properties := object{}
 	for _, flag := range flags {

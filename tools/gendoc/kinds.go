@@ -10,12 +10,12 @@ import (
 )
 
 //go:embed kinds.md.tmpl
-var intro string
+var kindsIntro string
 
-// page renders the introduction followed by the table of kinds.
-func page() []byte {
+// kindsPage renders the introduction followed by the table of kinds.
+func kindsPage() []byte {
 	var b strings.Builder
-	b.WriteString(intro)
+	b.WriteString(kindsIntro)
 	b.WriteString("\n| Kind | Name | Description | Source | Storage | Channel | Sender | Readers | Filter | " +
 		"Shape | Age | Flags |\n")
 	b.WriteString("| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -9,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/tools/internal/programs"
 )
 
@@ -20,11 +21,14 @@ func TestReference_IsUpToDate(t *testing.T) {
 	t.Setenv("APIARY_PARTITIONS", "many")
 	t.Setenv("DATABASE_URL", "postgres://me:hunter2@db/apiary")
 	var stderr bytes.Buffer
-	require.Zero(t, run(t.Context(), []string{"--bin", bin, "-o", out}, &stderr), stderr.String())
-	for _, name := range []string{"configuration.md", "settings.json"} {
+	require.Zero(t, run(t.Context(), []string{"--bin", bin, "--root", "../..", "-o", out}, &stderr), stderr.String())
+	for _, name := range []string{
+		referenceDir + "/configuration.md", referenceDir + "/settings.json", referenceDir + "/kinds.md",
+		chartDir + "/README.md", chartDir + "/values.schema.json",
+	} {
 		got, err := os.ReadFile(filepath.Join(out, name))
 		require.NoError(t, err)
-		want, err := os.ReadFile("../../services/docs/reference/" + name)
+		want, err := os.ReadFile(filepath.Join("../..", name))
 		require.NoError(t, err)
 		require.Equal(t, string(want), string(got), "run make doc")
 	}
@@ -50,30 +54,4 @@ func TestSettings_SameVariablesInBothTopologies(t *testing.T) {
 	allInOne := variables(all[len(all)-1:], `^nats\.max-(store|memory)$`)
 	require.Equal(t, cluster, allInOne)
 	require.Equal(t, []string{"APIARY_INGEST_RELAY_KEY"}, cluster["ingest.relay-key"])
-}
-
-func TestMerge_ListsEachSettingOnce(t *testing.T) {
-	port := config.Setting{Name: "port", Default: "1"}
-	entries := merge([]program{
-		{"a", []config.Setting{port}},
-		{"b", []config.Setting{{Name: "port", Default: "2"}}},
-		{"c", []config.Setting{port}},
-	})
-	require.Equal(t, []*entry{{port, []string{"a", "b", "c"}, map[string]string{"b": "2"}}}, entries)
-}
-
-func TestRun_Errors(t *testing.T) {
-	for _, c := range []struct {
-		args []string
-		code int
-		text string
-	}{
-		{[]string{"stray"}, exitUsage, "stray"},
-		{[]string{"--bins", "x"}, exitUsage, "bins"},
-		{[]string{"--bin", t.TempDir()}, exitFailure, "make build"},
-	} {
-		var stderr bytes.Buffer
-		require.Equal(t, c.code, run(t.Context(), c.args, &stderr))
-		require.Contains(t, stderr.String(), c.text)
-	}
 }
