@@ -41,7 +41,7 @@ export GORACE ?= atexit_sleep_ms=0
 data_flag = $(if $(DATA),--data "$(patsubst ~/%,$(HOME)/%,$(DATA))")
 
 .PHONY: help up cluster build test test-go test-short interop conformance conformance-local
-.PHONY: walkthrough bench hostile chaos bench-fanout bench-memory bench-media versitygw peers bench-go fuzz-short tools
+.PHONY: walkthrough bench hostile chaos bench-fanout bench-media versitygw peers bench-go fuzz-short tools
 .PHONY: gen fmt lint proto-check chart-tools chart-test chart-golden kube-schemas tidy check doc
 .PHONY: clean ci postgres go nats-server gotestsum
 
@@ -153,7 +153,7 @@ walkthrough: postgres ## Run the commands in the walkthrough and check their out
 	@go run ./tools/walk --bin bin services/docs/getting-started/bot.md
 	@go run ./tools/walk --bin bin services/docs/how-to/git.md
 
-bench: postgres build ## Measure throughput and latency (ARGS)
+bench: postgres build ## Run the benchmark that ARGS names
 	@bin/bench $(ARGS)
 
 hostile: postgres build ## Send abusive traffic and measure its effect on other clients (MB, ARGS)
@@ -177,15 +177,12 @@ bench-compare: postgres build peers ## Compare write and query costs with anothe
 bench-search: postgres build ## Measure full-text and graph queries on one million messages (ARGS)
 	@bin/bench search $(ARGS)
 
-bench-memory: postgres build nats-server ## Measure the memory used by 10,000 idle connections (ARGS)
-	@bin/bench memory $(ARGS)
-
 bench-media: postgres build nats-server ## Measure media throughput against nginx, and memory use for a 1 GiB file (ARGS)
 	@bin/bench media $(ARGS)
 
 .PHONY: bench-import
-bench-import: postgres bin/apiary ## Import a million events with two kills, then verify an export (ARGS)
-	@go run ./tools/bench/importbench $(ARGS)
+bench-import: postgres build ## Import a million events with two kills, then verify an export (ARGS)
+	@bin/bench import $(ARGS)
 
 .PHONY: loadgen loadgen-smoke loadgen-soak loadgen-costs loadgen-image
 SCENARIO := local-smoke

@@ -19,7 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -41,7 +41,6 @@ type auditResult struct {
 // runAudit ingests events while audit is stopped and then times how fast it catches up. Each rate
 // is therefore measured without competing with the other.
 func runAudit(ctx context.Context, args []string, out io.Writer) (err error) {
-	opts := options{publishers: 16, window: 64}
 	cfg := local.Config{Environment: []string{
 		"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_REQ_RATE=0", "APIARY_GATEWAY_READ_RATE=0",
 		"APIARY_GATEWAY_IP_READ_RATE=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
@@ -49,33 +48,31 @@ func runAudit(ctx context.Context, args []string, out io.Writer) (err error) {
 	flags := flag.NewFlagSet("bench audit", flag.ContinueOnError)
 	flags.StringVar(&cfg.Bin, "bin", "bin", "directory of the service binaries")
 	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to nats-server")
-	flags.IntVar(&opts.events, "events", 100_000, "number of events to publish")
+	events := flags.Int("events", 100_000, "number of events to publish")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	if opts.events < 1 {
+	if *events < 1 {
 		return errors.New("-events must be positive")
 	}
-	cluster, err := target.StartCluster(ctx, cfg)
+	cluster, err := local.StartTemporary(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, cluster.Stop(ctx)) }()
+	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
 	if err := cluster.Leave(ctx, "audit-1"); err != nil {
 		return err
 	}
-	fmt.Fprintf(os.Stderr, "bench: publishing %d events\n", opts.events)
-	gateway := &target.Server{Process: &target.Process{Monitor: cluster.Monitors("gateway")[0]}, Addr: cluster.Addr()}
-	load, err := measureIngest(ctx, gateway, opts)
-	if err != nil {
+	fmt.Fprintf(os.Stderr, "bench: publishing %d events\n", *events)
+	var res auditResult
+	if res.IngestPerS, err = measureIngest(ctx, "ws://"+cluster.GatewayHosts()[0], *events); err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
-	res := auditResult{IngestPerS: load.perSecond}
-	if res.ChainPerS, res.CPUPerEntry, err = measureCatchUp(ctx, cluster, opts.events); err != nil {
+	if res.ChainPerS, res.CPUPerEntry, err = measureCatchUp(ctx, cluster, *events); err != nil {
 		return fmt.Errorf("append: %w", err)
 	}
 	fmt.Fprintln(os.Stderr, "bench: verifying")
-	sample, err := checkChain(ctx, cluster, opts.events)
+	sample, err := checkChain(ctx, cluster, *events)
 	if err != nil {
 		return err
 	}
@@ -84,7 +81,7 @@ func runAudit(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "BENCHMARK\tVALUE\tDETAILS")
-	fmt.Fprintf(table, "ingest\t%.0f/s\t%d events in one community, audit stopped\n", res.IngestPerS, opts.events)
+	fmt.Fprintf(table, "ingest\t%.0f/s\t%d events in one community, audit stopped\n", res.IngestPerS, *events)
 	fmt.Fprintf(table, "append\t%.0f/s\t%.1f times the ingest rate\n", res.ChainPerS, res.ChainPerS/res.IngestPerS)
 	fmt.Fprintf(table, "CPU per entry\t%.1f µs\tthe audit process, excluding Postgres\n", res.CPUPerEntry)
 	fmt.Fprintf(table, "verify\t%.2f s\ta generated export file with %d entries\n", res.Verify1M, verifyEntries)
@@ -93,12 +90,12 @@ func runAudit(ctx context.Context, args []string, out io.Writer) (err error) {
 
 // measureCatchUp starts audit and waits until it has appended backlog entries. It returns the
 // entries per second and the CPU microseconds per entry, both including startup.
-func measureCatchUp(ctx context.Context, cluster *target.Cluster, backlog int) (rate, cpuPerEntry float64, err error) {
+func measureCatchUp(ctx context.Context, cluster *local.Cluster, backlog int) (rate, cpuPerEntry float64, err error) {
 	started := time.Now()
 	if err := cluster.Join(ctx, "audit-1"); err != nil {
 		return 0, 0, err
 	}
-	process := cluster.Monitors("audit")[0]
+	process := monitor.Replicas(cluster, "audit")[0]
 	appended := 0.0
 	for progress := time.Now(); int(appended) < backlog; {
 		lifecycle.Sleep(ctx, 50*time.Millisecond)
@@ -113,12 +110,12 @@ func measureCatchUp(ctx context.Context, cluster *target.Cluster, backlog int) (
 		}
 	}
 	elapsed := time.Since(started)
-	cpu, err := target.TreeCPU(process.PID)
+	cpu, err := monitor.TreeCPU(process.PID)
 	return appended / elapsed.Seconds(), float64(cpu.Microseconds()) / appended, err
 }
 
 // checkChain verifies the log, checks that it has one entry per published event, and returns one.
-func checkChain(ctx context.Context, cluster *target.Cluster, events int) (sample auditlog.Entry, err error) {
+func checkChain(ctx context.Context, cluster *local.Cluster, events int) (sample auditlog.Entry, err error) {
 	auditor, err := cluster.NewAuditor(ctx)
 	if err != nil {
 		return sample, err

@@ -70,7 +70,3 @@ func (s samples) quantile(q float64) float64 {
 	sorted := slices.Sorted(slices.Values(s))
 	return sorted[min(len(sorted)-1, int(q*float64(len(sorted))))]
 }
-
-func (s samples) summary() string {
-	return fmt.Sprintf("p50 %.2f ms, p99 %.2f ms", s.quantile(0.50), s.quantile(0.99))
-}

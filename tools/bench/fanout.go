@@ -19,9 +19,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // fanout configures "bench fanout". See flags for the meaning of each field.
@@ -30,7 +31,6 @@ type fanout struct {
 	peers          string
 	only           string
 	workloadFilter string
-	scaling        scaling
 	profile        string
 	duration       time.Duration
 	maxMessages    int
@@ -65,7 +65,6 @@ func (f *fanout) flags(name string) *flag.FlagSet {
 	flags.Float64Var(&f.rate, "rate", 20_000, "deliveries per second in the fixed-rate round")
 	flags.IntVar(&f.maxInFlight, "max-in-flight", 40_000, "maximum outstanding deliveries in the throughput round")
 	flags.StringVar(&f.profile, "profile", "", "directory for CPU profiles of Apiary's processes")
-	f.scaling.flags(flags)
 	flags.BoolVar(&f.pin, "pin", true, "pin the server to CPU 0")
 	return flags
 }
@@ -104,12 +103,10 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 	result := map[string]any{}
 	var faults []error
 	servers := splitList(f.only)
-	if len(servers) > 0 {
-		fmt.Fprintln(table, "SERVER\tWORKLOAD\tDELIVERIES/S\tCPU/DELIVERY\tHALF LOAD p50 p99\tFIXED RATE p50 p99\t"+
-			"LOST, DUPLICATES\tDISCONNECTED")
-	}
+	fmt.Fprintln(table, "SERVER\tWORKLOAD\tDELIVERIES/S\tCPU/DELIVERY\tHALF LOAD p50 p99\tFIXED RATE p50 p99\t"+
+		"LOST, DUPLICATES\tDISCONNECTED")
 	for _, load := range f.workloads {
-		if len(servers) == 0 || !strings.Contains(load.name, f.workloadFilter) {
+		if !strings.Contains(load.name, f.workloadFilter) {
 			continue
 		}
 		byServer := map[string]*fanoutResult{}
@@ -144,22 +141,6 @@ func runFanout(ctx context.Context, f fanout, out io.Writer) error {
 			}
 		}
 	}
-	if f.scaling.counts != "" {
-		if len(servers) > 0 {
-			fmt.Fprintln(table) // starts a new set of columns
-		}
-		all, err := f.measureScaling(ctx, table)
-		if err != nil {
-			return err
-		}
-		result["nodes"] = all
-		for _, got := range all {
-			if got.Lost+got.Duplicates > 0 {
-				faults = append(faults, fmt.Errorf("%d fan-out nodes: %d deliveries lost, %d duplicated",
-					got.Fanouts, got.Lost, got.Duplicates))
-			}
-		}
-	}
 	if err := finish(out, table, result); err != nil {
 		return err
 	}
@@ -174,26 +155,26 @@ func splitList(flag string) []string {
 // runningServer is Apiary or one of the servers it is compared with.
 type runningServer struct {
 	pid      int
-	monitors []target.Monitor // processes that can be profiled
-	stop     func() error
+	monitors []*monitor.Process // processes that can be profiled
+	stop     func(context.Context) error
 }
 
 // start starts the named server and sets its address and protocol in cfg.
 func (f *fanout) start(ctx context.Context, name string, cfg *pubsub.Config) (*runningServer, error) {
-	core := -1
+	core := local.AnyCPU
 	if f.pin {
 		core = 0
 	}
 	if name == "apiary" {
-		s, err := target.StartPinnedServer(ctx, core, f.binary, target.NoRateLimits...)
+		s, err := local.StartServer(ctx, core, f.binary, local.NoRateLimits...)
 		if err != nil {
 			return nil, err
 		}
 		cfg.Addr = s.Addr
 		cfg.Protocol = pubsub.Nostr{Auth: true}
-		return &runningServer{s.PID, []target.Monitor{s.Monitor}, s.Stop}, nil
+		return &runningServer{s.PID, []*monitor.Process{monitor.Server(s)}, s.Stop}, nil
 	}
-	addr, err := target.FreeAddress(ctx)
+	addr, err := topology.ReserveAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -215,11 +196,12 @@ func (f *fanout) start(ctx context.Context, name string, cfg *pubsub.Config) (*r
 	if _, err := exec.LookPath(binary); err != nil {
 		return nil, fmt.Errorf("%w; run `make peers` to build it", err)
 	}
-	p, err := target.StartProcess(ctx, core, addr, binary, args...)
+	p, err := local.StartProcess(ctx, core, addr, binary, args...)
 	if err != nil {
 		return nil, errors.Join(err, cleanup())
 	}
-	return &runningServer{p.PID, nil, func() error { return errors.Join(p.Stop(), cleanup()) }}, nil
+	stop := func(ctx context.Context) error { return errors.Join(p.Stop(ctx), cleanup()) }
+	return &runningServer{p.PID, nil, stop}, nil
 }
 
 // centrifugoConfig writes a temporary configuration without access control or history, because only
@@ -255,7 +237,7 @@ func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (g
 	if err != nil {
 		return got, err
 	}
-	defer func() { err = errors.Join(err, server.stop()) }()
+	defer func() { err = errors.Join(err, server.stop(ctx)) }()
 	pool, err := pubsub.Connect(ctx, cfg)
 	if err != nil {
 		return got, err
@@ -268,7 +250,7 @@ func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (g
 	}
 	var used []time.Duration
 	flood, err := f.observe(ctx, pool, server.monitors, func() error {
-		cpu, err := target.TreeCPU(server.pid)
+		cpu, err := monitor.TreeCPU(server.pid)
 		used = append(used, cpu)
 		return err
 	}, func() (pubsub.Result, error) { return pool.Flood(ctx, f.duration, f.maxInFlight, f.maxMessages) })
@@ -309,7 +291,7 @@ func (f *fanout) measure(ctx context.Context, name string, cfg pubsub.Config) (g
 // observe runs a round, with CPU profiling if enabled. It calls snapshot just before the first
 // message and after the last delivery.
 func (f *fanout) observe(
-	ctx context.Context, pool *pubsub.Pool, monitors []target.Monitor, snapshot func() error,
+	ctx context.Context, pool *pubsub.Pool, monitors []*monitor.Process, snapshot func() error,
 	round func() (pubsub.Result, error),
 ) (pubsub.Result, error) {
 	profiles, pctx := errgroup.WithContext(ctx)

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/tools/bench/internal/attack"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -83,7 +83,7 @@ const (
 
 // probedRelay is a relay with its probes and their measurements.
 type probedRelay struct {
-	server             *target.Server
+	server             *local.Server
 	probes             *probes
 	baseline, attacked probeLatencies
 	cpu                time.Duration // during attack phases
@@ -101,7 +101,7 @@ func startExperiment(ctx context.Context, binary string, sockets int) (*experime
 	s := &experiment{}
 	for i, relay := range []*probedRelay{&s.victim, &s.control} {
 		var err error
-		if relay.server, err = target.StartServer(ctx, binary); err != nil {
+		if relay.server, err = local.StartServer(ctx, local.AnyCPU, binary); err != nil {
 			return s, err
 		}
 		if relay.probes, err = connectProbes(ctx, relay.server); err != nil {
@@ -115,14 +115,14 @@ func startExperiment(ctx context.Context, binary string, sockets int) (*experime
 	return s, s.run(ctx, 2*time.Second, func(*probedRelay) *probeLatencies { return nil })
 }
 
-func (s *experiment) close() error {
+func (s *experiment) close(ctx context.Context) error {
 	var errs []error
 	for _, relay := range []*probedRelay{&s.victim, &s.control} {
 		if relay.probes != nil {
 			relay.probes.close()
 		}
 		if relay.server != nil {
-			errs = append(errs, relay.server.Stop())
+			errs = append(errs, relay.server.Stop(ctx))
 		}
 	}
 	return errors.Join(errs...)
@@ -150,12 +150,12 @@ func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 	}
 	fmt.Fprintf(os.Stderr, "bench: seed %d, starting victim and control relays\n", h.seed)
 	exp, err := startExperiment(ctx, h.binary, h.sockets)
-	defer func() { err = errors.Join(err, exp.close()) }()
+	defer func() { err = errors.Join(err, exp.close(ctx)) }()
 	if err != nil {
 		return err
 	}
 	server := exp.victim.server
-	before, err := server.Goroutines(ctx)
+	before, err := monitor.Server(server).Goroutines(ctx)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func runHostile(ctx context.Context, h hostile, out io.Writer) (err error) {
 		res.HostileMB += float64(t.Bytes) / 1e6
 	}
 	if server.Alive() {
-		left, countErr := server.WaitForGoroutines(ctx, before+goroutineSlack, cleanupTimeout)
+		left, countErr := monitor.Server(server).WaitForGoroutines(ctx, before+goroutineSlack, cleanupTimeout)
 		err = errors.Join(err, countErr)
 		res.GoroutinesLeft = max(left-before-goroutineSlack, 0)
 	} else {
@@ -235,13 +235,13 @@ func (s *experiment) trackCPU() (end func() error, err error) {
 	all := []*probedRelay{&s.victim, &s.control}
 	before := make([]time.Duration, len(all))
 	for i, relay := range all {
-		if before[i], err = target.TreeCPU(relay.server.PID); err != nil {
+		if before[i], err = monitor.TreeCPU(relay.server.PID); err != nil {
 			return nil, err
 		}
 	}
 	return func() error {
 		for i, relay := range all {
-			after, err := target.TreeCPU(relay.server.PID)
+			after, err := monitor.TreeCPU(relay.server.PID)
 			if err != nil {
 				return err
 			}
@@ -295,7 +295,7 @@ func (h *hostile) attackPhase(
 }
 
 // attack runs the attackers for one round.
-func (h *hostile) attack(ctx context.Context, server *target.Server, round int) (map[string]attack.Stats, error) {
+func (h *hostile) attack(ctx context.Context, server *local.Server, round int) (map[string]attack.Stats, error) {
 	cfg := attack.Config{
 		Addr: server.Addr, Seed: h.seed + uint64(round), Bytes: h.megabytes * 1_000_000 / int64(h.rounds),
 		Sockets: h.sockets, SlowClients: h.slowClients, Only: h.only, MaxDuration: h.maxDuration,
@@ -373,11 +373,11 @@ func formatQuantiles(t samples) string {
 }
 
 // watchRSS tracks the relay's peak resident memory until ctx is done. It fails if the relay exits.
-func watchRSS(ctx context.Context, s *target.Server, peakKiB *float64) error {
+func watchRSS(ctx context.Context, s *local.Server, peakKiB *float64) error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		kib, err := s.RSSKiB()
+		kib, err := monitor.RSSKiB(s.PID)
 		if err != nil {
 			return err
 		}

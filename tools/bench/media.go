@@ -22,8 +22,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 const (
@@ -50,7 +52,7 @@ type media struct {
 	bin, natsServer, nginx string
 	downloads              int
 
-	cluster *target.Cluster
+	cluster *local.Cluster
 	client  *client.HTTPClient
 }
 
@@ -79,15 +81,15 @@ func (m *media) run(ctx context.Context, out io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	m.cluster, err = target.StartCluster(ctx, local.Config{
+	m.cluster, err = local.StartTemporary(ctx, local.Config{
 		Bin: m.bin, NATSServer: m.natsServer,
 		Environment: []string{"APIARY_MEDIA_MAX_BLOB_SIZE=1GiB", "APIARY_MEDIA_UPLOAD_RATE=0"},
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, m.cluster.Stop(ctx)) }()
-	m.client = client.NewHTTP(client.Config{URL: "http://" + m.cluster.Addr(), Key: key})
+	defer func() { err = errors.Join(err, m.cluster.Close(ctx)) }()
+	m.client = client.NewHTTP(client.Config{URL: "http://" + m.cluster.GatewayHosts()[0], Key: key})
 	defer m.client.Close()
 
 	var res mediaResult
@@ -125,9 +127,9 @@ func (m *media) run(ctx context.Context, out io.Writer) (err error) {
 
 // measureLargeFile uploads and downloads one large blob, and returns the growth in peak RSS in MiB.
 func (m *media) measureLargeFile(ctx context.Context) (extra float64, err error) {
-	processes := append(m.cluster.Monitors("gateway"), m.cluster.Monitors("media")...)
+	processes := append(monitor.Replicas(m.cluster, "gateway"), monitor.Replicas(m.cluster, "media")...)
 	for _, p := range processes {
-		rss, err := p.RSSKiB()
+		rss, err := monitor.RSSKiB(p.PID)
 		if err != nil {
 			return 0, err
 		}
@@ -146,7 +148,7 @@ func (m *media) measureLargeFile(ctx context.Context) (extra float64, err error)
 		return 0, errors.Join(errors.New("the download differs from the upload"), err)
 	}
 	for _, p := range processes {
-		peak, err := p.PeakRSSKiB()
+		peak, err := monitor.PeakRSSKiB(p.PID)
 		if err != nil {
 			return 0, err
 		}
@@ -161,7 +163,7 @@ func (m *media) measureLargeFile(ctx context.Context) (extra float64, err error)
 // measureDownloads returns the throughput of nginx, media and the gateway in MiB/s.
 func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ map[string]float64, err error) {
 	root := m.cluster.DataDir()
-	addr, err := target.FreeAddress(ctx)
+	addr, err := topology.ReserveAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -169,11 +171,11 @@ func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ 
 		0o600); err != nil {
 		return nil, err
 	}
-	nginx, err := target.StartProcess(ctx, -1, addr, m.nginx, "-p", root, "-c", "nginx.conf")
+	nginx, err := local.StartProcess(ctx, local.AnyCPU, addr, m.nginx, "-p", root, "-c", "nginx.conf")
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, nginx.Stop()) }()
+	defer func() { err = errors.Join(err, nginx.Stop(ctx)) }()
 
 	var community string
 	urls := map[string][]string{}
@@ -192,7 +194,11 @@ func (m *media) measureDownloads(ctx context.Context, hashes []blossom.Hash) (_ 
 		}
 	}
 	// Direct requests to the media service need the gateway's credentials.
-	gateway, err := m.cluster.GatewayCredentials()
+	keys, err := serviceauth.LoadKeyring(filepath.Dir(m.cluster.Plan.OperatorKey), "gateway")
+	if err != nil {
+		return nil, err
+	}
+	gateway, err := serviceauth.New(keys.Config("gateway"))
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 // Probes are well-behaved clients that measure latency during an attack. Their load is kept low so
@@ -58,7 +58,7 @@ type pair struct {
 // storedEvents is the number of events that each reader query must return.
 const storedEvents = 100
 
-func connectProbes(ctx context.Context, s *target.Server) (_ *probes, err error) {
+func connectProbes(ctx context.Context, s *local.Server) (_ *probes, err error) {
 	g := &probes{}
 	defer func() {
 		if err != nil {

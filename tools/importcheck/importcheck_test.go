@@ -30,7 +30,7 @@ var forbidden = []struct {
 	{"services/fanout/cmd/fanout", "github.com/coder/websocket", "only the gateway speaks WebSocket"},
 	{"services/apiary/cmd/apiary", "testing", "test code in a product binary"},
 	{"tools/conformance/cmd/conformance", "testing", "test code in a program"},
-	{"tools/conformance/cmd/conformance", "google.golang.org/grpc", "the suite uses only the public protocol"},
+	{"tools/conformance", "google.golang.org/grpc", "the suite uses only the public protocol"},
 	{"tools/conformance/cmd/conformance", module + "tools/conformance/internal/naive", "the fake relay is for tests only"},
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -25,8 +26,9 @@ type localCmd struct {
 	outputFlags
 	Bin        string         `default:"bin" type:"path" help:"Directory of the service binaries."`
 	NATSServer string         `default:".bin/nats-server" type:"path" help:"Path of the NATS server."`
-	Replicas   map[string]int `placeholder:"SERVICE=N" help:"Number of replicas of a service. The default is 1."`
-	Keep       bool           `help:"Keep the cluster's logs and data."`
+	Replicas   map[string]int `xor:"replicas" placeholder:"SERVICE=N" help:"Number of replicas of a service. The default is 1."`
+	AllInOne   bool           `xor:"replicas,keep" help:"Start the all-in-one server instead of a cluster."`
+	Keep       bool           `xor:"keep" help:"Keep the cluster's logs and data."`
 }
 
 func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
@@ -39,41 +41,80 @@ func (c *localCmd) Run(ctx context.Context, std streams) (err error) {
 	if err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp("", "apiary-loadgen-")
+	start := c.startCluster
+	if c.AllInOne {
+		start = c.startAllInOne
+	}
+	r, err := start(ctx, operator.PubKey(), std.log)
 	if err != nil {
 		return err
 	}
-	if !c.Keep {
-		defer os.RemoveAll(dir)
-	}
-	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // Postgres may run as another user
-		return err
-	}
-	data := filepath.Join(dir, "data")
-	fmt.Fprintln(std.log, "starting a cluster in", data)
-	cluster, err := local.Start(ctx, local.Config{
-		Bin: c.Bin, NATSServer: c.NATSServer, Data: data, Replicas: c.Replicas,
-		Log: slog.New(slog.NewTextHandler(std.log, nil)), PostgresLog: slog.New(slog.DiscardHandler),
-		Environment: []string{
-			"APIARY_GATEWAY_OPERATOR_HOSTS=" + operatorHost, "APIARY_GATEWAY_OPERATOR_KEYS=" + operator.PubKey().String(),
-		},
-	})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
+	defer func() { err = errors.Join(err, r.stop(ctx)) }()
 	s.Target = scenario.Target{
 		WSURL: "ws://localhost", HTTPURL: "http://localhost", OperatorURL: "http://" + operatorHost,
-		HostTemplate: s.Target.HostTemplate, ConnectTimeout: s.Target.ConnectTimeout, Dial: dialer(cluster.Plan.Backends),
+		HostTemplate: s.Target.HostTemplate, ConnectTimeout: s.Target.ConnectTimeout, Dial: dialer(r.gateways),
 	}
-	processes, err := processesOf(cluster, data)
-	if err != nil {
+	if r.processes["postgres"], err = postgresUsage(r.data); err != nil {
 		return err
 	}
 	if err := fixture.Seed(ctx, s, operator, std.log); err != nil {
 		return err
 	}
-	return c.runAndReport(ctx, s, fleet.Options{Processes: processes}, std)
+	return c.runAndReport(ctx, s, fleet.Options{Processes: r.processes}, std)
+}
+
+// relay is a running cluster or all-in-one server.
+type relay struct {
+	gateways  []string // host:port
+	data      string   // the data directory
+	processes map[string]usage.Source
+	stop      func(context.Context) error
+}
+
+func (c *localCmd) startAllInOne(ctx context.Context, operator nostr.PubKey, log io.Writer) (*relay, error) {
+	fmt.Fprintln(log, "starting the all-in-one")
+	server, err := local.StartServer(ctx, local.AnyCPU, filepath.Join(c.Bin, "apiary"),
+		"--gateway.operator-hosts="+operatorHost, "--gateway.operator-keys="+operator.String())
+	if err != nil {
+		return nil, err
+	}
+	return &relay{
+		gateways:  []string{server.Addr},
+		data:      server.DataDir(),
+		processes: map[string]usage.Source{"apiary": usage.Metrics("http://" + server.Admin + "/metrics")},
+		stop:      server.Stop,
+	}, nil
+}
+
+func (c *localCmd) startCluster(ctx context.Context, operator nostr.PubKey, log io.Writer) (*relay, error) {
+	dir, err := local.TempDir()
+	if err != nil {
+		return nil, err
+	}
+	remove := func() error {
+		if c.Keep {
+			return nil
+		}
+		return os.RemoveAll(dir)
+	}
+	data := filepath.Join(dir, "data")
+	fmt.Fprintln(log, "starting a cluster in", data)
+	cluster, err := local.Start(ctx, local.Config{
+		Bin: c.Bin, NATSServer: c.NATSServer, Data: data, Replicas: c.Replicas,
+		Log: slog.New(slog.NewTextHandler(log, nil)), PostgresLog: slog.New(slog.DiscardHandler),
+		Environment: []string{
+			"APIARY_GATEWAY_OPERATOR_HOSTS=" + operatorHost, "APIARY_GATEWAY_OPERATOR_KEYS=" + operator.String(),
+		},
+	})
+	if err != nil {
+		return nil, errors.Join(err, remove())
+	}
+	return &relay{
+		gateways:  cluster.Plan.Backends,
+		data:      data,
+		processes: processesOf(cluster),
+		stop:      func(ctx context.Context) error { return errors.Join(cluster.Close(ctx), remove()) },
+	}, nil
 }
 
 // dialer spreads users across gateways. On Linux, where all of 127.0.0.0/8 is local, each user also
@@ -88,7 +129,7 @@ func dialer(gateways []string) func(context.Context, nostr.PubKey, string) (net.
 	}
 }
 
-func processesOf(cluster *local.Cluster, data string) (map[string]usage.Source, error) {
+func processesOf(cluster *local.Cluster) map[string]usage.Source {
 	processes := map[string]usage.Source{}
 	for _, p := range cluster.State().Processes {
 		if p.Service == "nats" {
@@ -97,6 +138,10 @@ func processesOf(cluster *local.Cluster, data string) (map[string]usage.Source, 
 			processes[p.Name] = usage.Metrics("http://" + p.Admin + "/metrics")
 		}
 	}
+	return processes
+}
+
+func postgresUsage(data string) (usage.Source, error) {
 	//nolint:gosec // a temporary directory
 	pidFile, err := os.ReadFile(filepath.Join(data, "postgres", "data", "postmaster.pid"))
 	if err != nil {
@@ -104,6 +149,5 @@ func processesOf(cluster *local.Cluster, data string) (map[string]usage.Source, 
 	}
 	var pid int
 	_, err = fmt.Sscan(string(pidFile), &pid)
-	processes["postgres"] = usage.ProcessTree(pid)
-	return processes, err
+	return usage.ProcessTree(pid), err
 }

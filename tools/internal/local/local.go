@@ -66,6 +66,7 @@ type Cluster struct {
 
 	cfg        Config
 	dir        *datadir.Dir
+	temporary  string         // the directory that Close removes, if any
 	postgres   *local.Cluster // nil with an external database
 	supervisor *supervise.Supervisor
 }
@@ -203,7 +204,11 @@ func (c *Cluster) Close(ctx context.Context) error {
 	} else if c.Pair != nil {
 		err = c.Pair.Stop(stopCtx)
 	}
-	return errors.Join(err, c.dir.Close())
+	err = errors.Join(err, c.dir.Close())
+	if c.temporary != "" {
+		err = errors.Join(err, os.RemoveAll(c.temporary))
+	}
+	return err
 }
 
 // stopAll stops processes concurrently and kills any that exceed timeout.

@@ -28,6 +28,7 @@ type child struct {
 	status  Status
 	process *os.Process   // safe to signal after exit, unlike a raw PID
 	exited  chan struct{} // closed when the current process has been reaped
+	exitErr error         // of the last process that exited
 }
 
 // fork starts the process and returns a channel that is closed when it exits.
@@ -44,6 +45,10 @@ func (c *child) fork() (<-chan struct{}, error) {
 	cmd.Stderr = output
 	cmd.SysProcAttr = attributes()
 	cmd.SysProcAttr.Credential = c.spec.User
+	if c.spec.Session {
+		cmd.SysProcAttr.Setsid = true
+		cmd.SysProcAttr.Setpgid = false // fails for a session leader, which already leads a group
+	}
 	if err := c.supervisor.fork(cmd.Start); err != nil {
 		return nil, err
 	}
@@ -69,11 +74,13 @@ func (c *child) fork() (<-chan struct{}, error) {
 // wait reaps the process and logs an unexpected exit.
 func (c *child) wait(cmd *exec.Cmd) {
 	reason := "exit status 0"
-	if err := cmd.Wait(); err != nil {
+	err := cmd.Wait()
+	if err != nil {
 		reason = err.Error()
 	}
 	c.supervisor.mu.Lock()
 	c.status.PID = 0
+	c.exitErr = err
 	c.supervisor.mu.Unlock()
 	if !c.stopping() {
 		c.supervisor.cfg.Log.Warn("process exited unexpectedly",

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -15,7 +17,7 @@ const (
 
 var errExited = errors.New("process exited before it was ready")
 
-// awaitReady polls url until it returns 200, the process exits or ctx is done.
+// awaitReady polls url until it responds, the process exits or ctx is done.
 func awaitReady(ctx context.Context, url string, exited <-chan struct{}) error {
 	if url == "" {
 		return nil
@@ -54,6 +56,13 @@ func awaitReadyUntil(stop <-chan struct{}, url string, exited <-chan struct{}) e
 }
 
 func probe(ctx context.Context, client *http.Client, url string) error {
+	if address, ok := strings.CutPrefix(url, "tcp://"); ok {
+		conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return err

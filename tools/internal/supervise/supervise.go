@@ -47,8 +47,11 @@ type Spec struct {
 	User *syscall.Credential
 	// Log is the file to which stdout and stderr are appended.
 	Log string
-	// ReadyURL is polled until it returns 200. If it is empty, the child is ready once started.
+	// ReadyURL is polled until it returns 200, or accepts a connection if it is tcp://host:port. If
+	// it is empty, the child is ready once started.
 	ReadyURL string
+	// Session gives a process started by Start its own session, not only its own process group.
+	Session bool
 }
 
 // Status is a snapshot of a child.
@@ -220,6 +223,21 @@ func (s *Supervisor) Kill(name string) error {
 		return fmt.Errorf("kill %s: %w", name, err)
 	}
 	<-exited
+	return nil
+}
+
+// ExitError returns an error with the end of a child's log if its last exit was not successful.
+func (s *Supervisor) ExitError(name string) error {
+	c, err := s.child(name)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	err = c.exitErr
+	s.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("%s exited: %w%s", name, err, tail(c.spec.Log))
+	}
 	return nil
 }
 

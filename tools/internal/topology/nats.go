@@ -32,7 +32,7 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	p.env = append(p.env, "APIARY_INGEST_STREAM_REPLICAS="+strconv.Itoa(NATSNodes))
 	routes := make([]string, NATSNodes)
 	for i := range routes {
-		if routes[i], err = reserveAddress(ctx); err != nil {
+		if routes[i], err = ReserveAddress(ctx); err != nil {
 			return err
 		}
 	}
@@ -49,11 +49,11 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 
 // natsNode plans one server and writes its configuration file, which starts with extra.
 func (p *planner) natsNode(ctx context.Context, plan *Plan, path, name, extra string) error {
-	address, err := reserveAddress(ctx)
+	address, err := ReserveAddress(ctx)
 	if err != nil {
 		return err
 	}
-	monitor, err := reserveAddress(ctx)
+	monitor, err := ReserveAddress(ctx)
 	if err != nil {
 		return err
 	}

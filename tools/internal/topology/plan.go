@@ -220,11 +220,11 @@ func (p *planner) replica(ctx context.Context, d boot.Descriptor, name string) (
 	if err != nil {
 		return Process{}, err
 	}
-	address, err := reserveAddress(ctx)
+	address, err := ReserveAddress(ctx)
 	if err != nil {
 		return Process{}, err
 	}
-	admin, err := reserveAddress(ctx)
+	admin, err := ReserveAddress(ctx)
 	if err != nil {
 		return Process{}, err
 	}

@@ -19,10 +19,10 @@ const (
 // reservations keeps the garbage collector from closing the sockets that reserve ports.
 var reservations sync.Map // address -> net.PacketConn
 
-// reserveAddress returns a loopback address with a free TCP port. It holds the UDP port with the
+// ReserveAddress returns a loopback address with a free TCP port. It holds the UDP port with the
 // same number until this process exits, so that no other cluster picks the port while its service
 // is down. An unrelated program can still take it.
-func reserveAddress(ctx context.Context) (string, error) {
+func ReserveAddress(ctx context.Context) (string, error) {
 	const tries = 1000
 	for range tries {
 		port := firstPort + rand.IntN(lastPort-firstPort) //nolint:gosec // not security-sensitive

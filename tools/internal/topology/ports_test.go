@@ -10,7 +10,7 @@ import (
 )
 
 func TestReserveAddress_ExcludesOtherClusters(t *testing.T) {
-	address, err := reserveAddress(t.Context())
+	address, err := ReserveAddress(t.Context())
 	require.NoError(t, err)
 	runtime.GC()
 	require.ErrorIs(t, reserve(t.Context(), address), syscall.EADDRINUSE)

@@ -15,7 +15,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
 )
 
 // relay is a running server with an empty database.
@@ -32,16 +33,16 @@ type relay struct {
 // startApiary starts the all-in-one from any commit. Unless consumers is true, audit and workflow
 // receive no events.
 func startApiary(ctx context.Context, core int, binary string, consumers bool) (*relay, error) {
-	server, err := target.StartPinnedServer(ctx, core, binary, supportedFlags(ctx, binary)...)
+	server, err := local.StartServer(ctx, core, binary, supportedFlags(ctx, binary)...)
 	if err != nil {
 		return nil, err
 	}
 	db, err := server.Database(ctx)
 	if err != nil {
-		return nil, errors.Join(err, server.Stop())
+		return nil, errors.Join(err, server.Stop(ctx))
 	}
 	r := &relay{addr: server.Addr, pid: server.PID, workspace: true}
-	r.stop = func() error { return errors.Join(db.Close(context.WithoutCancel(ctx)), server.Stop()) }
+	r.stop = func() error { return errors.Join(db.Close(context.WithoutCancel(ctx)), server.Stop(ctx)) }
 	r.storage = func(ctx context.Context) (stored, wal int64, err error) {
 		const query = `SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`
 		err = db.QueryRow(ctx, query).Scan(&stored, &wal)
@@ -63,7 +64,7 @@ func supportedFlags(ctx context.Context, binary string) []string {
 		out, _ := exec.CommandContext(ctx, binary, "serve", flag).Output() //nolint:gosec // the user picks the binary
 		help = append(help, out...)
 	}
-	flags := slices.Concat(target.NoRateLimits, []string{
+	flags := slices.Concat(local.NoRateLimits, []string{
 		"--max-clock-skew=24h", "--ingest.max-skew=24h", "--gateway.created-at-window=24h", "--gateway.address-read-rate=0",
 	})
 	return slices.DeleteFunc(flags, func(flag string) bool {
@@ -92,7 +93,7 @@ func strfryArgs(addr, dir string) ([]string, error) {
 func startPeer(
 	ctx context.Context, core int, binary string, arguments func(addr, dir string) ([]string, error),
 ) (*relay, error) {
-	addr, err := target.FreeAddress(ctx)
+	addr, err := topology.ReserveAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -104,13 +105,13 @@ func startPeer(
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	process, err := target.StartProcess(ctx, core, addr, binary, args...)
+	process, err := local.StartProcess(ctx, core, addr, binary, args...)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return &relay{
 		addr: addr, pid: process.PID,
-		stop: func() error { return errors.Join(process.Stop(), os.RemoveAll(dir)) },
+		stop: func() error { return errors.Join(process.Stop(ctx), os.RemoveAll(dir)) },
 		storage: func(context.Context) (stored, wal int64, err error) {
 			stored, err = diskUsage(dir)
 			return stored, 0, err

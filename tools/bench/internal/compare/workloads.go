@@ -13,9 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
 	"github.com/apiary-relay/apiary/tools/bench/internal/pubsub"
 	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
 )
 
 const (
@@ -43,7 +43,7 @@ func (r *relay) dial(ctx context.Context, keys ...*nostr.SecretKey) (*rawws.Conn
 func (r *relay) idleCPU(ctx context.Context) (time.Duration, error) {
 	const interval = time.Second
 	for last := -interval; ; {
-		used, err := target.TreeCPU(r.pid)
+		used, err := monitor.TreeCPU(r.pid)
 		if err != nil || used-last < interval/20 {
 			return used, err
 		}

@@ -25,8 +25,6 @@ type Config struct {
 	Protocol   Protocol
 	// Subscribers is the number of connections. Each subscribes to PerSubscriber of the Topics.
 	Subscribers, Topics, PerSubscriber int
-	// Names holds the topic names. If nil, unique names are generated.
-	Names []string
 	// Publishers is the number of publishing connections.
 	Publishers int
 }
@@ -83,14 +81,14 @@ type round struct {
 	endOnce             sync.Once
 }
 
-// Connect creates the topics and connects all clients. The caller must close the Pool.
+// Connect connects all clients. The caller must close the Pool.
 func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
 	if cfg.Subscribers*cfg.PerSubscriber%cfg.Topics != 0 {
 		return nil, fmt.Errorf("%d subscriptions do not divide evenly among %d topics",
 			cfg.Subscribers*cfg.PerSubscriber, cfg.Topics)
 	}
 	p := &Pool{
-		cfg: cfg, topics: cfg.Names, subscribers: make([]*subscriber, cfg.Subscribers),
+		cfg: cfg, subscribers: make([]*subscriber, cfg.Subscribers),
 		publishers: make([]*Socket, cfg.Publishers),
 	}
 	defer func() {
@@ -98,16 +96,9 @@ func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
 			p.Close()
 		}
 	}()
-	if p.topics == nil {
-		for i := range cfg.Topics {
-			p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
-		}
+	for i := range cfg.Topics {
+		p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
 	}
-	creator, err := p.dial(ctx, func(s *Socket) error { return cfg.Protocol.CreateTopics(s, p.topics) })
-	if err != nil {
-		return nil, err
-	}
-	creator.Close()
 	group, gctx := errgroup.WithContext(ctx)
 	group.SetLimit(16)
 	for i := range p.subscribers {

@@ -15,8 +15,6 @@ import (
 type Protocol interface {
 	// Login performs the protocol's handshake.
 	Login(s *Socket) error
-	// CreateTopics creates the topics, if the server requires that.
-	CreateTopics(s *Socket, topics []string) error
 	// Subscribe subscribes to topics and waits for confirmation.
 	Subscribe(s *Socket, topics []string) error
 	// Message returns the frame with which s publishes message n. It must contain marker(n) and be
@@ -43,8 +41,6 @@ const text = "the quick brown fox jumps over the lazy dog, and the dog does not 
 type Nostr struct {
 	// Auth enables NIP-42 authentication.
 	Auth bool
-	// Channels maps topics to NIP-29 channels instead of t tags.
-	Channels bool
 }
 
 // Login implements Protocol.
@@ -60,35 +56,13 @@ func (p Nostr) Login(s *Socket) error {
 	return s.Authenticate(secret)
 }
 
-// CreateTopics implements Protocol. The channels are public, so subscribers need not join.
-func (p Nostr) CreateTopics(s *Socket, topics []string) error {
-	if !p.Channels {
-		return nil
-	}
-	for _, topic := range topics {
-		if err := s.CreateChannel(s.secret, topic); err != nil {
-			return fmt.Errorf("create channel %s: %w", topic, err)
-		}
-	}
-	return nil
-}
-
-// kindAndTag returns the kind of a message and the tag that holds its topic.
-func (p Nostr) kindAndTag() (kind nostr.Kind, tag byte) {
-	if p.Channels {
-		return nostr.KindChat, 'h'
-	}
-	return nostr.KindText, 't'
-}
-
 // Subscribe implements Protocol with one REQ per topic.
 func (p Nostr) Subscribe(s *Socket, topics []string) error {
 	since := time.Now().Unix() - 60
-	kind, tag := p.kindAndTag()
 	for _, topic := range topics {
 		req := wire.AppendReq(nil, topic, nostr.Filter{
-			Kinds: []nostr.Kind{kind}, Since: &since,
-			Tags: []nostr.TagCondition{{Name: tag, Values: []string{topic}}},
+			Kinds: []nostr.Kind{nostr.KindText}, Since: &since,
+			Tags: []nostr.TagCondition{{Name: 't', Values: []string{topic}}},
 		})
 		if err := s.WriteText(req); err != nil {
 			return err
@@ -106,9 +80,8 @@ func (p Nostr) Subscribe(s *Socket, topics []string) error {
 
 // Message implements Protocol.
 func (p Nostr) Message(s *Socket, n int, topic string) ([]byte, error) {
-	kind, tag := p.kindAndTag()
 	event := nostr.Event{
-		Kind: kind, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{string(tag), topic}},
+		Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"t", topic}},
 		Content: marker(n) + " " + text,
 	}
 	if err := event.Sign(s.secret); err != nil {
@@ -163,9 +136,6 @@ func call(s *Socket, c command, want string) error {
 func (Centrifugo) Login(s *Socket) error {
 	return call(s, command{ID: 1, Connect: map[string]any{"name": "bench"}}, `"connect":`)
 }
-
-// CreateTopics implements Protocol. Centrifugo creates channels on first use.
-func (Centrifugo) CreateTopics(*Socket, []string) error { return nil }
 
 // Subscribe implements Protocol.
 func (Centrifugo) Subscribe(s *Socket, topics []string) error {

@@ -20,7 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 const (
@@ -42,12 +42,11 @@ func Run(ctx context.Context, args []string, out io.Writer) (err error) {
 	if *messages < 1 || *queries < 1 {
 		return errors.New("-messages and -queries must be positive")
 	}
-	server, err := target.StartServer(ctx, *binary,
-		target.NoRateLimits...)
+	server, err := local.StartServer(ctx, local.AnyCPU, *binary, local.NoRateLimits...)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, server.Stop()) }()
+	defer func() { err = errors.Join(err, server.Stop(ctx)) }()
 	db, err := server.Database(ctx)
 	if err != nil {
 		return err

@@ -71,6 +71,8 @@ type Usage struct {
 	MemoryMiB  float64 `json:"memory_mib"`
 	Goroutines float64 `json:"goroutines,omitempty"`
 	OutboxRows float64 `json:"outbox_rows,omitempty"`
+	// Deliveries is the number of live deliveries per second of a gateway or fanout replica.
+	Deliveries float64 `json:"deliveries_per_sec,omitempty"`
 }
 
 // Ops holds results by operation name.

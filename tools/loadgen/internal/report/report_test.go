@@ -21,7 +21,8 @@ func shard(index int, count, millis int64) *Report {
 		Failures: map[string]int64{"<script>": 1},
 	}}}
 	for _, n := range []float64{1, 2, 3, 4} {
-		r.Timeline = append(r.Timeline, Sample{5 * n, Ops{"message": op}, map[string]Usage{"gateway": {n, 10 * n, 0, 0}}})
+		usage := map[string]Usage{"gateway": {Cores: n, MemoryMiB: 10 * n, Deliveries: 100_000}}
+		r.Timeline = append(r.Timeline, Sample{5 * n, Ops{"message": op}, usage})
 	}
 	return r
 }
@@ -68,6 +69,20 @@ func TestWriteText_SummarizesHold(t *testing.T) {
 	require.NoError(t, shard(0, 7, 10).WriteText(&out))
 	require.Regexp(t, `gateway +3.000 +30 -> 40`, out.String())
 	require.Regexp(t, `\nRESULT {"ops":{"message":{"count":7,"errors":1,.*"p99_ms":10.*"lost":1,.*}\n$`, out.String())
+}
+
+func TestWriteText_ShowsCostPerDelivery(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, shard(0, 7, 10).WriteText(&out))
+	require.Regexp(t, `CPU US PER DELIVERY\ngateway +100000 +30.00\n`, out.String())
+}
+
+func TestWriteText_ShowsMemoryPerAddedClient(t *testing.T) {
+	r := shard(0, 7, 10)
+	r.Steps = []Step{{Clients: 100, End: 10}, {Clients: 612, Start: 10, HoldStart: 10, End: 20}}
+	var out strings.Builder
+	require.NoError(t, r.WriteText(&out))
+	require.Regexp(t, `GOROUTINES PER ADDED CLIENT\ngateway +40.0 +0.00\n`, out.String()) // 20 MiB for 512 clients
 }
 
 func TestCompare_ShowsChanges(t *testing.T) {

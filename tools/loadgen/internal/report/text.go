@@ -40,7 +40,8 @@ type section struct {
 func (r *Report) sections() (all []section) {
 	for i, s := range r.Steps {
 		title := fmt.Sprintf("step %d (%d clients)", i+1, s.Clients)
-		all = append(all, section{s, title, append(s.tables(), r.usageTable(s))})
+		tables := append(s.tables(), r.usageTable(s), r.deliveryTable(s), r.growthTable(i))
+		all = append(all, section{s, title, tables})
 	}
 	return append(all, section{r.Shutdown, "shutdown", r.Shutdown.tables()})
 }
@@ -93,9 +94,13 @@ func mean(samples []Usage) (m Usage) {
 		m.MemoryMiB += u.MemoryMiB / n
 		m.Goroutines += u.Goroutines / n
 		m.OutboxRows += u.OutboxRows / n
+		m.Deliveries += u.Deliveries / n
 	}
 	return m
 }
+
+// lastThird returns the mean of the last third of a hold's samples.
+func lastThird(samples []Usage) Usage { return mean(samples[2*len(samples)/3:]) }
 
 // usageTable shows growth from the middle third of the hold to the last. The first is warm-up.
 func (r *Report) usageTable(s Step) table {
@@ -105,9 +110,44 @@ func (r *Report) usageTable(s Step) table {
 		all := usage[name]
 		n := len(usage[name])
 		middle := mean(all[n/3 : max(1, 2*n/3)])
-		last := mean(all[2*n/3:])
+		last := lastThird(all)
 		t.addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
 			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.OutboxRows, last.OutboxRows)
+	}
+	return t
+}
+
+// deliveryTable shows how the replicas share the live deliveries. The cost of a delivery includes
+// all of the process's CPU time, so it is meaningful only at high rates.
+func (r *Report) deliveryTable(s Step) table {
+	t := table{{"PROCESS", "DELIVERIES PER SEC", "CPU US PER DELIVERY"}}
+	usage := r.holdUsage(s)
+	for _, name := range slices.Sorted(maps.Keys(usage)) {
+		if m := mean(usage[name]); m.Deliveries >= 1 {
+			t.addf("%s\t%.0f\t%.2f", name, m.Deliveries, 1e6*m.Cores/m.Deliveries)
+		}
+	}
+	return t
+}
+
+// growthTable divides the growth since the previous step by the number of clients added. It is
+// empty for the first step, whose growth includes one-time costs.
+func (r *Report) growthTable(step int) table {
+	t := table{{"PROCESS", "KIB PER ADDED CLIENT", "GOROUTINES PER ADDED CLIENT"}}
+	if step == 0 {
+		return t
+	}
+	added := float64(r.Steps[step].Clients - r.Steps[step-1].Clients)
+	previous := r.holdUsage(r.Steps[step-1])
+	current := r.holdUsage(r.Steps[step])
+	for _, name := range slices.Sorted(maps.Keys(current)) {
+		if added <= 0 || len(previous[name]) == 0 {
+			continue
+		}
+		before := lastThird(previous[name])
+		after := lastThird(current[name])
+		t.addf("%s\t%.1f\t%.2f", name,
+			1024*(after.MemoryMiB-before.MemoryMiB)/added, (after.Goroutines-before.Goroutines)/added)
 	}
 	return t
 }

@@ -26,6 +26,7 @@ const (
 )
 
 // Source returns the current usage of a process, without Cores, and its total CPU time.
+// Deliveries is a total, not a rate.
 type Source func(ctx context.Context) (u report.Usage, cpuSeconds float64, err error)
 
 // Metrics reads a Prometheus endpoint.
@@ -55,6 +56,8 @@ func Metrics(url string) Source {
 		return report.Usage{
 			MemoryMiB: sum("process_resident_memory_bytes") / mib, Goroutines: sum("go_goroutines"),
 			OutboxRows: sum("apiary_ingest_outbox_backlog_rows"),
+			// The all-in-one counts each delivery in both metrics.
+			Deliveries: max(sum("apiary_fanout_delivered_total"), sum("apiary_gateway_live_deliveries_total")),
 		}, sum("process_cpu_seconds_total"), nil
 	}
 }
@@ -95,7 +98,7 @@ func ProcessTree(pid int) Source {
 	}
 }
 
-// Sampler turns CPU times into rates. It is not safe for concurrent use.
+// Sampler turns CPU times and delivery counts into rates. It is not safe for concurrent use.
 type Sampler struct {
 	Sources  map[string]Source
 	previous map[string]reading
@@ -134,7 +137,9 @@ func (s *Sampler) Sample(ctx context.Context) (map[string]report.Usage, error) {
 		r := readings[i]
 		current[name] = r
 		if last, ok := s.previous[name]; ok && r.cpuSeconds >= last.cpuSeconds && r.time.After(last.time) {
-			r.usage.Cores = (r.cpuSeconds - last.cpuSeconds) / r.time.Sub(last.time).Seconds()
+			seconds := r.time.Sub(last.time).Seconds()
+			r.usage.Cores = (r.cpuSeconds - last.cpuSeconds) / seconds
+			r.usage.Deliveries = (r.usage.Deliveries - last.usage.Deliveries) / seconds
 			sample[name] = r.usage
 		}
 	}

@@ -23,13 +23,15 @@ process_cpu_seconds_total 1.5
 process_resident_memory_bytes 2097152
 # TYPE apiary_ingest_outbox_backlog_rows gauge
 apiary_ingest_outbox_backlog_rows{scope="a b"} 3
+# TYPE apiary_fanout_delivered_total counter
+apiary_fanout_delivered_total 7
 `)
 		}
 	}))
 	defer server.Close()
 	u, cpu, err := Metrics(server.URL + "/metrics")(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, report.Usage{MemoryMiB: 2, OutboxRows: 3}, u)
+	require.Equal(t, report.Usage{MemoryMiB: 2, OutboxRows: 3, Deliveries: 7}, u)
 	require.InDelta(t, 1.5, cpu, 0)
 	_, _, err = Metrics(server.URL)(t.Context())
 	require.ErrorContains(t, err, "no process metrics")
@@ -46,7 +48,9 @@ func TestSampler_ComputesRatesAcrossRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cpu float64
 		sampler := Sampler{Sources: map[string]Source{
-			"a": func(context.Context) (report.Usage, float64, error) { return report.Usage{}, cpu, nil },
+			"a": func(context.Context) (report.Usage, float64, error) {
+				return report.Usage{Deliveries: 100 * cpu}, cpu, nil
+			},
 		}}
 		var got []map[string]report.Usage
 		for _, cpu = range []float64{10, 11, 0, 4} {
@@ -55,6 +59,8 @@ func TestSampler_ComputesRatesAcrossRestart(t *testing.T) {
 			require.NoError(t, err)
 			got = append(got, sample)
 		}
-		require.Equal(t, []map[string]report.Usage{{}, {"a": {Cores: 0.5}}, {}, {"a": {Cores: 2}}}, got)
+		require.Equal(t, []map[string]report.Usage{
+			{}, {"a": {Cores: 0.5, Deliveries: 50}}, {}, {"a": {Cores: 2, Deliveries: 200}},
+		}, got)
 	})
 }

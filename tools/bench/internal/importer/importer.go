@@ -1,6 +1,7 @@
-// Command importbench imports three years of generated history into the all-in-one server. It kills
-// and resumes the import twice, and compares an export with the expected events.
-package main
+// Package importer implements "bench import", which imports three years of generated history into
+// the all-in-one server. It kills and resumes the import twice, and compares an export with the
+// expected events.
+package importer
 
 import (
 	"context"
@@ -8,16 +9,16 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
-	"github.com/apiary-relay/apiary/tools/bench/internal/target"
+	"github.com/apiary-relay/apiary/tools/bench/internal/monitor"
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 const (
@@ -29,18 +30,16 @@ const (
 	maxGrowthMiB  = 100
 )
 
-func main() {
-	b := &bench{}
-	flag.StringVar(&b.binary, "binary", "bin/apiary", "Path of the apiary program.")
-	flag.IntVar(&b.events, "events", 1_000_000, "Number of events to generate.")
-	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := b.run(ctx)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "importbench:", err)
-		os.Exit(1)
+// Run runs "bench import" with the given arguments.
+func Run(ctx context.Context, args []string, out io.Writer) error {
+	b := &bench{out: out}
+	flags := flag.NewFlagSet("bench import", flag.ContinueOnError)
+	flags.StringVar(&b.binary, "apiary", "bin/apiary", "path to the apiary binary")
+	flags.IntVar(&b.events, "events", 1_000_000, "number of events to generate")
+	if err := flags.Parse(args); err != nil {
+		return err
 	}
+	return b.run(ctx)
 }
 
 type sample struct {
@@ -51,7 +50,8 @@ type sample struct {
 type bench struct {
 	binary, dir string
 	events      int
-	server      *target.Server
+	out         io.Writer
+	server      *local.Server
 	samples     []sample  // one per checkpoint
 	commandMiB  float64   // peak resident memory
 	serverMiB   []float64 // peak resident memory after each run
@@ -74,10 +74,10 @@ func (b *bench) run(ctx context.Context) (err error) {
 	if err := g.write(ctx, file, b.events); err != nil {
 		return err
 	}
-	if b.server, err = target.StartServer(ctx, b.binary); err != nil {
+	if b.server, err = local.StartServer(ctx, local.AnyCPU, b.binary); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, b.server.Stop()) }()
+	defer func() { err = errors.Join(err, b.server.Stop(ctx)) }()
 
 	start := time.Now()
 	for _, killAt := range []int{b.events / 3, 2 * b.events / 3, 0} {
@@ -122,7 +122,7 @@ func (b *bench) watch(cmd *exec.Cmd, killAt int) error {
 			if killAt > 0 && (!killed || err == nil) {
 				return errors.Join(errors.New("exited before it was killed"), err)
 			}
-			kib, rssErr := b.server.PeakRSSKiB()
+			kib, rssErr := monitor.PeakRSSKiB(b.server.PID)
 			b.serverMiB = append(b.serverMiB, kib/1024)
 			if killed {
 				return rssErr
@@ -130,7 +130,7 @@ func (b *bench) watch(cmd *exec.Cmd, killAt int) error {
 			return errors.Join(err, rssErr)
 		case <-time.After(20 * time.Millisecond):
 		}
-		kib, _ := (&target.Monitor{PID: cmd.Process.Pid}).PeakRSSKiB() // the process may have exited
+		kib, _ := monitor.PeakRSSKiB(cmd.Process.Pid) // the process may have exited
 		b.commandMiB = max(b.commandMiB, kib/1024)
 		var checkpoint struct{ Next int }
 		data, _ := os.ReadFile(filepath.Join(b.dir, "localhost.import", "checkpoint"))
@@ -168,7 +168,7 @@ func (b *bench) report(ctx context.Context, mismatched int, importTime, exportTi
 	tenth := b.events / 10
 	first := b.rate(b.samples[0].done, b.samples[0].done+tenth)
 	last := b.rate(b.events-tenth, b.events)
-	fmt.Printf(`import, including restarts  %.0f events/s
+	fmt.Fprintf(b.out, `import, including restarts  %.0f events/s
 first and last tenth        %.0f and %.0f events/s
 export                      %.0f events/s
 peak memory of the command  %.0f MiB

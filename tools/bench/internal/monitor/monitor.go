@@ -1,0 +1,125 @@
+// Package monitor measures the resource usage of the servers under test. It requires Linux.
+package monitor
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+)
+
+// Process reads the metrics and profiles of an Apiary process.
+type Process struct {
+	PID   int
+	name  string
+	admin string // host:port of the admin listener
+}
+
+// Server returns the process of an all-in-one server.
+func Server(s *local.Server) *Process { return &Process{PID: s.PID, name: "apiary", admin: s.Admin} }
+
+// Replicas returns the processes of one of a cluster's services.
+func Replicas(c *local.Cluster, service string) []*Process {
+	var all []*Process
+	for _, p := range c.State().Processes {
+		if p.Service == service {
+			all = append(all, &Process{PID: p.PID, name: p.Name, admin: p.Admin})
+		}
+	}
+	return all
+}
+
+// Goroutines returns the current number of goroutines.
+func (p *Process) Goroutines(ctx context.Context) (int, error) {
+	var n float64
+	err := p.Metrics(ctx, map[string]*float64{"go_goroutines": &n})
+	return int(n), err
+}
+
+// WaitForGoroutines waits until there are at most limit goroutines or timeout passes, and returns
+// the last count.
+func (p *Process) WaitForGoroutines(ctx context.Context, limit int, timeout time.Duration) (int, error) {
+	end := time.Now().Add(timeout)
+	for {
+		n, err := p.Goroutines(ctx)
+		if err != nil || n <= limit || time.Now().After(end) {
+			return n, err
+		}
+		if !lifecycle.Sleep(ctx, time.Second) {
+			return 0, ctx.Err()
+		}
+	}
+}
+
+// Metrics scrapes the process and stores the sum of each named metric's series in wanted. A missing
+// metric is an error.
+func (p *Process) Metrics(ctx context.Context, wanted map[string]*float64) error {
+	var text strings.Builder
+	if err := httpGet(ctx, p.admin, "/metrics", &text); err != nil {
+		return err
+	}
+	found := map[string]bool{}
+	lines := bufio.NewScanner(strings.NewReader(text.String()))
+	for lines.Scan() {
+		series, value, _ := strings.Cut(lines.Text(), " ")
+		name, _, _ := strings.Cut(series, "{")
+		dst := wanted[name]
+		if dst == nil {
+			continue
+		}
+		// Labels may contain spaces, so take the last field.
+		n, err := strconv.ParseFloat(value[strings.LastIndexByte(value, ' ')+1:], 64)
+		if err != nil {
+			return fmt.Errorf("metric %s of %s: %w", name, p.name, err)
+		}
+		if !found[name] {
+			*dst = 0
+		}
+		found[name] = true
+		*dst += n
+	}
+	for name := range wanted {
+		if !found[name] {
+			return fmt.Errorf("%s has no metric %s", p.name, name)
+		}
+	}
+	return nil
+}
+
+// Profile saves the named net/http/pprof profile in dir.
+func (p *Process) Profile(ctx context.Context, dir, name, query string) (err error) {
+	file, err := os.Create(filepath.Join(dir, p.name+"."+name+".pprof")) //nolint:gosec // the user chooses dir
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	return httpGet(ctx, p.admin, "/debug/pprof/"+name+query, file)
+}
+
+// httpGet copies the body of a successful response to dst.
+func httpGet(ctx context.Context, addr, path string, dst io.Writer) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("GET %s: %s", req.URL, resp.Status)
+	}
+	_, err = io.Copy(dst, resp.Body)
+	return err
+}

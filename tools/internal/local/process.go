@@ -1,0 +1,99 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/apiary-relay/apiary/tools/internal/supervise"
+)
+
+// AnyCPU is the CPU number that leaves a process unpinned.
+const AnyCPU = -1
+
+const (
+	// processStartTimeout includes creating and migrating the all-in-one's database.
+	processStartTimeout = 2 * time.Minute
+	processStopTimeout  = time.Minute
+)
+
+// Process is a server that runs outside a cluster and is not restarted.
+type Process struct {
+	// PID stays set after the process has exited.
+	PID int
+
+	name       string
+	dir        string // temporary; holds the log
+	supervisor *supervise.Supervisor
+}
+
+// StartProcess starts a third-party server and waits until it accepts connections at addr. Unless
+// cpu is AnyCPU, it pins the server and its children to that CPU, which requires taskset.
+func StartProcess(ctx context.Context, cpu int, addr, binary string, args ...string) (*Process, error) {
+	dir, err := TempDir()
+	if err != nil {
+		return nil, err
+	}
+	return launch(ctx, cpu, dir, supervise.Spec{Path: binary, Args: args, ReadyURL: "tcp://" + addr})
+}
+
+// launch starts spec and waits until it is ready. It takes ownership of dir.
+func launch(ctx context.Context, cpu int, dir string, spec supervise.Spec) (*Process, error) {
+	spec.Name = filepath.Base(spec.Path)
+	spec.Log = filepath.Join(dir, "log")
+	if cpu != AnyCPU {
+		spec.Args = append([]string{"--cpu-list", strconv.Itoa(cpu), spec.Path}, spec.Args...)
+		spec.Path = "taskset"
+	}
+	p := &Process{
+		name:       spec.Name,
+		dir:        dir,
+		supervisor: supervise.Open(supervise.Config{Log: slog.New(slog.DiscardHandler)}),
+	}
+	startCtx, cancel := context.WithTimeout(ctx, processStartTimeout)
+	defer cancel()
+	if err := p.supervisor.Start(startCtx, spec); err != nil {
+		return nil, errors.Join(err, p.release()) //nolint:contextcheck // the process has exited
+	}
+	p.PID = p.supervisor.Statuses()[0].PID
+	return p, nil
+}
+
+// Alive reports whether the process is still running.
+func (p *Process) Alive() bool { return p.supervisor.Statuses()[0].PID != 0 }
+
+// Stop sends SIGTERM and waits for the process to exit. It ignores the exit status, and fails if it
+// has to kill the process after a minute. It ignores the cancellation of ctx. Call it once.
+func (p *Process) Stop(ctx context.Context) error {
+	return errors.Join(p.terminate(ctx), p.release()) //nolint:contextcheck // the process has exited
+}
+
+func (p *Process) terminate(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), processStopTimeout)
+	defer cancel()
+	p.supervisor.Stop(ctx)
+	if ctx.Err() != nil {
+		return fmt.Errorf("%s did not exit within %s of SIGTERM", p.name, processStopTimeout)
+	}
+	return nil
+}
+
+func (p *Process) release() error {
+	p.supervisor.Close()
+	return os.RemoveAll(p.dir)
+}
+
+// TempDir creates a temporary directory that other users can enter, because Postgres runs as a
+// different user when root starts it.
+func TempDir() (string, error) {
+	dir, err := os.MkdirTemp("", "apiary-")
+	if err != nil {
+		return "", err
+	}
+	return dir, os.Chmod(dir, 0o711) //nolint:gosec // private files inside set their own modes
+}
