@@ -24,3 +24,12 @@ func TestSleep(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(start))
 	})
 }
+
+func TestSleep_WithoutDelayReportsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	require.True(t, lifecycle.Sleep(ctx, 0))
+	cancel()
+	for range 100 {
+		require.False(t, lifecycle.Sleep(ctx, -time.Second))
+	}
+}

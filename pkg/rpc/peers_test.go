@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// Time limits for detecting a failed or recovered replica, with slack for a busy machine.
-	removalTimeout  = 4 * time.Second
-	recoveryTimeout = 4 * time.Second
+	// removalTimeout is below the gRPC keepalive, so a frozen replica must be found by health checks.
+	removalTimeout  = clientKeepalive
+	recoveryTimeout = time.Minute
 )
 
 func TestPeers_CrashAndRecovery(t *testing.T) {

@@ -132,7 +132,7 @@ func TestResolveName_TimesOut(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(pool.Close)
 	cfg := DefaultConfig()
-	cfg.QueryTimeout = time.Minute
+	cfg.QueryTimeout = time.Hour // the test hangs if this timeout applies
 	s, err := New(cfg, Deps{DB: pool})
 	require.NoError(t, err)
 	c, community := serve(t, s), fixture.New(t.Context(), pgtest.New(t)).Community(t, "open")
@@ -140,11 +140,9 @@ func TestResolveName_TimesOut(t *testing.T) {
 	require.NoError(t, err)
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.community_members IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
-	start := time.Now()
 	_, err = c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
-	require.Less(t, time.Since(start), cfg.QueryTimeout/2)
 	require.NoError(t, lock.Rollback(t.Context()))
 	_, err = c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "alice", Host: "one.example"})

@@ -25,6 +25,9 @@ const (
 	poolConns = 4
 	// presenceTTL is short enough for a test to wait out, but tolerates late gateway reports.
 	presenceTTL = 6 * time.Second
+	// slowTimeout replaces timeouts that no test waits out. A timeout causes a retry, which a test
+	// would see as a duplicate event or a replayed token.
+	slowTimeout = 30 * time.Second
 )
 
 const (
@@ -49,6 +52,12 @@ func testConfig() apiary.Config {
 	cfg.Ingest.PresenceTTL = presenceTTL
 	cfg.Ingest.OutboxAge = time.Second
 	cfg.Ingest.OutboxInterval = 250 * time.Millisecond
+	cfg.Ingest.CommitTimeout = slowTimeout
+	cfg.Gateway.SubmitTimeout = slowTimeout + 5*time.Second
+	cfg.Gateway.RPCTimeout = slowTimeout
+	cfg.Search.AcquireTimeout = 10 * time.Second
+	cfg.Fanout.AccessTimeout = 10 * time.Second
+	cfg.Fanout.AccessRetryTimeout = slowTimeout
 	return cfg
 }
 
@@ -63,12 +72,18 @@ func (c *Cluster) configFor(address string) apiary.Config {
 // host returns the infrastructure of the named node.
 func (c *Cluster) host(name string) boot.Host {
 	db := config.MustDefault(database.Connector{URL: config.NewSecret(c.database), MaxConns: poolConns})
+	db.StatementTimeout = slowTimeout
+	db.IdleTxTimeout = slowTimeout
+	db.ConnectTimeout = slowTimeout
+	// An in-process connection cannot stall, and its failure is noticed without pings.
+	nats := bustest.Config()
+	nats.PingInterval = slowTimeout
 	// Unlike the no-op provider, a real one rejects invalid instruments.
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(sdkmetric.NewManualReader()))
 	return boot.Host{
 		RPC:    rpc.Deps{Memory: c.memory, Log: c.log(name), MeterProvider: meters, TracerProvider: c.tracers},
 		Shared: c.config.Shared, DataDir: c.dataDir,
-		Postgres: &db, NATS: bustest.Config(), EmbeddedNATS: c.nats,
+		Postgres: &db, NATS: nats, EmbeddedNATS: c.nats,
 	}
 }
 
@@ -95,7 +110,7 @@ func (c *Cluster) replica(index int, name string, peers map[string][]string) bui
 					host.MinPeers[service]++
 				}
 			}
-			host.Peers[service] = &rpc.PeersConfig{Targets: targets}
+			host.Peers[service] = &rpc.PeersConfig{Targets: targets, PingTimeout: waitTimeout}
 		}
 		inst, err := boot.NewInstance(ctx, d, host)
 		if err != nil {

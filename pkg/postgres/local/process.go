@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,6 +22,15 @@ const (
 	// logDrainTimeout is how long the log is read after the server has ended.
 	logDrainTimeout = 5 * time.Second
 )
+
+// routineMessages have the severity FATAL because they end a session, but they need no attention.
+// They follow a canceled query or a shutdown.
+var routineMessages = []string{
+	"connection to client lost",
+	"terminating autovacuum process due to administrator command",
+	"terminating connection due to administrator command",
+	"the database system is shutting down",
+}
 
 // environment returns a minimal environment, so that variables such as PGPORT are not inherited.
 func (b Binaries) environment() []string {
@@ -148,8 +158,8 @@ func (w *logWriter) emitLocked() {
 	case "FATAL", "WARNING":
 		level = slog.LevelWarn
 	}
-	if strings.HasSuffix(line, "terminating connection due to administrator command") {
-		level = slog.LevelDebug // expected during shutdown
+	if slices.ContainsFunc(routineMessages, func(message string) bool { return strings.HasSuffix(line, message) }) {
+		level = slog.LevelDebug
 	}
 	w.log.LogAttrs(w.ctx, level, "postgres", slog.String("text", line))
 }
