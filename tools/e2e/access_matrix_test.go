@@ -459,8 +459,15 @@ func (mx *accessMatrix) queryModes() []queryMode {
 func (mx *accessMatrix) checkModes() {
 	mx.Helper()
 	// Wait for asynchronous indexing.
+	searchable := 0
+	for _, e := range mx.events {
+		if kind.Of(e.Kind).Searchable && e.Content == searchWord {
+			searchable++
+		}
+	}
+	require.Positive(mx, searchable)
 	found := nostr.Filter{Search: searchWord, Authors: byAuthor(user(mx.T, "author")).Authors}
-	mx.clients["author"].QueryUntil(func(events []*nostr.Event) bool { return len(events) == 4 }, found)
+	mx.clients["author"].QueryUntil(func(events []*nostr.Event) bool { return len(events) == searchable }, found)
 	for _, reader := range matrixReaders {
 		for _, m := range mx.queryModes() {
 			got := mx.query(reader, "{"+m.fields+"}")

@@ -110,7 +110,7 @@ func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	require.Equal(t, before, f.Count(`SELECT count(*) FROM ingest.event_ids`))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE name = 't'`))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.tombstones`))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM search.deletions`))
+	require.Equal(t, len(old)+1, f.Count(`SELECT count(*) FROM search.deletions`), "old and target leave the index")
 	records := f.AuditRecords()
 	require.Equal(t, map[string]string{"events": "1002", "files": "0"}, records[len(records)-1].GetDetails())
 

@@ -184,7 +184,8 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 		if err := addPacks(ctx, tx, u.Community, r.Name, push.Packs); err != nil {
 			return err
 		}
-		if r.Packs = append(r.Packs, push.Packs...); r.Size() > oldSize {
+		r.Packs = append(r.Packs, push.Packs...)
+		if r.Size() > oldSize {
 			if err := c.checkRepositorySize(ctx, tx, u.Community, r.Snapshot); err != nil {
 				return err
 			}
