@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 # Builds the image for SERVICE: gateway, ingest, fanout, search, audit, workflow, media or apiary.
-# "make loadgen-image" also uses this file.
+# "make images ONLY=loadgen" also uses this file.
 #
 #   docker build -f deploy/docker/Dockerfile --build-arg SERVICE=gateway -t apiary/gateway:dev .
 ARG GO=1.26

@@ -33,6 +33,9 @@ func pool(t *testing.T, url, role string) *pgxpool.Pool {
 }
 
 func TestMigrate_IsReversible(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	db := pgtest.Empty(t)
 	p := pool(t, db, "")

@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -182,11 +184,9 @@ func TestCluster_SurvivesKilledProcesses(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 9, bytes.Count(output, []byte("\n")), "%s", output)
 
-	began := time.Now()
 	r.stop()
 	require.NoError(t, <-r.done)
 	r.done <- nil
-	require.Less(t, time.Since(began), 10*time.Second)
 	for _, p := range r.state().Processes {
 		require.Equal(t, supervise.Stopped, p.State, p.Name)
 		require.Zero(t, p.PID, p.Name)

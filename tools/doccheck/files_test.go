@@ -14,16 +14,21 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-// repo is the repository root. All file names in this package are relative to it.
-var repo = os.DirFS("../..")
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
+)
 
 const docsDir = "services/docs"
 
+// root returns the repository. All file names in this package are relative to it.
+func root(t *testing.T) fs.FS {
+	t.Helper()
+	return os.DirFS(repo.Root(t))
+}
+
 func readFile(t *testing.T, name string) string {
 	t.Helper()
-	text, err := fs.ReadFile(repo, name)
+	text, err := fs.ReadFile(root(t), name)
 	require.NoError(t, err)
 	return string(text)
 }
@@ -39,7 +44,7 @@ func findFiles(t *testing.T, suffix string, dirs ...string) []string {
 	t.Helper()
 	var names []string
 	for _, dir := range dirs {
-		require.NoError(t, fs.WalkDir(repo, dir, func(name string, _ fs.DirEntry, err error) error {
+		require.NoError(t, fs.WalkDir(root(t), dir, func(name string, _ fs.DirEntry, err error) error {
 			if path.Base(name) == "node_modules" {
 				return fs.SkipDir
 			}

@@ -18,7 +18,7 @@ func TestLinks_Resolve(t *testing.T) {
 			if file != "" {
 				target = path.Join(path.Dir(name), file)
 			}
-			if _, err := fs.Stat(repo, target); err != nil {
+			if _, err := fs.Stat(root(t), target); err != nil {
 				t.Errorf("%s: broken link %s", name, link)
 			} else if anchor != "" && !slices.Contains(anchors(readFile(t, target)), anchor) {
 				t.Errorf("%s: no heading matches the link %s", name, link)

@@ -30,7 +30,7 @@ var gitCommits = flag.Int("git-commits", 0, "size of the repository for TestGit_
 // objects. The times do not include a credential helper.
 func TestGit_ComparedWithHTTPBackend(t *testing.T) {
 	if *gitCommits == 0 {
-		t.Skip("run make test-git")
+		t.Skip("run make bench NAME=git")
 	}
 	const rounds = 5
 	c, local := e2e.AllInOne(t), gittest.Init(t)

@@ -160,6 +160,9 @@ func TestChannels_MatchModel(t *testing.T) {
 
 // Owners concurrently leave, step down and remove each other through two ingest replicas.
 func TestChannels_KeepLastOwnerUnderRaces(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	const owners, attempts, duels = 8, 64, 32
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Paired())

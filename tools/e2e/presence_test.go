@@ -284,6 +284,9 @@ func testTyping(t *testing.T, c *e2e.Cluster) {
 }
 
 func TestPresence_ExpiresAfterGatewayCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the TTL; run make test-all")
+	}
 	// Not parallel: the surviving gateways must report within the TTL.
 	c := e2e.New(t, e2e.Gateways(3), e2e.Ingests(2))
 	alice, carol := user(t, "alice"), user(t, "carol")

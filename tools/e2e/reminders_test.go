@@ -93,6 +93,9 @@ func testReminders(t *testing.T, c *e2e.Cluster) {
 
 // Each reminder must fire exactly once, even if it becomes due while no ingest replica is running.
 func TestReminders_SurviveIngestCrashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for the reminders; run make test-all")
+	}
 	// Not parallel: all reminders must be published before the first is due.
 	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))

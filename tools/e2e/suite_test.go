@@ -14,6 +14,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestAllInOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("repeats TestSplit; run make test-all")
+	}
 	t.Parallel()
 	suite(t, e2e.AllInOne(t))
 }

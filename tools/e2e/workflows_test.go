@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"encoding/json"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -23,6 +23,9 @@ import (
 var allowLoopbackWebhooks = e2e.Configure(func(c *apiary.Config) { c.Workflow.WebhookAllow = []string{"127.0.0.1"} })
 
 func TestWorkflows_AllInOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("repeats TestWorkflows_Split; run make test-all")
+	}
 	t.Parallel()
 	workflowSuite(t, e2e.AllInOne(t, allowLoopbackWebhooks))
 }
@@ -176,8 +179,7 @@ FROM job WHERE id = job.run`, run, d)
 }
 
 func testIncidentTriage(f *workflowFixture) {
-	source, err := os.ReadFile("../../services/workflow/examples/incident-triage.yaml")
-	require.NoError(f, err)
+	source := repo.ReadFile(f, "services/workflow/examples/incident-triage.yaml")
 	require.Equal(f, map[string]string{"workflow_id": f.workflow}, f.accepted(f.save(f.owner, string(source))))
 	report := func(text string) {
 		f.mustPublish(f.member, nostr.KindChat, nostrtest.Content(text))

@@ -17,7 +17,7 @@ func relays(t *testing.T) (write, read string) {
 	t.Helper()
 	urls := strings.Split(os.Getenv("APIARY_RELAYS"), ",")
 	if urls[0] == "" {
-		t.Fatal("APIARY_RELAYS is empty: run `make interop`")
+		t.Fatal("APIARY_RELAYS is empty: run `make test-all ONLY=interop`")
 	}
 	return urls[0], urls[len(urls)-1]
 }

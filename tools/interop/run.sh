@@ -1,8 +1,6 @@
 #!/usr/bin/env bash
 # Runs the interop suite against the all-in-one server and then against a local cluster. Both start
 # from bin/ with empty data directories and free ports. Missing prerequisites are an error.
-#
-# usage: run.sh [--check]     --check only verifies the prerequisites
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 root=$PWD
@@ -11,7 +9,6 @@ for tool in node npm go; do
 	command -v "$tool" >/dev/null || { echo "the interop suite needs $tool: install Node 20 or newer with npm, and Go" >&2; exit 1; }
 done
 node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' || { echo "the interop suite needs Node 20 or newer, not $(node --version)" >&2; exit 1; }
-[ "${1-}" != --check ] || exit 0
 
 data=$(mktemp -d)
 chmod 755 "$data" # when started by root, Postgres runs as another user

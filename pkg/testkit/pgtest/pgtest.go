@@ -11,9 +11,9 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -174,7 +174,8 @@ func exec(ctx context.Context, conn *pgx.Conn, statement string, names ...string
 
 func serverURL(tb testing.TB) *url.URL {
 	tb.Helper()
-	text := os.Getenv(envURL) //nolint:forbidigo // tests have no configuration of their own
+	// The URL differs in each run. Go's test cache tracks os.Getenv, and would never reuse a result.
+	text, _ := syscall.Getenv(envURL)
 	if text == "" {
 		tb.Fatalf("%s is not set: run the tests with `make test`, or `go run ./tools/pgtmp -- go test ...`", envURL)
 	}

@@ -25,14 +25,15 @@ const (
 	secretKey = "secret"
 )
 
-// New starts a server with one empty bucket and stops it when the test ends. It skips the test if
-// versitygw is not on the PATH; "make test" builds it.
+// New starts a server with one empty bucket and stops it when the test ends. It skips the test
+// in short mode, which "make test" uses.
 func New(tb testing.TB) objstore.Config {
 	tb.Helper()
-	program, err := exec.LookPath("versitygw")
-	if err != nil {
-		tb.Skip(`versitygw is not on the PATH; run "make versitygw" and add .bin to the PATH`)
+	if testing.Short() {
+		tb.Skip("needs an S3 server; run make test-all")
 	}
+	program, err := exec.LookPath("versitygw")
+	require.NoError(tb, err, `run "make test-all", which builds it into .bin`)
 	root, err := os.MkdirTemp("", "s3") //nolint:usetesting // TempDir is too long for a socket path
 	require.NoError(tb, err)
 	tb.Cleanup(func() { os.RemoveAll(root) })

@@ -10,29 +10,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
-
-// Root returns the directory of the repository.
-func Root(tb testing.TB) string {
-	tb.Helper()
-	dir, err := os.Getwd()
-	require.NoError(tb, err)
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.work")); err == nil {
-			return dir
-		}
-		up := filepath.Dir(dir)
-		require.NotEqual(tb, dir, up, "no go.work above the test")
-		dir = up
-	}
-}
 
 // Bin updates the binaries of all services and the all-in-one, and returns their directory. Tests
 // must not write to it, because several packages use it concurrently.
 func Bin(tb testing.TB) string {
 	tb.Helper()
-	bin := filepath.Join(Root(tb), "bin")
+	bin := filepath.Join(repo.Root(tb), "bin")
 	names := []string{"apiary"}
 	for _, d := range apiary.Services(&apiary.Config{}) {
 		names = append(names, d.Name)
@@ -49,7 +35,7 @@ func Build(tb testing.TB, dir string, programs []string, flags ...string) {
 		args = append(args, "./services/"+name+"/cmd/"+name)
 	}
 	cmd := exec.CommandContext(tb.Context(), "go", args...) //nolint:gosec // arguments come from tests
-	cmd.Dir = Root(tb)
+	cmd.Dir = repo.Root(tb)
 	output, err := cmd.CombinedOutput()
 	require.NoError(tb, err, string(output))
 }
@@ -58,7 +44,7 @@ func Build(tb testing.TB, dir string, programs []string, flags ...string) {
 // PATH.
 func NATSServer(tb testing.TB) string {
 	tb.Helper()
-	path := filepath.Join(Root(tb), ".bin", "nats-server")
+	path := filepath.Join(repo.Root(tb), ".bin", "nats-server")
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}

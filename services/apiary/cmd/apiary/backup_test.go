@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -193,7 +195,7 @@ func (s *site) killRestore(archive, identity string) {
 	require.ErrorContains(s, cmd.Wait(), "killed")
 }
 
-// "make test-backup" runs this test at full size.
+// "make bench NAME=backup" runs this test at full size.
 func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	t.Parallel()
 	source := newSite(t, pgtest.URL(t))

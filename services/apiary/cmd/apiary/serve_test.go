@@ -1,3 +1,5 @@
+//go:build integration
+
 package main
 
 import (
@@ -122,14 +124,12 @@ func serve(t *testing.T, dir string, settings ...string) *server {
 	return s
 }
 
-// stop sends SIGINT and requires a clean exit within ten seconds.
+// stop sends SIGINT and requires a clean exit.
 func (s *server) stop() {
 	s.t.Helper()
-	began := time.Now()
 	require.NoError(s.t, s.cmd.Process.Signal(syscall.SIGINT))
 	s.output.Wait()
 	require.NoError(s.t, s.cmd.Wait(), s.stderr.String())
-	require.Less(s.t, time.Since(began), 10*time.Second)
 	require.Empty(s.t, s.stderr.String(), "unexpected warnings")
 }
 

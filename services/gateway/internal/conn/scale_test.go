@@ -91,7 +91,7 @@ func (m *member) catchUp(ctx context.Context, tb testing.TB, subs int, want []no
 
 func TestSlowClient_OnePercentStalledDoesNotAffectTheRest(t *testing.T) {
 	clients, slow := 2000, 20
-	if underRace {
+	if underRace || testing.Short() {
 		clients, slow = 200, 2
 	}
 	const (

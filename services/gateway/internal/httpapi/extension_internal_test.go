@@ -1,16 +1,16 @@
 package httpapi
 
 import (
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
 // Each extension is another way to read events, so the end-to-end access tests must cover it.
 func TestExtensions_AreCoveredByAccessTests(t *testing.T) {
-	source, err := os.ReadFile("../../../../tools/e2e/access_matrix_test.go")
-	require.NoError(t, err)
+	source := repo.ReadFile(t, "tools/e2e/access_matrix_test.go")
 	for _, name := range extensions {
 		if _, ok := aliases[name]; !ok {
 			require.Contains(t, string(source), `"`+name+`"`, "add the field to the access tests")

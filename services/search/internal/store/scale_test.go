@@ -18,14 +18,14 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
-var scale = flag.Int("scale", 0, "number of events for TestPlans_AtScale; see make bench-scale")
+var scale = flag.Int("scale", 0, "number of events for TestPlans_AtScale; see make bench NAME=scale")
 
 // No statement may scan sequentially on a large database with 36 monthly partitions. The test also
 // reports each statement's median latency there, relative to 20,000 events in one partition and in
 // 36. The two ratios separate the cost of rows from the cost of partitions.
 func TestPlans_AtScale(t *testing.T) {
 	if *scale == 0 {
-		t.Skip("run make bench-scale")
+		t.Skip("run make bench NAME=scale")
 	}
 	seed := func(n, months int) *Store {
 		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute) // one database per TB
@@ -40,7 +40,7 @@ func TestPlans_AtScale(t *testing.T) {
 		tree, _ := large.explain(t, c.plan, true)
 		require.NotContains(t, tree.scanTypes(), "Seq Scan", c.name)
 		if isFullText(&c.plan) {
-			continue // measured by make bench-search
+			continue // measured by make bench NAME=search
 		}
 		p50 := medianLatencies(t, c.plan, oneMonth, small, large)
 		ca, cb := float64(p50[2])/float64(p50[0]), float64(p50[2])/float64(p50[1])

@@ -1,5 +1,6 @@
-// Package importcheck enforces architectural boundaries on each binary's transitive dependencies.
-package importcheck
+// Package codecheck enforces the rules that no linter has: what each binary may link, and one plain
+// statement per line. "make test" and "make lint" both run it.
+package codecheck
 
 import (
 	"context"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
 const module = "github.com/apiary-relay/apiary/"
@@ -75,7 +78,9 @@ func dependencies(t *testing.T, command string) []string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "go", "list", "-deps", module+command).Output()
+	list := exec.CommandContext(ctx, "go", "list", "-deps", module+command)
+	list.Dir = repo.Root(t)
+	out, err := list.Output()
 	require.NoError(t, err, "list the dependencies of %s", command)
 	return strings.Fields(string(out))
 }

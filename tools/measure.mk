@@ -1,0 +1,135 @@
+# Benchmarks, chaos suites and load scenarios. The root Makefile includes this file.
+#
+# "make bench NAME=compare" runs the rule bench/compare, and likewise for chaos and loadgen. The
+# comment after a rule is what "make bench NAME=help" prints.
+
+##@ Measure (NAME=help lists the names)
+.PHONY: bench chaos loadgen peers
+
+bench: bench/$(or $(NAME),help) ## Run a benchmark (NAME, ARGS)
+chaos: chaos/$(or $(NAME),delivery) ## Inject faults under load and verify the guarantees (NAME, ARGS)
+loadgen: loadgen/$(or $(NAME),smoke) ## Run a load scenario on a temporary cluster (NAME, ARGS)
+
+list_names = sed -nE 's/^$(@D)\/([a-z-]+):.* \#: (.*)/  \1~\2/p' tools/measure.mk | tr '~' '\t' | expand -t 13
+
+bench/help chaos/help:
+	@$(list_names)
+
+bench/% chaos/%: FORCE
+	@echo "make $(@D) has no NAME=$*; choose one of:" >&2
+	@$(list_names) >&2
+	@exit 2
+
+SECONDS   ?= 60
+MB        ?= 200
+BENCHTIME ?= 1x
+# Prints the output of go test -v with its RESULT line last.
+result_last = awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
+
+bench/compare: postgres build peers #: Write and query costs against another commit and other relays (BASE)
+	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
+		git archive $(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)) | tar -x -C "$$dir" && \
+		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
+	@taskset --cpu-list 1 bin/bench compare $(ARGS)
+
+bench/fanout: postgres build peers #: Live delivery against khatru, rely and Centrifugo
+	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
+	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
+
+bench/hostile: postgres build #: The effect of abusive traffic on other clients (MB)
+	@bin/bench hostile -mb $(MB) $(ARGS)
+
+bench/search: postgres build #: Full-text and graph queries on one million messages
+	@bin/bench search $(ARGS)
+
+bench/scale: postgres #: Query plans and latency on five million events in 36 partitions
+	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
+
+bench/media: postgres build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
+	@bin/bench media $(ARGS)
+
+bench/git: postgres #: Git hosting against git http-backend (COMMITS)
+	@go run ./tools/pgtmp -- go test -count=1 -v ./tools/e2e -run '^TestGit' -git-commits $(or $(COMMITS),2000) | $(result_last)
+
+bench/import: postgres build #: Import a million events with two kills, then verify an export
+	@bin/bench import $(ARGS)
+
+bench/backup: postgres #: Back up a busy community, restore it and compare the two (EVENTS)
+	@go run ./tools/pgtmp -- go test -tags integration -count=1 -timeout 30m -v ./services/apiary/cmd/apiary \
+		-run '^TestBackup' -backup-events $(or $(EVENTS),200000) | $(result_last)
+
+bench/workflow: postgres build nats-server #: Workflow latency and a burst of 2,000 runs
+	@bin/chaos workflow --burst --runs 2000 $(ARGS)
+
+bench/audit: postgres build nats-server #: How fast the audit log is appended and verified
+	@bin/bench audit $(ARGS)
+
+bench/go: postgres #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data sets)
+	@go run ./tools/pgtmp -- go test -vet=off -run '^$$' -bench . -benchtime=$(BENCHTIME) $(ARGS) \
+		$$(grep -rl --include='*_test.go' '^func Benchmark' $(MODULES) | xargs -n1 dirname | sort -u | sed 's|^|./|')
+
+chaos/delivery: postgres build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
+	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
+
+chaos/ha: postgres build nats-server #: NATS and Postgres failovers and a restore (needs pgbouncer; ONLY)
+	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
+
+chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
+	@bin/chaos workflow $(ARGS)
+
+chaos/audit: FORCE #: Kill, freeze and stop audit for over two minutes each
+	@$(MAKE) chaos/delivery SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
+
+chaos/alerts: postgres build nats-server #: Dashboards and alerts under faults (needs root, prometheus and pgbouncer)
+	@unshare --mount bin/chaos alerts
+
+SCENARIOS := tools/loadgen/scenarios
+REPORTS   := .data/loadgen
+LOADGEN   := postgres build nats-server bin/loadgen
+# The arguments are the scenario and the name of its reports.
+run_scenario = mkdir -p $(REPORTS) && bin/loadgen local $(SCENARIOS)/$(1).toml \
+	--report $(REPORTS)/$(2).json --html $(REPORTS)/$(2).html $(ARGS)
+
+loadgen/help:
+	@$(list_names)
+	@echo "or the name of a file in $(SCENARIOS):" $(basename $(notdir $(wildcard $(SCENARIOS)/*.toml)))
+
+loadgen/%: $(SCENARIOS)/%.toml $(LOADGEN)
+	@$(call run_scenario,$*,$(or $(REPORT),$*))
+
+loadgen/%: FORCE
+	@echo "make loadgen has no NAME=$*; choose one of:" >&2
+	@$(MAKE) loadgen/help >&2
+	@exit 2
+
+loadgen/smoke: $(LOADGEN) #: The default: every type of simulated client for under a minute
+	@$(call run_scenario,local-smoke,local-smoke) --replicas gateway=2
+
+loadgen/soak: $(LOADGEN) #: A mixed load for 30 minutes, with plots of the resource usage
+	@$(call run_scenario,soak,soak) --plots $(REPORTS)/soak
+
+loadgen/costs: $(LOADGEN) #: The cost of connections, events, deliveries and queries
+	@$(call run_scenario,unit-cost,idle)
+	@$(call run_scenario,unit-cost,connections) --set population.humans=2100
+	@$(call run_scenario,unit-cost,events) --set human.messages_per_hour=900
+	@$(call run_scenario,unit-cost,deliveries) --set human.messages_per_hour=900 --set population.channels_per_member=100
+	@$(call run_scenario,unit-cost,typing) --set human.typing_per_hour=900
+	@$(call run_scenario,unit-cost,presence) --set human.presence_interval_secs=4
+	@$(call run_scenario,unit-cost,queries) --set shape.history_messages_per_channel=100 --set agent.polls_per_hour=3600
+	@$(call run_scenario,unit-cost,reconnects) --set 'shape={history_messages_per_channel=100,thread_roots_per_channel=1}' \
+		--set 'population={channels_per_member=8,connect_rate_per_sec=5}' --set 'desktop={fraction=1,windows=2}' \
+		--set human.mean_session_secs=40
+	@for pair in idle:connections idle:events events:deliveries idle:typing idle:presence idle:queries idle:reconnects; do \
+		echo "== $${pair#*:}"; \
+		bin/loadgen compare $(REPORTS)/$${pair%:*}.json $(REPORTS)/$${pair#*:}.json; done
+
+bin/loadgen: go
+	@go build -o $@ ./tools/loadgen
+
+CENTRIFUGO := v6.9.1
+peers: go
+	@mkdir -p .bin/peers
+	@[ -e .bin/peers/khatru ] || echo "building khatru, rely and Centrifugo (once; several minutes)"
+	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru ./rely
+	@[ -e .bin/peers/.centrifugo-$(CENTRIFUGO) ] || { GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers \
+		go install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO) && touch .bin/peers/.centrifugo-$(CENTRIFUGO); }
