@@ -66,7 +66,7 @@ func (c *Client) Events(ctx context.Context, filter nostr.Filter) iter.Seq2[Even
 			last := page[len(page)-1]
 			next.Until = new(last.CreatedAt)
 			next.BeforeID = new(last.ID)
-			remaining = remaining - len(page)
+			remaining -= len(page)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func layOut(panels []panel) (result []object) {
 		x += width
 		if x >= gridWidth {
 			x = 0
-			y = y + height
+			y += height
 		}
 	}
 	return result

@@ -74,9 +74,9 @@ func progress(w io.Writer, terminal bool) func(report.Sample, int) {
 	return func(sample report.Sample, clients int) {
 		var failed, throttled, pending int64
 		for _, op := range sample.Ops {
-			failed = failed + op.Errors
-			throttled = throttled + op.Throttled
-			pending = pending + op.Pending
+			failed += op.Errors
+			throttled += op.Throttled
+			pending += op.Pending
 		}
 		if terminal {
 			fmt.Fprint(w, clearScreen)

@@ -34,7 +34,7 @@ const (
 
 // Config configures Run.
 type Config struct {
-	Agent AgentConfig
+	Agent ProcessConfig
 	// Owner can prompt the agent and send !cancel and !shutdown.
 	Owner nostr.PubKey
 	// RespondsTo reports whether another user can prompt the agent.

@@ -77,7 +77,7 @@ func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 		read _; echo '{"id":2,"result":{"sessionId":"s"}}'
 		read _; echo >&2; cat >/dev/null`
 	prompted, stderr := io.Pipe()
-	cfg := AgentConfig{Command: []string{"sh", "-c", script}, MCPCommand: []string{"apiary", "mcp"}, Stderr: stderr}
+	cfg := ProcessConfig{Command: []string{"sh", "-c", script}, MCPCommand: []string{"apiary", "mcp"}, Stderr: stderr}
 	a, err := startAgent(t.Context(), cfg, discard)
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancelCause(t.Context())

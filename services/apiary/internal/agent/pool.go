@@ -14,7 +14,7 @@ const maxIdleAgents = 8
 // pool keeps one agent process per recently active channel. Channels do not share a process, so a
 // crash or a forced stop affects only one turn. It is safe for concurrent use.
 type pool struct {
-	cfg AgentConfig
+	cfg ProcessConfig
 	log *slog.Logger
 
 	mu   sync.Mutex

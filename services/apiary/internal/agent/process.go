@@ -26,8 +26,8 @@ const (
 	maxLineBytes = 10 << 20
 )
 
-// AgentConfig describes the agent program.
-type AgentConfig struct {
+// ProcessConfig describes the agent program.
+type ProcessConfig struct {
 	// Command is the program and its arguments. It inherits the environment and working directory.
 	Command []string
 	// MCPCommand starts the workspace's MCP server. The program's path must be absolute.
@@ -49,7 +49,7 @@ type agent struct {
 	session *session
 }
 
-func startAgent(ctx context.Context, cfg AgentConfig, log *slog.Logger) (*agent, error) {
+func startAgent(ctx context.Context, cfg ProcessConfig, log *slog.Logger) (*agent, error) {
 	//nolint:gosec // the user chooses the command
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), cfg.Command[0], cfg.Command[1:]...)
 	// A process group shields the agent from Ctrl-C, and lets kill reach its children.

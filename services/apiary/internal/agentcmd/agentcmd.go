@@ -100,7 +100,7 @@ func (c *runCmd) config(env command.Env, self nostr.PubKey) (agent.Config, error
 	}
 	others := command.Keys(c.RespondTo)
 	return agent.Config{
-		Agent: agent.AgentConfig{Command: c.Command, Allow: c.Allow, Stderr: env.Err, MCPCommand: []string{
+		Agent: agent.ProcessConfig{Command: c.Command, Allow: c.Allow, Stderr: env.Err, MCPCommand: []string{
 			program, "mcp", "--relay", c.Relay, "--connect", c.Connect, "--key", keyFile,
 			"--attestation", c.Attestation, "--read-only=" + strconv.FormatBool(c.ReadOnly),
 		}},

@@ -13,7 +13,7 @@ import (
 func asLines(input io.Reader) io.Reader {
 	r := bufio.NewReaderSize(input, maxLineBytes)
 	head, err := r.Peek(maxLineBytes)
-	if err != nil && err != io.EOF { //nolint:errorlint // a wrapped EOF is a failure
+	if err != nil && err != io.EOF { // a wrapped EOF is a failure
 		return io.MultiReader(bytes.NewReader(head), failedReader{err})
 	}
 	if !needsSplitting(bytes.TrimSpace(bytes.TrimPrefix(head, []byte("\uFEFF")))) {

@@ -137,7 +137,7 @@ func list[E interface{ row() []any }](
 			return err
 		}
 		token = next
-		remaining = remaining - len(entries)
+		remaining -= len(entries)
 		header = nil
 	}
 	if token != "" {

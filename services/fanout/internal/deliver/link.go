@@ -337,8 +337,8 @@ func (l *Link) dequeue() (batch []*fanoutv1.Item, closed bool) {
 	handles := 0
 	for l.head < len(l.queue) {
 		e := l.queue[l.head]
-		size = size + e.size
-		handles = handles + e.handlesSize()
+		size += e.size
+		handles += e.handlesSize()
 		if len(batch) > 0 && (size > rpc.BatchBytes || size+handles > maxBatchBytes) {
 			break
 		}

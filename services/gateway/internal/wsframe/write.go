@@ -57,7 +57,7 @@ func tryWrite(c net.Conn, parts [][]byte) [][]byte {
 		_ = raw.Control(func(fd uintptr) { n = writev(fd, parts) })
 	}
 	for len(parts) > 0 && n >= len(parts[0]) {
-		n = n - len(parts[0])
+		n -= len(parts[0])
 		parts = parts[1:]
 	}
 	if n > 0 {

@@ -52,7 +52,8 @@ SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR a
 		"a rejected update must roll back")
 	_, err = f.Communities.PutMember(t.Context(), created.ID, nostrtest.PubKey("alice"), policy.RoleOwner)
 	require.NoError(t, err)
-	_, err = f.Communities.UpdateCommunity(t.Context(), created.ID, communities.Update{Access: new(communities.AccessClosed)})
+	_, err = f.Communities.UpdateCommunity(t.Context(), created.ID,
+		communities.Update{Access: new(communities.AccessClosed)})
 	require.NoError(t, err)
 }
 

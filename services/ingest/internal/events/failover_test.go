@@ -40,7 +40,8 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 			return err
 		},
 		"create community": func() error {
-			_, err := f.Communities.CreateCommunity(t.Context(), communities.Spec{Host: "two.example", Access: communities.AccessOpen})
+			_, err := f.Communities.CreateCommunity(t.Context(),
+				communities.Spec{Host: "two.example", Access: communities.AccessOpen})
 			return err
 		},
 	} {

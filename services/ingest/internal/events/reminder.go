@@ -109,8 +109,8 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published
 	communities, err := s.QueryIDs(ctx, sqlRemindCommunities, now.Unix(), limit)
 	for _, community := range communities {
 		p, f, remindErr := s.remind(ctx, community, now, limit)
-		published = published + p
-		found = found + f
+		published += p
+		found += f
 		err = errors.Join(err, remindErr)
 	}
 	if err != nil {

@@ -93,8 +93,8 @@ func (t *transaction) queueThreads(b *pgx.Batch, roots []policy.EventKey) {
 				continue
 			}
 			if th.channel.ID == 0 { // subtract expired replies once, on the thread's first row
-				th.replies = th.replies - replies
-				th.descendants = th.descendants - descendants
+				th.replies -= replies
+				th.descendants -= descendants
 			}
 			th.h = h
 			th.channel = policy.Channel{ID: id, ACLVersion: uint64(acl)}

@@ -107,7 +107,8 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 	f.Moderate(moderation.AllowKind(9))
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(60))}))
-	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community, communities.Update{Access: new(communities.AccessClosed)})
+	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community,
+		communities.Update{Access: new(communities.AccessClosed)})
 	require.NoError(t, err)
 	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)

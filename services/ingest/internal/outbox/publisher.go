@@ -207,7 +207,7 @@ func (p *Publisher) markLoop(ctx context.Context) {
 		for bytes := batch[0].row.Size(); len(p.acked) > 0 && len(batch) < markRows && bytes < markBytes; {
 			s := <-p.acked // cannot block: this is the only receiver
 			batch = append(batch, s)
-			bytes = bytes + s.row.Size()
+			bytes += s.row.Size()
 		}
 		for !p.mark(ctx, batch) {
 			if !lifecycle.Sleep(ctx, markRetryDelay) {

@@ -81,7 +81,7 @@ func appendField(tokens []token, field string, offset int) []token {
 			last = &tokens[len(tokens)-1]
 		}
 		field = field[size:]
-		offset = offset + size
+		offset += size
 	}
 	return tokens
 }

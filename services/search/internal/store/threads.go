@@ -302,7 +302,7 @@ func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [
 					return nil
 				}
 				raws = append(raws, c.Raw)
-				bytesLeft = bytesLeft - len(c.Raw)
+				bytesLeft -= len(c.Raw)
 			}
 			if len(found) < maxRows {
 				return nil

@@ -117,7 +117,7 @@ func (h *History) Runs(ctx context.Context, cursor workflow.Cursor, limit int) (
 			return list, fmt.Errorf("list runs: %w", err)
 		}
 		list.Runs = append(list.Runs, r.Run)
-		size = size + r.size
+		size += r.size
 		cursor = workflow.Cursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
 	}
 	return list, rows.Err()

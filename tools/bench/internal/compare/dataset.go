@@ -120,7 +120,7 @@ func (d *dataset) newest(f *nostr.Filter) (n int, oldest int64) {
 			break
 		}
 		if f.Match(e) {
-			n = n + 1
+			n++
 			oldest = e.CreatedAt
 		}
 	}
