@@ -77,16 +77,17 @@ web: $(WEB_BUNDLE) ## Build the web app, which later Go builds embed
 pg_in_memory = $(shell df -Pk /dev/shm 2>/dev/null | awk 'NR == 2 && $$4 > 4 * 2^20 {print "-dir /dev/shm"}')
 # Tests that read other modules' files are cached under this checksum; see pkg/testkit/repo.
 checksum = $(shell { git ls-files -z -co --exclude-standard 2>/dev/null || date; } | xargs -0 cksum 2>&1 | cksum)
-# Tests often wait for timers and servers, so more packages than cores run at once. tools/e2e is the
-# slowest package, so it starts first. make lint runs go vet. The arguments are the other packages
-# and additional flags.
+# Without the race detector, tests mostly wait for timers and servers, so more packages than cores run.
+overcommit = $$(($$(getconf _NPROCESSORS_ONLN) + 2))
+# tools/e2e is the slowest package, so it starts first. The arguments are the other packages and
+# additional flags. make lint runs go vet.
 go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp $(pg_in_memory) -- \
 	gotestsum --format pkgname-and-test-fails --format-hide-empty-pkg --hide-summary skipped -- \
-	$(FAST_TOOLS) -p $$(($$(getconf _NPROCESSORS_ONLN) + 2)) -vet=off -timeout=30m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
+	$(FAST_TOOLS) -vet=off -timeout=30m $(2) $(ARGS) $(or $(PACKAGES),./tools/e2e $(1))
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./services/... ./pkg/... ./tools/codecheck ./tools/doccheck,-short)
+	@$(call go_test,./services/... ./pkg/... ./tools/codecheck ./tools/doccheck,-short -p $(overcommit))
 
 test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go interop web)

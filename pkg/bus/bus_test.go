@@ -328,15 +328,15 @@ func TestListen_ResyncsAfterReconnect(t *testing.T) {
 			func(_ context.Context, m bus.Msg) { received <- m.Subject + " " + string(m.Data) },
 			func(context.Context) { resynced <- true })
 	}()
-	<-resynced
+	await(t, resynced)
 	require.NoError(t, other.Notify(t.Context(), subject.Control(7), []byte("out")))
-	require.Equal(t, "apiary.v1.control.7 out", <-received)
+	require.Equal(t, "apiary.v1.control.7 out", await(t, received))
 	s.Restart(t)
-	<-resynced
+	await(t, resynced)
 	awaitConnected(t, other)
 	require.NoError(t, other.Notify(t.Context(), subject.Control(8), []byte("again")))
-	require.Equal(t, "apiary.v1.control.8 again", <-received)
+	require.Equal(t, "apiary.v1.control.8 again", await(t, received))
 	over := errors.New("over")
 	cancel(over)
-	require.ErrorIs(t, <-done, over)
+	require.ErrorIs(t, await(t, done), over)
 }

@@ -71,7 +71,11 @@ func New(tb testing.TB, opts ...Option) *Server {
 // Connect returns a new connection to the server.
 func (s *Server) Connect(tb testing.TB) *bus.Bus {
 	tb.Helper()
-	return s.ConnectWith(tb, Config())
+	// An in-process connection fails visibly. Missed pings on a busy machine would only cause
+	// reconnects, which lose notifications.
+	cfg := Config()
+	cfg.PingInterval = time.Minute
+	return s.ConnectWith(tb, cfg)
 }
 
 // ConnectWith is like Connect but uses cfg. It connects in-process unless cfg.URL is set, for
@@ -90,7 +94,7 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 	return b
 }
 
-// Config returns the configuration that Connect uses. Its timeouts are shorter than in production.
+// Config returns a configuration whose timeouts are shorter than in production.
 func Config() bus.Config {
 	return bus.Config{PingInterval: 500 * time.Millisecond, MaxInFlight: 256, AckTimeout: 2 * time.Second}
 }
