@@ -104,6 +104,7 @@ func (d *Definition) parseStep(m *mapping) *Step {
 		retry.rejectUnknown()
 	}
 	s.parseArgs(m, d.On)
+	m.check("action", len(secretsIn(s.text, s.channel, s.to, s.from)) == 0, "only call_webhook can use secrets")
 	m.rejectUnknown()
 	return s
 }

@@ -33,10 +33,10 @@ func TestConversation_MatchesModel(t *testing.T) {
 	f := newCommandFixture(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
 	names := []string{"alice", "bob", "carol", "dave"}
-	communities := 0
+	hosts := 0
 	rapid.Check(t, func(rt *rapid.T) {
-		communities++
-		f.Community = f.NewCommunity("host-"+strconv.Itoa(communities)+".example", communities.AccessClosed)
+		hosts++
+		f.Community = f.NewCommunity("host-"+strconv.Itoa(hosts)+".example", communities.AccessClosed)
 		for _, name := range names {
 			f.PutMember(f.Community, name, policy.RoleMember)
 		}

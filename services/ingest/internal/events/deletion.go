@@ -33,7 +33,8 @@ WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey =
     WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = ingest.tag_key(q.pubkey)
         AND p.created_at = e.created_at AND p.id = e.id))
     OR EXISTS (SELECT FROM ingest.agents a
-        WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND a.owner = q.pubkey OFFSET 0))`
+        WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND a.owner = q.pubkey
+            AND NOT a.provisional OFFSET 0))`
 
 	// Returns the events among $3 whose channel user $2 can read, and whether $2 wrote them. If $4 is
 	// true, the user has not authenticated and only public access counts.
@@ -59,7 +60,7 @@ WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
 	sqlForeignAuthor = `
 SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
 WHERE q.pubkey <> $2 AND NOT EXISTS (SELECT FROM ingest.agents a
-    WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND a.owner = $2 OFFSET 0)
+    WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND a.owner = $2 AND NOT a.provisional OFFSET 0)
 LIMIT 1`
 
 	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total

@@ -67,7 +67,7 @@ LEFT JOIN LATERAL (
     WHERE t.community_id = $1 AND t.name = 'e' AND t.value = ingest.tag_key(q.id) AND t.kind = 40003
         AND t.created_at >= greatest(i.created_at, 0) - 86400 AND x.channel_id = e.channel_id
         AND (x.pubkey = e.pubkey OR x.pubkey = (
-            SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey))
+            SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND NOT a.provisional))
     ORDER BY t.created_at DESC, t.id LIMIT 1
 ) AS edit ON true
 WHERE e.kind = ANY ($3::integer[])
