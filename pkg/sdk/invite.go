@@ -20,6 +20,8 @@ type InviteOptions struct {
 	TTL time.Duration
 	// MaxUses is the maximum number of keys that can join with the code. Nil means unlimited.
 	MaxUses *uint32
+	// Role is "member" or "guest". The default is "member".
+	Role string
 }
 
 // Invite creates an invite code for the community (NIP-43). It requires an owner or admin.
@@ -27,7 +29,8 @@ func (c *Client) Invite(ctx context.Context, opts InviteOptions) (string, error)
 	request := struct {
 		TTL     *int64  `json:"ttl_secs,omitempty"`
 		MaxUses *uint32 `json:"max_uses,omitempty"`
-	}{MaxUses: opts.MaxUses}
+		Role    string  `json:"role,omitempty"`
+	}{MaxUses: opts.MaxUses, Role: opts.Role}
 	if opts.TTL > 0 {
 		request.TTL = new(int64(opts.TTL / time.Second))
 	}

@@ -66,7 +66,7 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[nostr.Kind]int{
-		nostr.KindRelayMembers: 5, nostr.KindRelayMemberAdded: 4, nostr.KindRelayMemberRemoved: 1, nostr.KindRelayRole: 3,
+		nostr.KindRelayMembers: 5, nostr.KindRelayMemberAdded: 4, nostr.KindRelayMemberRemoved: 1, nostr.KindRelayRole: 4,
 	}, count)
 	require.Equal(t, 3, last.Tags.Count("member"), "owner, carol and dave")
 }

@@ -3,11 +3,13 @@ package search
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // ResolveCommunity implements searchv1.SearchServiceServer.
@@ -33,6 +35,22 @@ func (s *Service) ResolveCommunity(
 	}, nil
 }
 
+// maxPeerChecks limits the number of keys times the number of peers in a CheckAccess request.
+const maxPeerChecks = 8192
+
+// parseAccessRequest returns the keys to check and the possible peers of guests.
+func parseAccessRequest(req *searchv1.CheckAccessRequest) (keys, peers []nostr.PubKey, err error) {
+	keys, err = parseKeys(req.GetPubkeys(), maxAccessKeys)
+	if err != nil {
+		return nil, nil, err
+	}
+	if req.GetCommunity() <= 0 {
+		return nil, nil, errNoCommunity
+	}
+	peers, err = parseKeys(req.GetPeers(), maxPeerChecks/max(len(keys), 1))
+	return keys, peers, err
+}
+
 // CheckAccess implements searchv1.SearchServiceServer.
 func (s *Service) CheckAccess(
 	ctx context.Context, req *searchv1.CheckAccessRequest,
@@ -42,14 +60,11 @@ func (s *Service) CheckAccess(
 		return nil, err
 	}
 	defer func() { end(err) }()
-	keys, err := parseKeys(req.GetPubkeys(), maxAccessKeys)
-	if err == nil && req.GetCommunity() <= 0 {
-		err = errNoCommunity
-	}
+	keys, candidates, err := parseAccessRequest(req)
 	if err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, access.MinState{
+	topic, err := s.directory.Access(ctx, tenant.ID(req.GetCommunity()), req.GetChannel(), keys, store.MinState{
 		Community: req.GetMinCommunityAclVersion(), Channel: req.GetMinChannelAclVersion(), Time: req.GetMinTime(),
 	})
 	if err != nil {
@@ -58,10 +73,23 @@ func (s *Service) CheckAccess(
 	resp = &searchv1.CheckAccessResponse{
 		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
 		ValidUntil:          topic.ValidUntil(keys),
-		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Exists, HistoryId: topic.History,
+		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Community.Active, HistoryId: topic.History,
 	}
-	for _, key := range topic.Banned {
-		resp.Banned = append(resp.Banned, key[:])
+	var guests []nostr.PubKey
+	for _, key := range keys {
+		if topic.Users[key].Banned {
+			resp.Banned = append(resp.Banned, key[:])
+		}
+		if topic.Users[key].Role == access.RoleGuest {
+			guests = append(guests, key)
+		}
+	}
+	peers, err := s.store.Peers(ctx, tenant.ID(req.GetCommunity()), guests, candidates)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range guests {
+		resp.Guests = append(resp.Guests, &searchv1.Guest{Pubkey: key[:], Peers: peers[key]})
 	}
 	for _, a := range topic.Agents {
 		resp.Agents = append(resp.Agents, &searchv1.Agent{Pubkey: a.Key[:], Owner: a.Owner[:]})

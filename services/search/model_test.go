@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
+	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
 // model is an in-memory reference model of a community.
@@ -364,7 +365,7 @@ func (m *model) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 func (m *model) checkAccess(ctx context.Context, t *rapid.T, s *Service, r access.Reader) {
 	t.Helper()
 	for _, h := range []string{"", "lobby", "x", "y", "c0", "nowhere"} {
-		topic, err := s.directory.Access(ctx, r.Community, h, users, access.MinState{Community: 1, Channel: 1})
+		topic, err := s.directory.Access(ctx, r.Community, h, users, store.MinState{Community: 1, Channel: 1})
 		require.NoError(t, err)
 		allowed, moderates := topic.Allowed(h, users), topic.CanModerate(users)
 		for i, p := range users {

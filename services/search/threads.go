@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -92,7 +92,7 @@ func (s *Service) QueryThread(
 		err = fmt.Errorf("root ID has %d bytes, want 32", len(req.GetRoot()))
 	case after != 0 && after != len(page.Root):
 		err = fmt.Errorf("cursor ID has %d bytes, want 32", after)
-	case page.Channel != "" && !access.IsChannel(page.Channel):
+	case page.Channel != "" && !nostr.ValidChannelID(page.Channel):
 		return &searchv1.QueryThreadResponse{}, nil // an invalid channel ID matches nothing
 	}
 	if err != nil {

@@ -312,7 +312,8 @@ CREATE FUNCTION workflow.channel_role(community bigint, channel bigint, user_key
     AS $$
 BEGIN
     RETURN (
-        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' THEN '' END)
+        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' AND NOT EXISTS (SELECT FROM ingest.community_members
+            WHERE community_id = community AND pubkey = user_key AND role = 'guest') THEN '' END)
         FROM ingest.channels ch
         JOIN ingest.communities c ON c.id = ch.community_id AND c.archived_at IS NULL
         LEFT JOIN ingest.channel_members m
@@ -685,7 +686,7 @@ CREATE TABLE ingest.community_members (
     role text NOT NULL,
     added_at timestamp with time zone DEFAULT now() NOT NULL,
     CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
-    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text])))
+    CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
 );
 
 CREATE TABLE ingest.decided_reports (
@@ -729,7 +730,7 @@ UNION ALL
           WHERE ((c.id = a.community_id) AND (c.agents = 'admit'::text))
          OFFSET 0)) AND (EXISTS ( SELECT
            FROM ingest.community_members m
-          WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner))
+          WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner) AND (m.role <> 'guest'::text))
          OFFSET 0)));
 
 CREATE TABLE ingest.timeouts (
@@ -831,7 +832,7 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_code_hash_check CHECK ((octet_length(code_hash) = 32)),
     CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
-    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text])))
+    CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
 );
 
 CREATE TABLE ingest.journal (

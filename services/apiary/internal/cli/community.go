@@ -138,7 +138,7 @@ type memberAddCmd struct {
 	directoryFlags `embed:""`
 	Host           string `arg:"" help:"Hostname of the community."`
 	Pubkey         string `arg:"" help:"Public key (hex or npub)."`
-	Role           string `help:"Role: owner, admin or member." enum:"owner,admin,member" default:"member" env:"-"`
+	Role           string `help:"Role: owner, admin, member or guest." enum:"owner,admin,member,guest" default:"member" env:"-"`
 }
 
 func (c *memberAddCmd) Run(ctx context.Context, env command.Env) error {

@@ -13,12 +13,13 @@ type inviteCmd struct {
 	sendFlags `embed:""`
 	For       command.Duration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
 	Uses      *uint32          `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
+	Role      string           `help:"Role of the users who join: member, or guest to show them only the channels that they are added to." enum:"member,guest" default:"member" env:"-"`
 }
 
 // Run prints only the code, so that scripts can capture it.
 func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
-		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses})
+		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses, Role: c.Role})
 		if err != nil {
 			return err
 		}

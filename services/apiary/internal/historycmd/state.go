@@ -167,6 +167,8 @@ func (im *importer) importMembers(ctx context.Context) error {
 				im.env.Notef("member %s: %v", t.Value(), err)
 			case slices.Contains(t, "owner"), slices.Contains(t, "admin"):
 				req.Admins = append(req.Admins, key[:])
+			case slices.Contains(t, "guest"):
+				req.Guests = append(req.Guests, key[:])
 			default:
 				req.Members = append(req.Members, key[:])
 			}

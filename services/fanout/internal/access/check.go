@@ -30,6 +30,8 @@ type Request struct {
 	Channel   string
 	Keys      []nostr.PubKey
 	Min       Versions
+	// Peer is copied from the Topic.
+	Peer nostr.PubKey
 }
 
 // Result is the outcome of an access check. Allowed, Moderator and ValidUntil are parallel to Keys.
@@ -37,6 +39,8 @@ type Result struct {
 	Keys      []nostr.PubKey
 	Allowed   []bool
 	Moderator []bool
+	// Guests holds the keys that are guests, and whether each one shares a channel with Request.Peer.
+	Guests map[nostr.PubKey]bool
 	// ValidUntil holds each verdict's expiry time, which is after Min.Time, or 0 for no expiry.
 	ValidUntil []int64
 	// Versions holds the versions that search read. The state is never older than requested, but
@@ -60,6 +64,9 @@ func Check(ctx context.Context, c Checker, req Request) (Result, error) {
 	for i := range req.Keys {
 		in.Pubkeys[i] = req.Keys[i][:]
 	}
+	if !req.Peer.IsZero() {
+		in.Peers = [][]byte{req.Peer[:]}
+	}
 	out, err := c.CheckAccess(ctx, in)
 	if err != nil {
 		return Result{}, fmt.Errorf("check access: %w", err)
@@ -80,7 +87,18 @@ func Check(ctx context.Context, c Checker, req Request) (Result, error) {
 	at := Versions{
 		Community: out.GetCommunityAclVersion(), Channel: out.GetChannelAclVersion(), History: out.GetHistoryId(),
 	}
+	var guests map[nostr.PubKey]bool
+	for _, g := range out.GetGuests() {
+		if len(g.GetPubkey()) != len(nostr.PubKey{}) {
+			return Result{}, fmt.Errorf("check access: invalid guest key: %w", ErrInvalidResponse)
+		}
+		if guests == nil {
+			guests = make(map[nostr.PubKey]bool, len(out.GetGuests()))
+		}
+		guests[nostr.PubKey(g.GetPubkey())] = len(g.GetPeers()) > 0
+	}
 	return Result{
-		Keys: req.Keys, Allowed: out.GetAllowed(), Moderator: moderator, ValidUntil: until, Versions: at, Min: req.Min,
+		Guests: guests,
+		Keys:   req.Keys, Allowed: out.GetAllowed(), Moderator: moderator, ValidUntil: until, Versions: at, Min: req.Min,
 	}, nil
 }

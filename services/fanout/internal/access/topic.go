@@ -30,6 +30,8 @@ type Grant struct {
 	allowed     bool
 	everAllowed bool
 	moderator   bool
+	guest       bool
+	peer        bool
 	versions    Versions
 	validUntil  int64    // expiry time, exclusive; 0 for none
 	requested   Versions // Min of the last check; exceeds versions if the channel was deleted
@@ -59,11 +61,21 @@ func (g *Grant) Denied() bool { return g.known && !g.allowed }
 // IsModerator reports whether the last check found the key to be a community owner or admin.
 func (g *Grant) IsModerator() bool { return g.known && g.moderator }
 
+// IsGuest reports whether the last check found the key to be a guest of the community.
+func (g *Grant) IsGuest() bool { return g.known && g.guest }
+
+// IsPeer reports whether the last check found the key to be a guest that shares a channel with the
+// topic's Peer.
+func (g *Grant) IsPeer() bool { return g.known && g.peer }
+
 // Topic holds the grants of the keys that are subscribed to one topic.
 type Topic struct {
 	// Community and Channel identify the topic. Channel is empty for the global topic.
 	Community int64
 	Channel   string
+	// Peer, unless it is zero, makes checks report which guests share a channel with that key. No ACL
+	// version covers the answer, so such a Topic must serve only one event.
+	Peer nostr.PubKey
 
 	grants    map[nostr.PubKey]*Grant
 	unchecked int // number of grants without a verdict
@@ -150,6 +162,7 @@ func (t *Topic) Apply(res Result) (revoked bool) {
 		g.known = true
 		g.allowed = res.Allowed[i]
 		g.moderator = res.Moderator[i]
+		g.peer, g.guest = res.Guests[key]
 		g.versions = res.Versions
 		g.validUntil = res.ValidUntil[i]
 		g.everAllowed = g.everAllowed || g.allowed

@@ -2,11 +2,13 @@ package partition
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	rules "github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -40,10 +42,13 @@ type recipientGroup struct {
 	audience kind.Audience
 	// global is true for an event outside any channel. A denial then applies to the whole community.
 	global bool
+	// kind and author decide whether guests can read a global event.
+	kind   nostr.Kind
+	author nostr.PubKey
 }
 
 // keyVerdict is the result of an access check for one key.
-type keyVerdict struct{ allowed, moderator bool }
+type keyVerdict struct{ allowed, moderator, guest, peer bool }
 
 // channelStateGroup builds the group for global subscriptions that match a channel state event,
 // which requires access to the channel. The verdicts are not cached: such events are rare, and the
@@ -54,16 +59,58 @@ func channelStateGroup(key topicKey, e *nostr.Event, versions access.Versions, s
 		channel = e.DTag()
 	}
 	t := access.NewTopic(key.community, channel)
-	rg := recipientGroup{
-		topic: t, versions: versions, subs: subs, audience: kind.AudienceOf(e), grants: make([][]*access.Grant, len(subs)),
-	}
+	return recipientGroup{topic: t, versions: versions, subs: subs, audience: kind.AudienceOf(e), grants: acquire(t, subs)}
+}
+
+// acquire returns the grants of each subscription's keys on a topic that is not cached.
+func acquire(t *access.Topic, subs []*subscription) [][]*access.Grant {
+	grants := make([][]*access.Grant, len(subs))
 	for i, s := range subs {
-		rg.grants[i] = make([]*access.Grant, len(s.Keys))
+		grants[i] = make([]*access.Grant, len(s.Keys))
 		for j, k := range s.Keys {
-			rg.grants[i][j] = t.Acquire(k)
+			grants[i][j] = t.Acquire(k)
 		}
 	}
-	return rg
+	return grants
+}
+
+// splitGuests moves the guests who can read a profile event only if they share a channel with its
+// author to a new group. Its verdicts are not cached, because joining or leaving a channel does not
+// change the community's ACL version. It returns false if there are no such guests.
+func (rg *recipientGroup) splitGuests() (recipientGroup, bool) {
+	if !rg.global || !rg.topic.Peer.IsZero() || !rules.IsProfile(rg.kind) {
+		return recipientGroup{}, false
+	}
+	var guests []*subscription
+	kept := 0
+	for i, s := range rg.subs {
+		allowed, _ := rg.verdict(i)
+		if !allowed && !s.removed && slices.ContainsFunc(s.grants, (*access.Grant).IsGuest) {
+			guests = append(guests, s)
+			continue
+		}
+		rg.subs[kept] = s
+		kept++
+	}
+	if len(guests) == 0 {
+		return recipientGroup{}, false
+	}
+	rg.subs = rg.subs[:kept]
+	split := *rg
+	split.topic = access.NewTopic(rg.topic.Community, "")
+	split.topic.Peer = rg.author
+	split.subs = guests
+	split.grants = acquire(split.topic, guests)
+	split.overrides = nil
+	return split, true
+}
+
+// permits reports whether a key with verdict v may receive the envelope.
+func (rg *recipientGroup) permits(key nostr.PubKey, v keyVerdict) bool {
+	if v.guest && rg.global && !rules.GuestReads(rg.kind, key == rg.author, v.peer) {
+		return false
+	}
+	return v.allowed && rg.audience.Has(key, v.moderator)
 }
 
 func (rg *recipientGroup) grantsOf(i int) []*access.Grant {
@@ -81,20 +128,21 @@ func (rg *recipientGroup) inAudience(g *access.Grant) bool { return rg.audience.
 // principal with several keys needs one key that both has access and is in the audience. Otherwise
 // a banned recipient could read its private events by adding an unrelated key.
 func (rg *recipientGroup) verdict(i int) (allowed, known bool) {
-	if grants := rg.grantsOf(i); len(grants) == 1 && rg.audience.IsPublic() && grants[0].Fresh(rg.versions) {
+	grants := rg.grantsOf(i)
+	if len(grants) == 1 && rg.audience.IsPublic() && grants[0].Fresh(rg.versions) && !grants[0].IsGuest() {
 		return grants[0].Allowed(), true // fast path
 	}
 	known = true
-	for _, g := range rg.grantsOf(i) {
+	for _, g := range grants {
 		if !rg.inAudience(g) {
 			continue
 		}
-		v := keyVerdict{g.Allowed(), g.IsModerator()}
+		v := keyVerdict{g.Allowed(), g.IsModerator(), g.IsGuest(), g.IsPeer()}
 		decided := g.Fresh(rg.versions)
 		if !decided {
 			v, decided = rg.overrides[g.Key()]
 		}
-		if decided && v.allowed && rg.audience.Has(g.Key(), v.moderator) {
+		if decided && rg.permits(g.Key(), v) {
 			return true, true
 		}
 		known = known && decided
@@ -153,7 +201,8 @@ func (d *pendingDelivery) applyOverrides(check completedCheck) {
 			rg.overrides = make(map[nostr.PubKey]keyVerdict, len(check.result.Keys))
 		}
 		for n, key := range check.result.Keys {
-			rg.overrides[key] = keyVerdict{check.result.Allowed[n], check.result.Moderator[n]}
+			peer, guest := check.result.Guests[key]
+			rg.overrides[key] = keyVerdict{check.result.Allowed[n], check.result.Moderator[n], guest, peer}
 		}
 	}
 }
@@ -161,7 +210,7 @@ func (d *pendingDelivery) applyOverrides(check completedCheck) {
 // authorize reports whether every recipient has a verdict, and starts an access check if not. After
 // AccessRetryTimeout, it drops the subscriptions that still have none.
 func (p *Partition) authorize(ctx context.Context, d *pendingDelivery) bool {
-	for i := range d.groups {
+	for i := 0; i < len(d.groups); i++ { // the loop can add groups
 		rg := &d.groups[i]
 		required, waiting := rg.undecided()
 		switch {
@@ -176,6 +225,9 @@ func (p *Partition) authorize(ctx context.Context, d *pendingDelivery) bool {
 			}
 			p.startCheck(d.spanContext(ctx), rg.topic, rg.versions, required)
 			return false
+		}
+		if guests, ok := rg.splitGuests(); ok {
+			d.groups = append(d.groups, guests)
 		}
 	}
 	if !d.blockedSince.IsZero() {

@@ -56,7 +56,9 @@ func (p *Partition) startCheck(ctx context.Context, t *access.Topic, v access.Ve
 	if p.access.inFlight || p.access.backingOff {
 		return
 	}
-	req := access.Request{Community: t.Community, Channel: t.Channel, Min: v, Keys: t.Stale(v, required, access.MaxKeys)}
+	req := access.Request{
+		Community: t.Community, Channel: t.Channel, Peer: t.Peer, Min: v, Keys: t.Stale(v, required, access.MaxKeys),
+	}
 	if len(req.Keys) == 0 {
 		return
 	}

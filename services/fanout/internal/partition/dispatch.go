@@ -175,6 +175,7 @@ func (p *Partition) match(
 	if subs := p.findRecipients(ctx, w, own, event, h, audience, at); len(subs) > 0 {
 		d.groups = append(d.groups, recipientGroup{
 			topic: subs[0].topic.access, versions: versions, subs: subs, audience: audience, global: key.channel == "",
+			kind: event.Kind, author: subjectOf(event, h),
 		})
 	}
 	if subs := p.findRecipients(ctx, w, global, event, h, audience, at); len(subs) > 0 {
@@ -186,6 +187,15 @@ func (p *Partition) match(
 		return nil
 	}
 	return d
+}
+
+// subjectOf returns the user whom an event is about: its author, unless the relay signed it to
+// announce that a user went offline.
+func subjectOf(e *nostr.Event, h *commonv1.Header) nostr.PubKey {
+	if subject := h.GetSubject(); len(subject) == len(nostr.PubKey{}) {
+		return nostr.PubKey(subject)
+	}
+	return e.PubKey
 }
 
 // startSpan starts a span for a sampled envelope. It returns nil for others.

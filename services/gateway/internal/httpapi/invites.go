@@ -17,19 +17,20 @@ import (
 // maxInviteBody is the maximum body of the invite endpoints in bytes.
 const maxInviteBody = 4 << 10
 
-// MintInvite creates an invite code. It takes {"ttl_secs"?, "max_uses"?} and returns {"code",
-// "expires_at", "max_uses", "uses_remaining", "url"}. expires_at is in Unix seconds, and the counts
-// are null for an unlimited invite.
+// MintInvite creates an invite code. It takes {"ttl_secs"?, "max_uses"?, "role"?} and returns
+// {"code", "expires_at", "max_uses", "uses_remaining", "url"}. expires_at is in Unix seconds, and
+// the counts are null for an unlimited invite.
 func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
 	a.serve(w, r, a.members(maxInviteBody), func(ctx context.Context, req request) (any, error) {
 		var params struct {
 			TTL     *int64  `json:"ttl_secs"`
 			MaxUses *uint32 `json:"max_uses"`
+			Role    string  `json:"role"`
 		}
 		if err := httpjson.Decode(req.Body, &params); err != nil {
 			return nil, err
 		}
-		in := &ingestv1.MintInviteRequest{Community: req.community.ID, Actor: req.PubKey[:]}
+		in := &ingestv1.MintInviteRequest{Community: req.community.ID, Actor: req.PubKey[:], Role: params.Role}
 		if params.TTL != nil {
 			in.Ttl = &durationpb.Duration{Seconds: *params.TTL}
 		}

@@ -1,11 +1,13 @@
 package query
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -82,8 +84,7 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 	return nil
 }
 
-// fetchPresence returns the status of keys. It returns nothing if the caller has lost access to the
-// community.
+// fetchPresence returns the status of keys. It omits those that the caller cannot see.
 func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) ([]*ingestv1.PresenceStatus, error) {
 	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
 		return nil, err
@@ -91,10 +92,16 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 	defer e.slots.Release(1)
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
-	access, err := e.Search.CheckAccess(ctx,
-		&searchv1.CheckAccessRequest{Community: c.Community, Pubkeys: c.Principal.GetPubkeys()})
-	if err != nil || !slices.Contains(access.GetAllowed(), true) {
+	checked, err := e.Search.CheckAccess(ctx,
+		&searchv1.CheckAccessRequest{Community: c.Community, Pubkeys: c.Principal.GetPubkeys(), Peers: keys})
+	if err != nil {
 		return nil, rpcError(ctx, err)
+	}
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool {
+		return !seesPresence(c.Principal.GetPubkeys(), checked, key)
+	})
+	if len(keys) == 0 {
+		return nil, nil
 	}
 	resp, err := e.Presence.GetPresence(ctx, &ingestv1.GetPresenceRequest{Community: c.Community, Pubkeys: keys})
 	if err != nil {
@@ -106,4 +113,24 @@ func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) (
 		}
 	}
 	return resp.GetStatuses(), nil
+}
+
+// seesPresence reports whether one of readers can see the presence of key, according to their access
+// check.
+func seesPresence(readers [][]byte, checked *searchv1.CheckAccessResponse, key []byte) bool {
+	isKey := func(other []byte) bool { return bytes.Equal(other, key) }
+	guests := checked.GetGuests()
+	for i, allowed := range checked.GetAllowed() {
+		if !allowed || i >= len(readers) {
+			continue
+		}
+		n := slices.IndexFunc(guests, func(g *searchv1.Guest) bool { return bytes.Equal(g.GetPubkey(), readers[i]) })
+		if n < 0 {
+			return true
+		}
+		if access.GuestReads(nostr.KindPresence, isKey(readers[i]), slices.ContainsFunc(guests[n].GetPeers(), isKey)) {
+			return true
+		}
+	}
+	return false
 }

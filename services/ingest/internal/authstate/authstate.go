@@ -96,6 +96,7 @@ func (q *query) queue(b *pgx.Batch, st *policy.State, withStored bool) {
 		Communities:     make(map[int64]policy.Community, len(q.communities.list)),
 		Channels:        make(map[policy.ChannelKey]policy.Channel, len(q.channels.list)),
 		Members:         map[policy.MemberKey]bool{},
+		Guests:          map[policy.MemberKey]bool{},
 		ChannelMembers:  map[policy.ChannelMemberKey]bool{},
 		Hosts:           map[string]int64{},
 		DisallowedKinds: map[policy.KindKey]bool{},
@@ -143,7 +144,16 @@ func queueCommunities(b *pgx.Batch, st *policy.State, ids []int64) {
 func (q *query) queueDirectory(b *pgx.Batch, st *policy.State) {
 	queueCommunities(b, st, q.communities.list)
 	communities, pubkeys := memberColumns(q.members.list)
-	b.Queue(sqlMembers, communities, pubkeys).Query(forEachOrdinal(func(n int) { st.Members[q.members.list[n]] = true }))
+	b.Queue(sqlMembers, communities, pubkeys).Query(func(rows pgx.Rows) error {
+		var n int64
+		var guest, member bool
+		_, err := pgx.ForEachRow(rows, []any{&n, &guest, &member}, func() error {
+			st.Guests[q.members.list[n-1]] = guest
+			st.Members[q.members.list[n-1]] = member
+			return nil
+		})
+		return err
+	})
 	if len(q.agents.list) > 0 {
 		communities, pubkeys := memberColumns(q.agents.list)
 		b.Queue(sqlOwners, communities, pubkeys).Query(func(rows pgx.Rows) error {

@@ -1,8 +1,10 @@
 package authstate
 
+import "github.com/apiary-relay/apiary/pkg/access"
+
 // Most of these queries take their keys as parallel arrays and return the 1-based ordinals of the
 // keys that match.
-const (
+var (
 	// Index: communities_pkey.
 	sqlCommunities = `
 SELECT id, access = 'closed', min_pow, unknown_kinds = 'registry-only', acl_version, archived_at IS NOT NULL,
@@ -15,20 +17,19 @@ SELECT q.n, c.id, c.visibility = 'private', c.restricted, c.archived_at IS NOT N
 FROM unnest($1::bigint[], $2::text[]) WITH ORDINALITY AS q (community_id, h, n)
 JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h`
 
-	// Checks closed communities only. Indexes: community_members_pkey, agents_pkey.
+	// Checks membership in closed communities only. Indexes: community_members_pkey, agents_pkey.
 	sqlMembers = `
-SELECT q.n
-FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
-    AND EXISTS (SELECT FROM ingest.effective_members m
-        WHERE m.community_id = q.community_id AND m.pubkey = q.pubkey OFFSET 0)`
+SELECT q.n, ` + access.Guest("q.community_id", "q.pubkey") + ` AS guest,
+    EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.community_id AND c.access = 'closed' OFFSET 0)
+        AND ` + access.Member("q.community_id", "q.pubkey") + ` AS member
+FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)`
 
-	// Checks private and restricted channels only. Indexes: channels_h_key, channel_members_pkey.
+	// Indexes: channels_h_key, channel_members_pkey.
 	sqlChannelMembers = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[]) WITH ORDINALITY AS q (community_id, h, pubkey, n)
-JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND (c.visibility = 'private' OR c.restricted)
-JOIN ingest.channel_members m ON m.community_id = c.community_id AND m.channel_id = c.id AND m.pubkey = q.pubkey`
+JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h
+WHERE ` + access.InChannel("c.community_id", "c.id", "q.pubkey")
 
 	// A community with an empty allow-list accepts every kind. Index: allowed_kinds_pkey.
 	sqlDisallowedKinds = `
@@ -42,17 +43,13 @@ WHERE EXISTS (SELECT FROM ingest.allowed_kinds a WHERE a.community_id = q.commun
 	sqlBannedPubKeys = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-WHERE EXISTS (SELECT FROM ingest.effective_bans b
-    WHERE b.community_id = q.community_id AND b.pubkey = q.pubkey OFFSET 0)`
+WHERE ` + access.Banned("q.community_id", "q.pubkey")
 
 	// Indexes: timeouts_pkey, agents_pkey.
 	sqlTimedOut = `
 SELECT q.n, ceil(extract(epoch FROM t.expires_at))::bigint
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
-CROSS JOIN LATERAL (
-    SELECT max(s.expires_at) AS expires_at FROM ingest.effective_timeouts s
-    WHERE s.community_id = q.community_id AND s.pubkey = q.pubkey OFFSET 0
-) AS t
+CROSS JOIN LATERAL (SELECT ` + access.TimedOutUntil("q.community_id", "q.pubkey") + ` AS expires_at OFFSET 0) AS t
 WHERE t.expires_at IS NOT NULL`
 
 	// Index: agents_pkey.
@@ -72,8 +69,7 @@ WHERE EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = q.commun
 	sqlVanished = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::bytea[], $3::bigint[]) WITH ORDINALITY AS q (community_id, pubkey, created_at, n)
-WHERE EXISTS (SELECT FROM ingest.vanished v
-    WHERE v.community_id = q.community_id AND v.pubkey = q.pubkey AND q.created_at <= v.until OFFSET 0)`
+WHERE ` + access.Vanished("q.community_id", "q.pubkey", "q.created_at")
 
 	// Index: community_hosts_pkey.
 	sqlHosts = `

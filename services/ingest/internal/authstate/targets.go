@@ -3,6 +3,7 @@ package authstate
 import (
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
@@ -21,13 +22,12 @@ import (
 // might otherwise scan all of a community's events. Indexes: event_ids_pkey, events_time,
 // vanished_pkey, channels_pkey, channel_members_pkey, replies_pkey, agents_pkey, agents_owner,
 // event_tags_value.
-const sqlReadTargets = `
+var sqlReadTargets = `
 SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.community_id AND s.id = q.own OFFSET 0),
     CASE WHEN e.channel_id IS NULL OR c.id IS NOT NULL THEN e.kind END, e.pubkey,
     coalesce(e.expires_at, 0), c.restricted,
     c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.previous_required, c.acl_version,
-    EXISTS (SELECT FROM ingest.channel_members m
-        WHERE m.community_id = q.community_id AND m.channel_id = c.id AND m.pubkey = q.writer OFFSET 0),
+    ` + access.InChannel("q.community_id", "c.id", "q.writer") + `,
     r.root_id, coalesce(r.depth, 0), EXISTS (SELECT FROM ingest.event_tags t
         WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.root
             AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
@@ -49,9 +49,7 @@ LEFT JOIN LATERAL (
 LEFT JOIN LATERAL (
     SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
     WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id
-        AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-        AND NOT EXISTS (SELECT FROM ingest.vanished v
-            WHERE v.community_id = q.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
+        AND ` + access.Live("q.community_id", "e", access.DatabaseTime) + `
     OFFSET 0
 ) AS e ON true
 LEFT JOIN LATERAL (

@@ -8,12 +8,13 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Index: channels_h_key.
 	sqlChannel = `
 SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visibility = 'private',
@@ -22,15 +23,16 @@ SELECT id, acl_version, name, about, picture, banner, topic, purpose, type, visi
 FROM ingest.channels WHERE community_id = $1 AND h = $2`
 
 	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
-	// actor's agents owns the channel, and whether the target is the actor's agent.
-	// Indexes: channel_members_pkey, agents_pkey, agents_owner.
+	// actor's agents owns the channel, whether the target is the actor's agent, and the actor's
+	// community role. Indexes: channel_members_pkey, agents_pkey, agents_owner, community_members_pkey.
 	sqlRoles = `
 SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FILTER (WHERE pubkey = $4), ''),
     count(*) FILTER (WHERE role = 'owner'), count(*),
     EXISTS (SELECT FROM ingest.agents a JOIN ingest.channel_members o
             ON o.community_id = a.community_id AND o.channel_id = $2 AND o.pubkey = a.pubkey AND o.role = 'owner'
         WHERE a.owner = $3 AND a.community_id = $1),
-    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $4 AND a.owner = $3)
+    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $4 AND a.owner = $3),
+    ` + access.RoleOf("$1", "$3") + ` AS community_role
 FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2`
 
 	// Index: channels_pkey.
@@ -98,6 +100,7 @@ type Channel struct {
 	// OwnsTarget reports whether the target is one of the actor's agents.
 	OwnsTarget bool
 
+	actor      access.User
 	aclVersion uint64
 	deadline   *time.Time // when the channel is archived if it stays idle; nil for never
 }
@@ -116,7 +119,7 @@ func Load(ctx context.Context, tx *txn.Tx, h string, target nostr.PubKey) (*Chan
 		return ch, err
 	}
 	err = tx.Conn.QueryRow(ctx, sqlRoles, tx.Community, ch.ID, tx.Actor[:], target[:]).
-		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget)
+		Scan(&ch.ActorRole, &ch.TargetRole, &ch.Owners, &ch.Members, &ch.OwnsOwner, &ch.OwnsTarget, &ch.actor.Role)
 	if err != nil {
 		return nil, fmt.Errorf("read channel roles: %w", err)
 	}
@@ -174,4 +177,6 @@ func (ch *Channel) checkWritable(allowArchived bool) policy.Verdict {
 }
 
 // hidden reports whether the channel is missing or invisible to the actor.
-func (ch *Channel) hidden() bool { return !ch.Exists || (ch.Private && ch.ActorRole == "") }
+func (ch *Channel) hidden() bool {
+	return !ch.Exists || !ch.actor.Sees(access.Channel{Private: ch.Private, Member: ch.ActorRole != ""})
+}

@@ -195,7 +195,7 @@ func (o *OpenConversation) participants(ctx context.Context, tx *txn.Tx) ([]nost
 }
 
 // openConversation unhides the conversation for the author if it exists, even if other participants
-// have since lost access. Otherwise it creates the conversation.
+// have since lost access. Otherwise it creates the conversation, which a guest cannot.
 func (s *Store) openConversation(ctx context.Context, tx *txn.Tx, o *OpenConversation) (policy.Verdict, error) {
 	keys, v, err := o.participants(ctx, tx)
 	if err != nil || !v.Accepted() {
@@ -207,6 +207,9 @@ func (s *Store) openConversation(ctx context.Context, tx *txn.Tx, o *OpenConvers
 		return policy.Verdict{}, err
 	case o.h != "":
 		return Opened(o.h, false), setHidden(ctx, tx, o.h, false)
+	}
+	if tx.State.Guests[policy.MemberKey{Community: tx.Community, PubKey: tx.Actor}] {
+		return policy.NotForGuests, nil
 	}
 	if v, err := s.cfg.Conversations.check(ctx, tx, "conversations", Direct); err != nil || !v.Accepted() {
 		return v, err

@@ -41,7 +41,7 @@ type Create struct {
 func (s *Store) createHandler() command.Handler[*Create] {
 	return command.Handler[*Create]{
 		Kind:    nostr.KindCreateGroup,
-		Rules:   policy.CommandRules{QuotaLock: ":new", EmitBytes: policy.MaxEmitBytes},
+		Rules:   policy.CommandRules{DenyGuests: true, QuotaLock: ":new", EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseCreate,
 		Execute: s.create,
 		Replay:  replayCreate,

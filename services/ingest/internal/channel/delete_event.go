@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -16,7 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
 	// Indexes: event_ids_pkey, events_time, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
@@ -24,9 +25,7 @@ SELECT e.raw, EXISTS (SELECT FROM ingest.agents a
     WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
-    AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)`
+    AND ` + access.Live("$1", "e", access.DatabaseTime)
 
 	// Keeps an existing ban unchanged. Index: banned_events_pkey.
 	sqlBanChannelEvent = `

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -15,7 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Index: channel_invites_pkey.
 	sqlCountInvites = `SELECT count(*) FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2`
 
@@ -26,7 +27,7 @@ VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, channel_id, code_hash) DO UPDATE
 SET created_by = excluded.created_by, expires_at = excluded.expires_at`
 
-	// A code is valid only while its creator manages the channel and is not banned.
+	// A code is valid only while its creator manages the channel and is neither banned nor a guest.
 	// Indexes: channel_invites_pkey, channel_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlInviteValid = `
 SELECT i.expires_at > now() FROM ingest.channel_invites i
@@ -34,8 +35,8 @@ JOIN ingest.channel_members m ON m.community_id = i.community_id AND m.channel_i
     AND m.pubkey = i.created_by
     AND m.role IN ('owner', 'admin')
 WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b
-        WHERE b.community_id = i.community_id AND b.pubkey = i.created_by OFFSET 0)`
+    AND NOT ` + access.Banned("$1", "i.created_by") + `
+    AND NOT ` + access.Guest("$1", "i.created_by")
 
 	// Scans at most maxInvites rows. Index: channel_invites_pkey.
 	sqlDeleteInvitesBy = `
@@ -71,6 +72,7 @@ type CreateInvite struct {
 
 var createInviteHandler = command.Handler[*CreateInvite]{
 	Kind:    nostr.KindCreateInvite,
+	Rules:   policy.CommandRules{DenyGuests: true},
 	Parse:   parseCreateInvite,
 	Execute: createInvite,
 	Action:  audit.InviteCreated,

@@ -82,7 +82,7 @@ func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
 	require.NoError(t, h.Attest(h.Community, "bot", "bob", time.Time{}))
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bot"), nostrtest.Tag("role", "admin"))
 	h.mustSend("bot", nostr.KindCreateInvite, nostrtest.Tag("code", "back door"))
-	invite, err := h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
+	invite, err := h.Members.MintInvite(ctx, h.Community, bot, policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 
 	h.Moderate(moderation.BanPubKey(nostrtest.PubKey("bob")))
@@ -91,7 +91,7 @@ func TestInvite_InvalidWhileCreatorsOwnerIsBanned(t *testing.T) {
 	require.ErrorIs(t, err, membership.ErrInviteInvalid)
 	v, _ := h.send("mallory", nostr.KindJoinRequest, nostrtest.Tag("code", "back door"))
 	require.Equal(t, channel.JoinDenied, v)
-	_, err = h.Members.MintInvite(ctx, h.Community, bot, time.Hour, 0)
+	_, err = h.Members.MintInvite(ctx, h.Community, bot, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrNotModerator)
 	_, err = h.Moderation.Moderate(ctx, moderation.Request{Community: h.Community, Actor: bot},
 		moderation.UnbanPubKey(nostrtest.PubKey("bob")))

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -16,7 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Index: channel_members_pkey.
 	sqlPutMember = `
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) VALUES ($1, $2, $3, $4)
@@ -27,9 +28,7 @@ ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.rol
 	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
 	// addresses_pkey, events_time.
 	sqlInvitee = `
-SELECT (c.access <> 'closed' OR EXISTS (SELECT FROM ingest.effective_members m
-    WHERE m.community_id = c.id AND m.pubkey = $2))
-        AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2),
+SELECT ` + access.Admits("c", "$2") + `,
     (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
     (SELECT e.raw FROM ingest.addresses a
         JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
@@ -59,7 +58,7 @@ type PutUser struct {
 
 var putUserHandler = command.Handler[*PutUser]{
 	Kind:    nostr.KindPutUser,
-	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Rules:   policy.CommandRules{DenyGuests: true, EmitBytes: policy.MemberEmitBytes},
 	Parse:   parsePutUser,
 	Execute: putUser,
 	Action:  audit.ChannelMemberSet,
@@ -201,11 +200,11 @@ func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
 	return &Join{code}, policy.Verdict{}
 }
 
-// Authorize checks that the actor may join. A private or closed channel requires a valid invite
+// Authorize checks that the actor may join. A hidden or closed channel requires a valid invite
 // code.
 func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 	switch {
-	case !ch.Exists, (ch.Private || ch.Closed) && ch.ActorRole == "" && !validCode:
+	case !ch.Exists, (ch.hidden() || ch.Closed) && ch.ActorRole == "" && !validCode:
 		return JoinDenied
 	case ch.ActorRole != "":
 		return AlreadyMember

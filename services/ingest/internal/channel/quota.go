@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -11,7 +12,7 @@ import (
 // Counts the channels of types $3 created by user $2 together with its owner and agents (up to $4),
 // and in the whole community (up to $5). Also returns whether the user is a moderator.
 // Indexes: agents_pkey, agents_owner, community_members_pkey, channels_creator.
-const sqlQuotaUsage = `
+var sqlQuotaUsage = `
 WITH member AS MATERIALIZED (
     SELECT coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $2), $2) AS key
 ), creator AS MATERIALIZED (
@@ -30,8 +31,7 @@ SELECT
         SELECT FROM unnest($3::text[]) AS t (type)
         CROSS JOIN LATERAL (SELECT FROM ingest.channels c WHERE c.type = t.type AND c.community_id = $1 LIMIT $5) AS c
         LIMIT $5) AS created),
-    EXISTS (SELECT FROM ingest.community_members m
-        WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role IN ('owner', 'admin'))`
+    ` + access.Moderator("$1", "$2")
 
 // Quota limits the number of channels or conversations, including archived ones. Zero means
 // unlimited.

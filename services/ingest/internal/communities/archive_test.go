@@ -41,7 +41,7 @@ func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	_, err = f.Moderation.Moderate(t.Context(), moderation.Request{Community: f.Community, Actor: owner},
 		moderation.BanPubKey(nostrtest.PubKey("alice")))
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
-	_, err = f.Members.MintInvite(t.Context(), f.Community, owner, time.Hour, 0)
+	_, err = f.Members.MintInvite(t.Context(), f.Community, owner, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, txn.ErrNoCommunity)
 	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("elsewhere")))
 

@@ -104,9 +104,9 @@ func (s *Server) PutMember(ctx context.Context, req *ingestv1.PutMemberRequest) 
 	}
 	role := policy.Role(req.GetRole())
 	switch role {
-	case policy.RoleOwner, policy.RoleAdmin, policy.RoleMember:
+	case policy.RoleOwner, policy.RoleAdmin, policy.RoleMember, policy.RoleGuest:
 	default:
-		return nil, fault.New(fault.Invalid, "role must be owner, admin or member")
+		return nil, fault.New(fault.Invalid, "role must be owner, admin, member or guest")
 	}
 	version, err := s.Store.PutMember(ctx, community, pubkey, role)
 	if err != nil {

@@ -36,7 +36,7 @@ func TestPrecheck_UnauthorizedTakesNoExclusiveLock(t *testing.T) {
 	release := f.HoldLock(txn.CommunityLock(f.Community), false)
 	defer release()
 	mallory := nostrtest.PubKey("mallory")
-	_, err := f.Members.MintInvite(ctx, f.Community, mallory, time.Hour, 0)
+	_, err := f.Members.MintInvite(ctx, f.Community, mallory, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrNotModerator)
 	_, err = f.Moderation.Moderate(ctx, moderation.Request{Community: f.Community, Actor: mallory},
 		moderation.BanPubKey(nostrtest.PubKey("bob")))

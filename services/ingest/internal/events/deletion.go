@@ -5,6 +5,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -12,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
+var (
 	// Returns the targets that the author may delete: events by the author or the author's agents, and
 	// gift wraps addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are
 	// permanent. raw is NULL once the running total exceeds $4 bytes. Indexes: event_ids_pkey,
@@ -43,16 +44,14 @@ SELECT q.id, e.kind, e.pubkey = $2 AND NOT $4
 FROM unnest($3::bytea[]) AS q (id)
 CROSS JOIN LATERAL (SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0) AS i
 CROSS JOIN LATERAL (
-    SELECT e.kind, e.pubkey, e.channel_id, e.expires_at FROM ingest.events e
+    SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
     WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
 ) AS e
-WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= i.created_at OFFSET 0)
-    AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels c
-        WHERE c.community_id = $1 AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT $4 AND EXISTS (
-            SELECT FROM ingest.channel_members m
-            WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2 OFFSET 0)) OFFSET 0))`
+WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `
+    AND (e.channel_id IS NULL AND (e.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + `)
+        OR EXISTS (SELECT FROM ingest.channels c
+            WHERE c.community_id = $1 AND c.id = e.channel_id AND (c.visibility = 'open' OR NOT $4)
+                AND ` + access.SeesChannel("$1", "c", "$2") + ` OFFSET 0))`
 
 	// Returns a row if one of the keys $3 is neither user $2 nor one of that user's agents.
 	// Index: agents_pkey.

@@ -8,13 +8,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// A conflict is a row left behind by an earlier copy of the event. Index: reminders_pkey.
 	sqlScheduleReminders = `
 INSERT INTO ingest.reminders (community_id, due_at, id, created_at)
@@ -50,9 +51,7 @@ WITH due AS MATERIALIZED (
         sum(coalesce(octet_length(e.raw) + $5, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
     FROM due d
     LEFT JOIN ingest.events e ON e.community_id = d.community_id AND e.created_at = d.created_at AND e.id = d.id
-        AND (e.expires_at IS NULL OR e.expires_at > $2)
-        AND NOT EXISTS (SELECT FROM ingest.vanished v
-            WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at)
+        AND ` + access.Live("$1", "e", "$2") + `
 )
 SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN raw END FROM found ORDER BY due_at, id`
 )

@@ -31,7 +31,7 @@ func TestEmit_RepeatedChangesGetDistinctEvents(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 13534`))
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 8000`))
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 8001`))
-	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 33534`))
+	require.Equal(t, 4, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 33534`))
 }
 
 func TestEmit_RollsBackOverBudget(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -23,7 +24,7 @@ const (
 	pageBytes  = 2 << 20
 )
 
-const (
+var (
 	// Omits kinds $5 and the events that are waiting to be erased. IDs descend within a second, which
 	// makes this a backward index scan. Indexes: events_time, channels_pkey, vanished_pkey.
 	sqlExport = `
@@ -37,9 +38,8 @@ SELECT created_at, id, h, raw FROM (
         WHERE e.community_id = $1 AND e.created_at BETWEEN $2 AND $3
             AND (e.created_at > $2 OR $4::bytea IS NULL OR e.id < $4) AND e.kind <> ALL ($5::integer[])
             AND (e.channel_id IS NULL OR c.h IS NOT NULL)
-            AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-            AND (e.kind = 62 OR NOT EXISTS (SELECT FROM ingest.vanished v
-                WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0))
+            AND ` + access.Unexpired("e", access.DatabaseTime) + `
+            AND (e.kind = 62 OR NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `)
         ORDER BY e.created_at, e.id DESC LIMIT $6) AS page
 ) AS sized
 WHERE total - octet_length(raw) < $7
@@ -57,13 +57,12 @@ ORDER BY created_at, id DESC`
 	sqlMemberTags = `
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = m.pubkey OFFSET 0)`
+    AND NOT ` + access.Banned("$1", "m.pubkey")
 
 	// Indexes: channel_members_pkey, banned_pubkeys_pkey.
 	sqlChannelMemberTags = `
 SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
-WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT EXISTS (
-    SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = m.pubkey OFFSET 0))`
+WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned("$1", "m.pubkey") + `)`
 )
 
 var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })

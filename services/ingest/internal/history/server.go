@@ -106,7 +106,7 @@ const maxMembers = 100
 func (s *Server) ImportMembers(
 	ctx context.Context, req *ingestv1.ImportMembersRequest,
 ) (resp *ingestv1.ImportMembersResponse, err error) {
-	keys, err := parseKeys(slices.Concat(req.GetAdmins(), req.GetMembers()))
+	keys, err := parseKeys(slices.Concat(req.GetAdmins(), req.GetGuests(), req.GetMembers()))
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +121,13 @@ func (s *Server) ImportMembers(
 			if role != "" || banned {
 				continue
 			}
-			role = policy.RoleMember
-			if i < len(req.GetAdmins()) {
+			switch {
+			case i < len(req.GetAdmins()):
 				role = policy.RoleAdmin
+			case i < len(req.GetAdmins())+len(req.GetGuests()):
+				role = policy.RoleGuest
+			default:
+				role = policy.RoleMember
 			}
 			tx.Audit(audit.MemberAdded, audit.User(key).With("role", string(role)))
 			if err := membership.Put(ctx, tx, key, role); err != nil {

@@ -8,22 +8,23 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's agents
 	// up to $5.
 	// Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
 	// agents_owner.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
-    EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $2)
-        OR EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = c.id AND b.pubkey = $3),
-    EXISTS (SELECT FROM ingest.community_members m WHERE m.community_id = c.id AND m.pubkey = $3),
+    ` + access.Banned("c.id", "$2") + `
+        OR ` + access.Banned("c.id", "$3") + `,
+    ` + access.RoleOf("c.id", "$3") + `,
     known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)
         OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = c.id),
@@ -69,6 +70,7 @@ RETURNING a.pubkey`
 // Errors returned by Attest.
 var (
 	ErrNotMember     = errors.New("owner is not a member")
+	ErrGuestOwner    = errors.New("a guest cannot own agents")
 	ErrOtherOwner    = errors.New("agent has another owner")
 	ErrNestedAgent   = errors.New("an agent cannot own agents")
 	ErrTooManyAgents = errors.New("too many agents")
@@ -88,7 +90,7 @@ type attestationState struct {
 	version              uint64        // the community's ACL version
 	closed, admitsAgents bool          // community settings
 	banned               bool          // the agent or the owner is banned
-	member               bool          // the owner is a member
+	role                 access.Role   // the owner's role
 	nested               bool          // the owner is an agent, or the agent owns agents
 	owner                *nostr.PubKey // the agent's recorded owner, if any
 	covered              bool          // a recorded attestation lasts at least as long
@@ -101,7 +103,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	var owner []byte
 	var covered *bool
 	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
-		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.member, &owner, &covered, &st.nested, &st.agents)
+		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return st, txn.ErrNoCommunity
@@ -121,8 +123,10 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 	switch {
 	case st.banned:
 		return ErrBanned
-	case st.closed && !st.member:
+	case st.closed && st.role == "":
 		return ErrNotMember
+	case st.role == access.RoleGuest:
+		return ErrGuestOwner
 	case st.owner != nil && *st.owner != a.Owner:
 		return ErrOtherOwner
 	case st.nested:
@@ -134,8 +138,8 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 }
 
 // Attest records an attestation and returns the ACL version from which it applies. maxAgents is the
-// limit per owner. It can return txn.ErrNoCommunity, ErrBanned, ErrNotMember, ErrOtherOwner,
-// ErrNestedAgent and ErrTooManyAgents.
+// limit per owner. It can return txn.ErrNoCommunity, ErrBanned, ErrNotMember, ErrGuestOwner,
+// ErrOtherOwner, ErrNestedAgent and ErrTooManyAgents.
 //
 // Agents attest on every connection, so repeated and rejected attestations are handled without the
 // community lock.

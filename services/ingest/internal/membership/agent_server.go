@@ -61,6 +61,8 @@ func (s *AgentServer) rpcError(err error) error {
 		return fault.Wrap(fault.Blocked, policy.Banned.Message, err)
 	case errors.Is(err, txn.ErrNoCommunity), errors.Is(err, ErrNotMember):
 		return fault.Wrap(fault.Restricted, policy.NotMember.Message, err)
+	case errors.Is(err, ErrGuestOwner):
+		return fault.Wrap(fault.Restricted, "a guest cannot own agents", err)
 	case errors.Is(err, ErrOtherOwner):
 		return fault.Wrap(fault.Restricted, "this agent has another owner", err)
 	case errors.Is(err, ErrNestedAgent):

@@ -40,12 +40,13 @@ func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.V
 	switch {
 	case !ok && fallback != "":
 		return fallback, policy.Verdict{}
-	case policy.Role(role) == policy.RoleAdmin, policy.Role(role) == policy.RoleMember:
+	case policy.Role(role) == policy.RoleAdmin, policy.Role(role) == policy.RoleMember,
+		policy.Role(role) == policy.RoleGuest:
 		return policy.Role(role), policy.Verdict{}
 	case policy.Role(role) == policy.RoleOwner:
 		return "", policy.Invalid("the owner role cannot be granted")
 	}
-	return "", policy.Invalid("role must be admin or member")
+	return "", policy.Invalid("role must be admin, member or guest")
 }
 
 // AddMember is the payload of kind 9030. It cannot change an existing member's role.
@@ -170,7 +171,7 @@ type ChangeRole struct {
 
 var changeRoleHandler = command.Handler[*ChangeRole]{
 	Kind:     nostr.KindRelayChangeRole,
-	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
+	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
 	Parse:    parseChangeRole,
 	Precheck: RequireModerator[*ChangeRole](notOwner),
 	Execute:  changeRole,

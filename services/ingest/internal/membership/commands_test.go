@@ -56,7 +56,7 @@ func TestAddMember_AtomicAndIdempotent(t *testing.T) {
 		require.Empty(t, headers[i].GetChannel())
 		require.NotZero(t, headers[i].GetCommitXid())
 	}
-	require.Equal(t, []nostr.Kind{nostr.KindRelayMemberAdded, nostr.KindRelayMembers, 33534, 33534, 33534}, kinds)
+	require.Equal(t, []nostr.Kind{nostr.KindRelayMemberAdded, nostr.KindRelayMembers, 33534, 33534, 33534, 33534}, kinds)
 	require.Equal(t, before+1, f.ACLVersion(f.Community))
 	require.Equal(t, map[string]string{
 		nostrtest.PubKey("owner").String(): "owner", nostrtest.PubKey("alice").String(): "member",

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -18,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Index: invites_pkey.
 	sqlCountInvites = `SELECT count(*) FROM ingest.invites WHERE community_id = $1`
 
@@ -31,15 +32,12 @@ RETURNING expires_at`
 	// moderator and is not banned. Owner invites come from an operator and have no creator.
 	// Indexes: invites_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey.
 	sqlCheckClaim = `
-SELECT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2),
-    coalesce((SELECT m.role FROM ingest.community_members m WHERE m.community_id = $1 AND m.pubkey = $2), ''),
+SELECT ` + access.Banned("$1", "$2") + `,
+    ` + access.RoleOf("$1", "$2") + `,
     coalesce(i.role, ''), coalesce(i.expires_at <= now(), false), coalesce(i.uses >= i.max_uses, false)
 FROM (SELECT) AS one
 LEFT JOIN ingest.invites i ON i.community_id = $1 AND i.code_hash = $3
-    AND (i.role = 'owner' OR EXISTS (SELECT FROM ingest.community_members c
-        WHERE c.community_id = $1 AND c.pubkey = i.created_by AND c.role IN ('owner', 'admin'))
-        AND NOT EXISTS (SELECT FROM ingest.effective_bans b
-            WHERE b.community_id = $1 AND b.pubkey = i.created_by OFFSET 0))`
+    AND (i.role = 'owner' OR ` + access.Moderator("$1", "i.created_by") + `)`
 
 	// Scans at most MaxInvites rows. Index: invites_pkey.
 	sqlDeleteInvitesBy = `DELETE FROM ingest.invites WHERE community_id = $1 AND created_by = $2`
@@ -96,10 +94,10 @@ func inviteObject(code string) audit.Object {
 	return audit.Object{Type: "invite", ID: hex.EncodeToString(policy.HashInviteCode(code)[:8])}
 }
 
-// MintInvite creates an invite that is valid for ttl and for the given number of uses; 0 means
-// unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.
+// MintInvite creates an invite to the given role that is valid for ttl and for the given number of
+// uses; 0 means unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.
 func (s *Store) MintInvite(
-	ctx context.Context, community int64, actor nostr.PubKey, ttl time.Duration, uses int,
+	ctx context.Context, community int64, actor nostr.PubKey, role policy.Role, ttl time.Duration, uses int,
 ) (Invite, error) {
 	invite := Invite{Code: newInviteCode()}
 	_, err := AsModerator(ctx, s.db, community, actor, func(tx *txn.Tx) error {
@@ -111,13 +109,16 @@ func (s *Store) MintInvite(
 			return ErrTooManyInvites
 		}
 		err := tx.Conn.QueryRow(ctx, sqlInsertInvite,
-			community, policy.HashInviteCode(invite.Code), policy.RoleMember, actor[:], ttl.Seconds(), uses,
+			community, policy.HashInviteCode(invite.Code), role, actor[:], ttl.Seconds(), uses,
 		).Scan(&invite.ExpiresAt)
 		if err != nil {
 			return err
 		}
-		tx.Audit(audit.InviteCreated,
-			inviteObject(invite.Code).Until(invite.ExpiresAt.Unix()).With("max_uses", strconv.Itoa(uses)))
+		object := inviteObject(invite.Code).Until(invite.ExpiresAt.Unix()).With("max_uses", strconv.Itoa(uses))
+		if role != policy.RoleMember {
+			object = object.With("role", string(role))
+		}
+		tx.Audit(audit.InviteCreated, object)
 		if tx.Key == nil {
 			return nil
 		}

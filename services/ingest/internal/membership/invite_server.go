@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,7 +50,11 @@ func (s *InviteServer) MintInvite(
 	if req.GetMaxUses() > maxUses {
 		return nil, fault.New(fault.Invalid, fmt.Sprintf("max_uses must be at most %d", maxUses))
 	}
-	invite, err := s.Store.MintInvite(ctx, req.GetCommunity(), actor, ttl, int(req.GetMaxUses()))
+	role := cmp.Or(policy.Role(req.GetRole()), policy.RoleMember)
+	if role != policy.RoleMember && role != policy.RoleGuest {
+		return nil, fault.New(fault.Invalid, "an invite's role must be member or guest")
+	}
+	invite, err := s.Store.MintInvite(ctx, req.GetCommunity(), actor, role, ttl, int(req.GetMaxUses()))
 	if err != nil {
 		return nil, inviteError(err)
 	}

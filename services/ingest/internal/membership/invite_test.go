@@ -27,12 +27,12 @@ func TestInvite_Lifecycle(t *testing.T) {
 	f.PutMember(closed, "member", policy.RoleMember)
 	owner := nostrtest.PubKey("owner")
 	mint := func(ttl time.Duration, uses int) membership.Invite {
-		invite, err := f.Members.MintInvite(t.Context(), closed, owner, ttl, uses)
+		invite, err := f.Members.MintInvite(t.Context(), closed, owner, policy.RoleMember, ttl, uses)
 		require.NoError(t, err)
 		return invite
 	}
 	for _, name := range []string{"member", "outsider"} {
-		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), time.Hour, 0)
+		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), policy.RoleMember, time.Hour, 0)
 		require.ErrorIs(t, err, membership.ErrNotModerator)
 	}
 	claim := func(community int64, name, code string) (policy.Role, error) {
@@ -68,13 +68,13 @@ func TestInvite_Lifecycle(t *testing.T) {
 		SELECT $1, sha256(n::text::bytea), 'member', $2, now() + interval '1 hour' FROM generate_series(1, $3) AS n`,
 		closed, owner[:], membership.MaxInvites)
 	require.NoError(t, err)
-	_, err = f.Members.MintInvite(t.Context(), closed, owner, time.Hour, 0)
+	_, err = f.Members.MintInvite(t.Context(), closed, owner, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrTooManyInvites)
 }
 
 func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 10)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 10)
 	require.NoError(t, err)
 	var joined, usedUp atomic.Int32
 	var all sync.WaitGroup
@@ -158,9 +158,9 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := storetest.New(t).WithKey()
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
-			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
-			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"), time.Hour, 0)
+			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"), policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
 			end(f)
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
@@ -173,7 +173,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		})
 	}
 	f := storetest.New(t)
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.community_members SET role = 'member'`)
 	require.NoError(t, err)
@@ -185,7 +185,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewCommunity("closed.example", communities.AccessClosed)
-	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	join := f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))
 	v := f.Submit(join)
@@ -201,7 +201,7 @@ func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
-	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	for _, tt := range []struct {
 		member, code string

@@ -20,7 +20,7 @@ func TestJoinPolicy_RequiredToClaimInvite(t *testing.T) {
 	f.Configure(func(c *storetest.Config) { c.JoinPolicy = joinPolicy })
 	closed, other := f.NewCommunity("closed.example", communities.AccessClosed),
 		f.NewCommunity("other.example", communities.AccessClosed)
-	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 2)
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 2)
 	require.NoError(t, err)
 	claim := func(name, code, receipt string) error {
 		_, err := f.Members.ClaimInvite(t.Context(),

@@ -49,6 +49,7 @@ var roleDescriptions = []struct {
 	{policy.RoleOwner, "Owner", "Runs the community and appoints its admins."},
 	{policy.RoleAdmin, "Admin", "Invites and removes members, and moderates."},
 	{policy.RoleMember, "Member", "Reads and writes."},
+	{policy.RoleGuest, "Guest", "Reads and writes only in the channels that they were added to."},
 }
 
 // updateList emits the member list, or defers it to Store.SignMemberLists if it is long.

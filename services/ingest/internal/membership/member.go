@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -14,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns true for an insert, false for a role change, and no row if nothing changed.
 	// Index: community_members_pkey.
 	sqlPutMember = `
@@ -30,9 +31,7 @@ RETURNING xmax = 0`
 	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
 	sqlAdmittedBy = `
 SELECT a.owner FROM ingest.agents a
-WHERE a.community_id = $1 AND a.pubkey = $2
-    AND EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = $1 AND m.pubkey = $2 OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2 OFFSET 0)`
+WHERE a.community_id = $1 AND a.pubkey = $2 AND ` + access.Admitted("$1", "$2")
 )
 
 var (
@@ -111,7 +110,26 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 			return false, err
 		}
 	}
+	if role == policy.RoleGuest {
+		if err := dismissAgents(ctx, tx, pubkey); err != nil {
+			return false, err
+		}
+	}
 	return true, updateList(ctx, tx)
+}
+
+// dismissAgents removes the agents that depend on a new guest from their channels, and revokes
+// their connections.
+func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
+	_, dependent, err := agentsOf(ctx, tx, guest)
+	if err != nil || len(dependent) == 0 {
+		return err
+	}
+	for _, agent := range dependent {
+		tx.Revoke(agent)
+	}
+	_, err = channel.RemoveFromAll(ctx, tx, dependent)
+	return err
 }
 
 // Remove removes a user from the community and its channels and deletes the user's invites. Agents

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -15,10 +16,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Index: community_members_pkey.
 	sqlHasModerator = `
-SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND role IN ('owner', 'admin'))`
+SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND ` + access.ModeratorRole("role") + `)`
 
 	// Index: communities_pkey.
 	sqlSetIcon = `UPDATE ingest.communities SET icon = $2 WHERE id = $1`

@@ -8,19 +8,20 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns the highest moderator role among an owner's agents.
 	// Indexes: agents_owner, community_members_pkey.
 	sqlAgentRole = `
 SELECT m.role FROM ingest.agents a
 JOIN ingest.community_members m ON m.community_id = a.community_id AND m.pubkey = a.pubkey
-    AND m.role IN ('owner', 'admin')
+    AND ` + access.ModeratorRole("m.role") + `
 WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY m.role DESC LIMIT 1`
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -32,9 +33,11 @@ type State struct {
 	TimedOut map[MemberKey]int64
 	// Members holds the writers with access to a closed community, directly or through their owner.
 	Members map[MemberKey]bool
+	// Guests holds the writers who have the guest role.
+	Guests map[MemberKey]bool
 	// Owners maps agents to their attested owners (NIP-OA).
 	Owners map[MemberKey]nostr.PubKey
-	// ChannelMembers holds the writers who are members of a private or restricted channel.
+	// ChannelMembers holds the writers who are members of their event's channel.
 	ChannelMembers map[ChannelMemberKey]bool
 	// Deleted holds the candidates that a tombstone covers.
 	Deleted map[EventKey]bool
@@ -153,10 +156,10 @@ func Authorize(c *Candidate, st *State) Verdict {
 		return Banned
 	case c.Event.Kind != nostr.KindReport && st.timedOutUntil(c) > 0: // timed-out users can still file reports
 		return TimedOut(st.timedOutUntil(c))
-	case community.Closed && !slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
-		return st.Members[MemberKey{c.Community, p}]
-	}):
+	case !st.admits(c, community):
 		return NotMember
+	case c.Channel == "" && st.byGuest(c) && !access.GuestWrites(c.Event.Kind):
+		return NotForGuests
 	}
 	if v := authorizeKind(c, st, community); !v.Accepted() {
 		return v
@@ -177,6 +180,29 @@ func Authorize(c *Candidate, st *State) Verdict {
 	}
 	return checkNotRemoved(c, st)
 }
+
+// user returns the facts about a writer.
+func (st *State) user(community int64, key nostr.PubKey) access.User {
+	member := MemberKey{community, key}
+	user := access.User{Member: st.Members[member], Banned: st.Banned[member]}
+	if st.Guests[member] {
+		user.Role = access.RoleGuest
+	}
+	return user
+}
+
+// admits reports whether one of c's writers has access to the community.
+func (st *State) admits(c *Candidate, community Community) bool {
+	settings := access.Community{Active: !community.Archived, Closed: community.Closed}
+	writers := c.Writers()
+	if len(writers) == 0 { // a gift wrap from an unauthenticated connection
+		return access.User{}.Admitted(settings)
+	}
+	return slices.ContainsFunc(writers, func(p nostr.PubKey) bool { return st.user(c.Community, p).Admitted(settings) })
+}
+
+// byGuest reports whether c's actor is a guest.
+func (st *State) byGuest(c *Candidate) bool { return st.Guests[MemberKey{c.Community, c.Actor()}] }
 
 // timedOutUntil returns the latest timeout expiration among c's parties, or 0.
 func (st *State) timedOutUntil(c *Candidate) int64 {
@@ -276,7 +302,8 @@ func (st *State) IsReadOnly(c *Candidate) bool {
 // channelVisible reports whether c's channel exists and is visible to its writers.
 func channelVisible(c *Candidate, st *State) bool {
 	ch, exists := st.Channels[c.ChannelKey()]
-	return exists && (!ch.Private || !c.Forwarded && isChannelMember(c, st))
+	member := !c.Forwarded && isChannelMember(c, st)
+	return exists && st.user(c.Community, c.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})
 }
 
 func isChannelMember(c *Candidate, st *State) bool {

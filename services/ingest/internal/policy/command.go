@@ -24,6 +24,8 @@ type CommandRules struct {
 	// AllowTimedOut accepts the command from timed-out users, so that moderators can lift their own
 	// timeouts.
 	AllowTimedOut bool
+	// DenyGuests rejects the command from guests of the community.
+	DenyGuests bool
 	// NeedsKey rejects the command if the relay has no signing key.
 	NeedsKey bool
 	// Lock names a per-community lock, such as ":dm", to take exclusively. By default a command locks
@@ -109,8 +111,10 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 		return Banned
 	case !c.Command.AllowTimedOut && st.timedOutUntil(c) > 0:
 		return TimedOut(st.timedOutUntil(c))
-	case community.Closed && !c.Command.AllowNonMembers && !st.Members[MemberKey{c.Community, c.Actor()}]:
+	case !c.Command.AllowNonMembers && !st.admits(c, community):
 		return NotMember
+	case c.Command.DenyGuests && st.byGuest(c):
+		return NotForGuests
 	}
 	if !c.IsStored() {
 		return Verdict{}

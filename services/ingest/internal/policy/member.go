@@ -3,20 +3,20 @@ package policy
 import (
 	"crypto/sha256"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/access"
 )
 
 // Role is a member's role in a community. Non-members have the empty role.
-type Role string
+type Role = access.Role
 
 // Community roles.
 const (
-	RoleOwner  Role = "owner"
-	RoleAdmin  Role = "admin"
-	RoleMember Role = "member"
+	RoleOwner  = access.RoleOwner
+	RoleAdmin  = access.RoleAdmin
+	RoleMember = access.RoleMember
+	RoleGuest  = access.RoleGuest
 )
-
-// Moderates reports whether the role may manage members and moderate the community.
-func (r Role) Moderates() bool { return r == RoleOwner || r == RoleAdmin }
 
 // A channel's or community's member list with up to MaxInlineMembers entries is signed in the
 // transaction that changes it. A longer list is signed in the background, MemberListDelay after the

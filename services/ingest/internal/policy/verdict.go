@@ -51,6 +51,8 @@ var (
 	NotChannelMember = Verdict{fault.Restricted, "not a channel member"}
 	// ChannelArchived rejects a write to an archived channel.
 	ChannelArchived = Invalid("channel is archived")
+	// NotForGuests rejects an action that reaches beyond a guest's channels.
+	NotForGuests = Verdict{fault.Restricted, "guests cannot do this; ask a member"}
 	// NotMember rejects a non-member of a closed community.
 	NotMember = Verdict{fault.Restricted, "not a relay member"}
 )

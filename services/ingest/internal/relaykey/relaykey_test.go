@@ -74,7 +74,7 @@ func TestResign_ReplacesState(t *testing.T) {
 	f.CreateChannel("hive")
 	f.PutMember(f.Community, "alice", policy.RoleMember)
 	want := state(t, f, "old")
-	require.Len(t, want, 8)
+	require.Len(t, want, 9)
 	f.CreateChannel("deleted")
 	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindDeleteGroup), nostrtest.Channel("deleted")))
 	f.MustAccept(f.Candidate("old", nostrtest.Kind(10002))) // published by the holder of the leaked key

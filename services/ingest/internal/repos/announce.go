@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -18,13 +19,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Indexes: channels_h_key, channel_members_pkey, repositories_owner.
 	sqlCheck = `
-	SELECT ch.id, coalesce(m.role, ''), ch.archived_at IS NOT NULL,
+	SELECT ch.id, ` + access.ChannelRole("$1", "ch.id", "$2") + `, ch.archived_at IS NOT NULL,
 	    (SELECT count(*) FROM media.repositories WHERE community_id = $1 AND owner = $2)
 	FROM ingest.channels ch
-	LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = ch.id AND m.pubkey = $2
 	WHERE ch.community_id = $1 AND ch.h = $3`
 
 	// An adoption expires the previous owner's announcement, so that clients list the repository once.
@@ -58,7 +58,7 @@ func (s *Store) Register(r *command.Registry) {
 	r.OnDelete(orphan)
 	command.Register(r, command.Handler[gitrepo.Announcement]{
 		Kind:    nostr.KindGitRepository,
-		Rules:   policy.CommandRules{Lock: ":git"}, // keeps names unique and the quota exact
+		Rules:   policy.CommandRules{DenyGuests: true, Lock: ":git"}, // keeps names unique and the quota exact
 		Parse:   parse,
 		Execute: s.save,
 		Action:  audit.RepositorySaved,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -14,17 +15,15 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Uses primary keys only.
 	sqlAccess = `
-SELECT coalesce(ch.h, ''), coalesce(m.role, ''), r.owner = $3,
-    EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $3 AND role <> 'member'),
-    EXISTS (SELECT FROM ingest.channel_members
-        WHERE community_id = $1 AND channel_id = r.channel_id AND pubkey = r.owner AND role <> 'guest')
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = r.owner)
+SELECT coalesce(ch.h, ''), ` + access.ChannelRole("$1", "r.channel_id", "$3") + `, r.owner = $3,
+    ` + access.Moderator("$1", "$3") + `,
+    ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
+    AND NOT ` + access.Banned("$1", "r.owner") + `
 FROM media.repositories r
 LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = r.channel_id
-LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = r.channel_id AND m.pubkey = $3
 WHERE r.community_id = $1 AND r.name = $2`
 
 	// The CASE is postgres.TagKey for valid names. Index: repositories_owner.
@@ -40,25 +39,25 @@ UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE commun
 
 var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
 
-// access is the actor's relationship to an existing repository.
-type access struct {
+// standing is the actor's relationship to an existing repository.
+type standing struct {
 	channel               string       // empty if the channel was deleted
 	role                  gitrepo.Role // in that channel
 	owner, communityAdmin bool
 	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
 }
 
-func readAccess(ctx context.Context, tx *txn.Tx, name string) (a access, err error) {
+func readAccess(ctx context.Context, tx *txn.Tx, name string) (a standing, err error) {
 	err = tx.Conn.QueryRow(ctx, sqlAccess, tx.Community, name, tx.Actor[:]).
 		Scan(&a.channel, &a.role, &a.owner, &a.communityAdmin, &a.ownerActive)
 	return a, err
 }
 
 // hasRole reports whether the actor has the role in the channel or is a community admin.
-func (a access) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
+func (a standing) hasRole(role gitrepo.Role) bool { return a.communityAdmin || a.role.AtLeast(role) }
 
 // authorize checks an announcement that updates the repository.
-func (a access) authorize(next gitrepo.Announcement) policy.Verdict {
+func (a standing) authorize(next gitrepo.Announcement) policy.Verdict {
 	switch {
 	case a.owner:
 		if !a.hasRole(gitrepo.Member) {

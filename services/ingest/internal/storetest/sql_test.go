@@ -5,7 +5,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,48 +15,93 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// statements returns the constants whose names start with "sql" in all of ingest's internal
-// packages.
+// fragments holds what statements can use from pkg/access.
+var fragments = map[string]any{
+	"Admits": access.Admits, "Admitted": access.Admitted, "Banned": access.Banned, "ChannelRole": access.ChannelRole,
+	"DatabaseTime": access.DatabaseTime, "Guest": access.Guest, "InChannel": access.InChannel, "Live": access.Live,
+	"Member": access.Member, "Moderator": access.Moderator, "ModeratorRole": access.ModeratorRole,
+	"RoleOf": access.RoleOf, "SeesChannel": access.SeesChannel, "SharesChannel": access.SharesChannel,
+	"TimedOutUntil": access.TimedOutUntil, "Unexpired": access.Unexpired, "Vanished": access.Vanished,
+	"VanishedUntil": access.VanishedUntil,
+}
+
+// declarations maps qualified names, such as "events.sqlThreads", to their values.
+type declarations map[string]ast.Expr
+
+// statements returns the package-level constants and variables whose names start with "sql" in all
+// of ingest's internal packages.
 func statements(t *testing.T) map[string]string {
 	t.Helper()
-	found := map[string]string{}
 	names, err := filepath.Glob("../*/*.go")
 	require.NoError(t, err)
+	all := declarations{}
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
-		collect(t, file, found)
+		all.collect(file)
+	}
+	found := map[string]string{}
+	for name, value := range all {
+		if pkg, local, _ := strings.Cut(name, "."); strings.HasPrefix(local, "sql") {
+			found[name] = all.evaluate(t, pkg, value)
+		}
 	}
 	return found
 }
 
-func collect(t *testing.T, file *ast.File, found map[string]string) {
-	t.Helper()
-	ast.Inspect(file, func(n ast.Node) bool {
-		spec, ok := n.(*ast.ValueSpec)
+func (d declarations) collect(file *ast.File) {
+	for _, decl := range file.Decls {
+		general, ok := decl.(*ast.GenDecl)
 		if !ok {
-			return true
+			continue
 		}
-		for i, name := range spec.Names {
-			if !strings.HasPrefix(name.Name, "sql") {
-				continue
+		for _, spec := range general.Specs {
+			if value, ok := spec.(*ast.ValueSpec); ok {
+				for i, expr := range value.Values {
+					d[file.Name.Name+"."+value.Names[i].Name] = expr
+				}
 			}
-			literal, ok := spec.Values[i].(*ast.BasicLit)
-			require.True(t, ok, "%s must be one literal", name.Name)
-			text, err := strconv.Unquote(literal.Value)
-			require.NoError(t, err)
-			found[file.Name.Name+"."+name.Name] = text
 		}
-		return true
-	})
+	}
+}
+
+// evaluate returns the value of a concatenation of literals, declarations of pkg and fragments.
+func (d declarations) evaluate(t *testing.T, pkg string, expr ast.Expr) string {
+	t.Helper()
+	switch e := expr.(type) {
+	case *ast.BasicLit:
+		text, err := strconv.Unquote(e.Value)
+		require.NoError(t, err)
+		return text
+	case *ast.BinaryExpr:
+		return d.evaluate(t, pkg, e.X) + d.evaluate(t, pkg, e.Y)
+	case *ast.Ident:
+		return d.evaluate(t, pkg, d[pkg+"."+e.Name])
+	case *ast.CallExpr:
+		args := make([]reflect.Value, len(e.Args))
+		for i, arg := range e.Args {
+			args[i] = reflect.ValueOf(d.evaluate(t, pkg, arg))
+		}
+		return fragment(t, e.Fun).Call(args)[0].String()
+	}
+	return fragment(t, expr).String()
+}
+
+func fragment(t *testing.T, expr ast.Expr) reflect.Value {
+	t.Helper()
+	name := types.ExprString(expr)
+	value, ok := fragments[strings.TrimPrefix(name, "access.")]
+	require.True(t, ok, "a statement uses %s; if it is from pkg/access, add it to fragments", name)
+	return reflect.ValueOf(value)
 }
 
 // allowedSeqScans lists the statements that intentionally scan a whole table.

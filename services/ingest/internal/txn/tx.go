@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -15,12 +16,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-const (
+var (
 	// Index: community_members_pkey.
-	sqlRole = `SELECT role FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
+	sqlRole = `SELECT ` + access.RoleOf("$1", "$2")
 
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
-	sqlIsBanned = `SELECT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2)`
+	sqlIsBanned = `SELECT ` + access.Banned("$1", "$2")
 
 	// Index: communities_pkey.
 	sqlBumpACL = `
@@ -40,11 +41,7 @@ type Reader struct {
 // Role returns a user's role in the community, or "" for a non-member.
 func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, error) {
 	var role policy.Role
-	err := r.Conn.QueryRow(ctx, sqlRole, r.Community, pubkey[:]).Scan(&role)
-	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return "", nil
-	case err != nil:
+	if err := r.Conn.QueryRow(ctx, sqlRole, r.Community, pubkey[:]).Scan(&role); err != nil {
 		return "", fmt.Errorf("read role: %w", err)
 	}
 	return role, nil

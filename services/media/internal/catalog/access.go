@@ -3,31 +3,32 @@ package catalog
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Both statements use primary keys only.
-const (
+var (
 	sqlPublic = `
 SELECT CASE m.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
 FROM ingest.communities c LEFT JOIN media.communities m USING (id) WHERE c.id = $1 AND c.archived_at IS NULL`
 
 	sqlAccess = `
-SELECT access <> 'closed' OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = $1 AND pubkey = $2),
-    EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 AND role <> 'member'),
-    EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $2),
-    EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2),
-    EXISTS (SELECT FROM ingest.effective_timeouts WHERE community_id = $1 AND pubkey = $2),
-    (SELECT until FROM ingest.vanished WHERE community_id = $1 AND pubkey = $2)
-FROM ingest.communities WHERE id = $1 AND archived_at IS NULL`
+SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
+    ` + access.Member("$1", "$2") + ` AS member,
+    ` + access.Banned("$1", "$2") + ` AS banned,
+    EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $2) AS agent,
+    ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
+    ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
+FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
 )
 
 var errTimedOut = fault.New(fault.Restricted, "you are timed out in this community")
 
 // Access is a user's current status in a community.
 type Access struct {
-	Member    bool // true for every key in an open community
+	Member    bool // admitted, as is every key in an open community that is not banned
 	Moderator bool // owner or admin
 	Agent     bool // has a registered owner (NIP-OA)
 
@@ -41,9 +42,17 @@ func (c *Catalog) Access(ctx context.Context, u User) (Access, error) {
 }
 
 func readAccess(ctx context.Context, db querier, u User) (a Access, err error) {
+	community := access.Community{Active: true}
+	var user access.User
 	err = db.QueryRow(ctx, sqlAccess, u.Community, u.PubKey[:]).
-		Scan(&a.Member, &a.Moderator, &a.Agent, &a.banned, &a.timedOut, &a.vanishedUntil)
-	return a, notFound(err)
+		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &a.Agent, &a.timedOut, &a.vanishedUntil)
+	if err != nil {
+		return Access{}, notFound(err)
+	}
+	a.Member = user.Admitted(community)
+	a.Moderator = user.Moderates(community)
+	a.banned = user.Banned
+	return a, nil
 }
 
 // IsPublic reports whether the community allows anonymous downloads. It returns ErrNotFound if the

@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -25,7 +24,7 @@ type Store interface {
 	// CommunityByHost returns the community for the first registered host in hosts.
 	CommunityByHost(ctx context.Context, hosts []string) (store.Community, bool, error)
 	// TopicAccess returns a topic's access state for the given keys.
-	TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (access.Topic, error)
+	TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (store.Topic, error)
 }
 
 // Directory performs lookups on a Store. It is safe for concurrent use.
@@ -101,21 +100,21 @@ var errBehind = errors.New("database has not caught up to the requested state")
 // is treated as a nonexistent channel. It fails with Overloaded if the database does not reach want
 // in time.
 func (d *Directory) Access(
-	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, want access.MinState,
-) (access.Topic, error) {
-	if !access.IsChannel(h) {
+	ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey, want store.MinState,
+) (store.Topic, error) {
+	if !nostr.ValidChannelID(h) {
 		h = "" // matches no channel
 	}
 	if h == "" {
 		want.Channel = 0
 	}
-	var topic access.Topic
+	var topic store.Topic
 	err := d.await(ctx, func() (behind bool, err error) {
 		topic, err = d.store.TopicAccess(ctx, community, h, keys)
 		return err == nil && topic.Behind(want), err
 	})
 	if err != nil {
-		return access.Topic{}, err
+		return store.Topic{}, err
 	}
 	return topic, nil
 }

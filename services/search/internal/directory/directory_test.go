@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -41,12 +41,13 @@ func (r *fakeReplica) CommunityByHost(_ context.Context, hosts []string) (store.
 	return c, true, r.err
 }
 
-func (r *fakeReplica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (access.Topic, error) {
+func (r *fakeReplica) TopicAccess(_ context.Context, _ tenant.ID, h string, _ []nostr.PubKey) (store.Topic, error) {
 	r.channels = append(r.channels, h)
 	v := r.version()
-	return access.Topic{
-		Exists: true, Open: true, Standby: !r.primary, CommunityVersion: v, Time: time.Now().UnixMicro(),
-		Channel: &access.Channel{Open: true, Version: v},
+	return store.Topic{
+		Community: access.Community{Active: true}, Standby: !r.primary, CommunityVersion: v,
+		Time:    time.Now().UnixMicro(),
+		Channel: &store.TopicChannel{Version: v},
 	}, r.err
 }
 
@@ -72,7 +73,7 @@ func TestAccess_WaitsForReplica(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				start := time.Now()
 				d := New(&fakeReplica{start: start, primary: tt.primary}, time.Second)
-				topic, err := d.Access(t.Context(), 1, "lobby", nil, access.MinState{
+				topic, err := d.Access(t.Context(), 1, "lobby", nil, store.MinState{
 					Community: tt.community, Channel: tt.channel, Time: start.Add(tt.time).UnixMicro(),
 				})
 				require.Equal(t, tt.reason, fault.ReasonOf(err))
@@ -124,7 +125,7 @@ func TestAccess_HonorsCallerDeadline(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
 		_, err := New(&fakeReplica{start: time.Now()}, time.Second).Access(ctx, 1, "", nil,
-			access.MinState{Community: 100, Time: time.Now().UnixMicro()})
+			store.MinState{Community: 100, Time: time.Now().UnixMicro()})
 		require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	})
 }
@@ -133,7 +134,7 @@ func TestAccess_InvalidChannelID(t *testing.T) {
 	for _, h := range []string{"", "a b", "no\x00where", "ä"} {
 		r := &fakeReplica{start: time.Now()}
 		// The minimum channel version must be ignored.
-		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, access.MinState{Community: 1, Channel: 100})
+		_, err := New(r, time.Second).Access(t.Context(), 1, h, nil, store.MinState{Community: 1, Channel: 100})
 		require.NoError(t, err)
 		require.Equal(t, []string{""}, r.channels, "an invalid channel ID must not reach the store")
 	}
@@ -142,7 +143,7 @@ func TestAccess_InvalidChannelID(t *testing.T) {
 func TestDirectory_PropagatesStoreErrors(t *testing.T) {
 	errStore := errors.New("broken")
 	d := New(&fakeReplica{err: errStore}, time.Second)
-	_, err := d.Access(t.Context(), 1, "", nil, access.MinState{})
+	_, err := d.Access(t.Context(), 1, "", nil, store.MinState{})
 	require.ErrorIs(t, err, errStore)
 	_, err = d.Resolve(t.Context(), "relay.example", MinVersion{})
 	require.ErrorIs(t, err, errStore)

@@ -6,10 +6,10 @@ import (
 	"math"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
 // Plan is a SQL statement with its arguments.
@@ -312,7 +312,7 @@ func channelsOf(f *nostr.Filter) ([]string, bool) {
 	}
 	channels := make([]string, 0, len(values))
 	for _, v := range values {
-		if access.IsChannel(v) {
+		if nostr.ValidChannelID(v) {
 			channels = append(channels, v)
 		}
 	}

@@ -4,15 +4,15 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
 // SQL fragments. The alias k is a candidate's key (created_at, id), e is its event, and d is one of
 // the driver's values.
-const (
+var (
 	// Conditions on event columns. A NULL list means no restriction.
-	unexpired     = `(e.expires_at IS NULL OR e.expires_at > @now)`
+	unexpired     = access.Unexpired("e", "@now")
 	kindMatches   = `(@kinds::int[] IS NULL OR e.kind = ANY (@kinds::int[]))`
 	authorMatches = `(@authors::bytea[] IS NULL OR e.pubkey = ANY (@authors::bytea[]))`
 
@@ -267,7 +267,7 @@ func stepped(rows, candidates string) string {
 func candidates(s Shape, src source, columns, newest string) string {
 	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan +
 		checks(s) +
-		"\n        WHERE " + access.Admitted + src.conditions + topLevelCondition(s) + cursorCondition(s, src) + newest
+		"\n        WHERE " + access.ReaderAdmitted + src.conditions + topLevelCondition(s) + cursorCondition(s, src) + newest
 	if src.outer == "" {
 		return scan
 	}
@@ -315,6 +315,9 @@ func checks(s Shape) string {
 		c = append(c, oneTag)
 	case ManyTags:
 		c = append(c, manyTags)
+	}
+	if !s.Channel {
+		c = append(c, access.InGuestScope)
 	}
 	if s.TopLevel {
 		c = append(c, topLevel)

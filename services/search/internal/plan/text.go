@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 )
 
@@ -94,7 +94,7 @@ func patterns(phrases []fulltext.Phrase) string {
 // The + 0 stops the planner from using the B-tree index instead of the GIN index.
 //
 // Index: documents_time, documents_words, events_time.
-const textMatches = `,
+var textMatches = `,
 alternatives AS MATERIALIZED (
     SELECT string_to_array(required, '|') AS required, string_to_array(excluded, '|') AS excluded
     FROM unnest(@required::text[], @excluded::text[]) AS a (required, excluded)
@@ -124,7 +124,7 @@ alternatives AS MATERIALIZED (
         ) AS e
         WHERE ` + access.ReadableEvent + ` OFFSET 0
     ) AS k` + lookupByAuthor + `{checks}
-    WHERE ` + access.Admitted + ` LIMIT @limit
+    WHERE ` + access.ReaderAdmitted + ` LIMIT @limit
 )`
 
 // documentMatches is true if document d matches the filter. Authors are compared only by prefix.

@@ -73,7 +73,7 @@ func (s *Store) Communities(ctx context.Context, after tenant.ID, limit int) (li
 type Member struct {
 	// PubKey is the member's public key.
 	PubKey nostr.PubKey
-	// Role is owner, admin or member.
+	// Role is owner, admin, member or guest.
 	Role string
 	// Added is when the member was added.
 	Added time.Time

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -63,11 +64,7 @@ ORDER BY decided_at DESC, network LIMIT $2`,
 // isModerator checks that $2 is an owner or admin of active community $1 and is not banned.
 //
 // Index: community_members_pkey, banned_pubkeys_pkey, agents_pkey, communities_pkey.
-const isModerator = `
-SELECT EXISTS (SELECT FROM ingest.community_members
-    WHERE community_id = $1 AND pubkey = $2 AND role IN ('owner', 'admin'))
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = $1 AND pubkey = $2)
-    AND EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND archived_at IS NULL)`
+var isModerator = `SELECT ` + access.Moderator("$1", "$2")
 
 // decidedTargets selects the events in $2 that are banned or were reviewed since their latest
 // report, whose time is in $3. A report made after a review reopens it, because the event may have

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -25,7 +26,7 @@ WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 //
 // Index: documents_words, events_time, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
-const profilesByText = `
+var profilesByText = `
 SELECT e.raw, e.added_at IS NOT NULL FROM (
     SELECT e.*, m.added_at FROM search.documents d
     CROSS JOIN LATERAL (
@@ -43,9 +44,8 @@ SELECT e.raw, e.added_at IS NOT NULL FROM (
 WHERE octet_length(e.raw) <= $5
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL
         AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = e.pubkey OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = $1 AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
+    AND NOT ` + access.Banned("$1", "e.pubkey") + `
+    AND NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `
 ORDER BY e.added_at, e.pubkey LIMIT $4`
 
 // Profile is a kind 0 event.

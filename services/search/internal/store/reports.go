@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -45,7 +46,7 @@ type Restriction struct {
 	ExpiresAt *time.Time
 }
 
-const (
+var (
 	// decisions selects the outcome of reports $2, given their first targets $3 and creation times $4.
 	// A NIP-86 decision on a target resolves all reports about it up to that time. It also selects
 	// each target's channel if user $5 can read it.
@@ -65,8 +66,7 @@ SELECT coalesce(r.status, CASE
             WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = i.id OFFSET 0) AS e
         JOIN ingest.channels c ON c.community_id = $1 AND c.id = e.channel_id
         WHERE i.community_id = $1 AND i.id = q.target
-            AND (c.visibility = 'open' OR EXISTS (SELECT FROM ingest.channel_members m
-                WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $5 OFFSET 0))), '')
+            AND ` + access.SeesChannel("$1", "c", "$5") + `), '')
 FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
@@ -88,8 +88,7 @@ WITH newest AS MATERIALIZED (
     SELECT k.pubkey,
         coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey),
             k.pubkey) AS member,
-        EXISTS (SELECT FROM ingest.effective_bans b
-            WHERE b.community_id = $1 AND b.pubkey = k.pubkey OFFSET 0) AS banned
+        ` + access.Banned("$1", "k.pubkey") + ` AS banned
     FROM (SELECT DISTINCT pubkey FROM newest) AS k
 ), shared AS (
     SELECT n.created_at, n.id, n.size, row_number() OVER own AS nth, sum(n.size) OVER own AS bytes

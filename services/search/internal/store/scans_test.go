@@ -24,6 +24,7 @@ import (
 var staticStatements = map[string]string{
 	"communityByHost": communityByHost,
 	"topicAccess":     topicAccess,
+	"sharedChannels":  sharedChannels,
 	"lockIndex":       lockIndex,
 	"upsertDocuments": upsertDocuments,
 	"currentVersions": currentVersions,

@@ -5,12 +5,11 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/search/internal/access"
 )
 
 // maxParticipants matches the limit in the thread summaries that ingest publishes.
@@ -33,7 +32,7 @@ type Thread struct {
 // first, because most messages have no replies.
 //
 // Index: reply_counts_pkey, event_ids_pkey, events_time, replies_expiring, replies_root.
-var threads = strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
+var threads = access.Bind(access.ReaderCTE+`
 SELECT e.id, c.replies - x.replies, c.descendants - x.descendants, c.summary_at, r.created_at, r.pubkey
 FROM unnest($3::bytea[]) AS q (id)
 CROSS JOIN LATERAL (
@@ -57,9 +56,8 @@ CROSS JOIN LATERAL (
     WHERE r.community_id = @community AND r.root_id = e.id AND (r.expires_at IS NULL OR r.expires_at > $4)
     ORDER BY r.created_at DESC, r.id DESC LIMIT 32
 ) AS r
-WHERE ` + access.Admitted + ` AND ` + access.ReadableEvent + ` AND ` + access.NotVanished + `
-    AND ` + access.InAudience + `
-ORDER BY e.id, r.created_at DESC`)
+WHERE `+access.VisibleEvent+`
+ORDER BY e.id, r.created_at DESC`, "$1", "$2")
 
 // Threads returns summaries for the roots that r can read and that have replies.
 func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) (list []Thread, err error) {
@@ -161,7 +159,7 @@ const (
 func scanAllDepths(afterCursor, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
-        WHERE ` + access.Admitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3
+        WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3
             AND k.depth <= $6
             AND ` + afterCursor + `
         ORDER BY ` + order + ` LIMIT $10`
@@ -178,20 +176,20 @@ func scanByDepth(afterCursor, indexOrder, order string) string {
             WHERE k.community_id = @community AND k.root_id = $3 AND ` + afterCursor + `
             ORDER BY ` + indexOrder + ` FETCH FIRST ($10) ROWS WITH TIES
         ) AS k
-        WHERE ` + access.Admitted + ` AND ` + readableThread + `
+        WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + `
         ORDER BY ` + order + ` LIMIT $10`
 }
 
 // repliesOf wraps a key scan in a full statement. For each key, it returns whether the reply is
 // readable and matches, and the JSON if it starts within the first $11 bytes.
 func repliesOf(scan, order string) string {
-	return strings.NewReplacer("@community", "$1", "@keys", "$2").Replace(access.ReaderCTE + `
+	return access.Bind(access.ReaderCTE+`
 SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
 FROM (
     SELECT k.created_at, k.id, e.raw,
-        coalesce(sum(octet_length(e.raw)) OVER (ORDER BY ` + order + ` ROWS UNBOUNDED PRECEDING)
+        coalesce(sum(octet_length(e.raw)) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING)
             - octet_length(e.raw), 0) AS before
-    FROM (` + scan + `
+    FROM (`+scan+`
     ) AS k
     LEFT JOIN LATERAL (
         SELECT e.raw FROM (
@@ -200,10 +198,10 @@ FROM (
                 AND (e.expires_at IS NULL OR e.expires_at > $4)
                 AND ($5::int[] IS NULL OR e.kind = ANY ($5::int[])) OFFSET 0
         ) AS e
-        WHERE ` + access.ReadableEvent + ` AND ` + access.NotVanished + ` AND ` + access.InAudience + ` OFFSET 0
+        WHERE `+access.ReadableEvent+` AND `+access.NotVanished+` AND `+access.InAudience+` OFFSET 0
     ) AS e ON true
 ) AS k
-ORDER BY ` + order)
+ORDER BY `+order, "$1", "$2")
 }
 
 // readableThread is true if thread $3 is in a readable channel, which must be $9 if that is set.
@@ -211,7 +209,7 @@ ORDER BY ` + order)
 // hidden thread therefore does not reveal its length.
 //
 // Index: replies_root, events_time, channels_pkey.
-const readableThread = `EXISTS (
+var readableThread = `EXISTS (
             SELECT FROM (
                 SELECT k.created_at, k.id FROM ingest.replies k
                 WHERE k.community_id = @community AND k.root_id = $3 ORDER BY k.created_at, k.id LIMIT 1

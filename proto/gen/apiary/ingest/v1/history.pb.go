@@ -316,7 +316,9 @@ type ImportMembersRequest struct {
 	// admins are added with the admin role.
 	Admins [][]byte `protobuf:"bytes,2,rep,name=admins,proto3" json:"admins,omitempty"`
 	// members are added with the member role.
-	Members       [][]byte `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
+	Members [][]byte `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
+	// guests are added with the guest role.
+	Guests        [][]byte `protobuf:"bytes,4,rep,name=guests,proto3" json:"guests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -368,6 +370,13 @@ func (x *ImportMembersRequest) GetAdmins() [][]byte {
 func (x *ImportMembersRequest) GetMembers() [][]byte {
 	if x != nil {
 		return x.Members
+	}
+	return nil
+}
+
+func (x *ImportMembersRequest) GetGuests() [][]byte {
+	if x != nil {
+		return x.Guests
 	}
 	return nil
 }
@@ -928,11 +937,12 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\x15ImportChannelResponse\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\x03R\achannel\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\bR\acreated\x12\x1c\n" +
-	"\trejection\x18\x03 \x01(\tR\trejection\"f\n" +
+	"\trejection\x18\x03 \x01(\tR\trejection\"~\n" +
 	"\x14ImportMembersRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06admins\x18\x02 \x03(\fR\x06admins\x12\x18\n" +
-	"\amembers\x18\x03 \x03(\fR\amembers\"-\n" +
+	"\amembers\x18\x03 \x03(\fR\amembers\x12\x16\n" +
+	"\x06guests\x18\x04 \x03(\fR\x06guests\"-\n" +
 	"\x15ImportMembersResponse\x12\x14\n" +
 	"\x05added\x18\x01 \x01(\x03R\x05added\"\xe4\x01\n" +
 	"\x13ImportEventsRequest\x12\x1c\n" +

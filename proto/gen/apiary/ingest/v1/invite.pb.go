@@ -102,7 +102,9 @@ type MintInviteRequest struct {
 	// ttl is the code's lifetime, from one second to 30 days. The default is 72 hours.
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	// max_uses limits the number of claims, up to 10,000. 0 means unlimited.
-	MaxUses       uint32 `protobuf:"varint,4,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
+	MaxUses uint32 `protobuf:"varint,4,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
+	// role is the role that the code grants: member or guest. The default is member.
+	Role          string `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -163,6 +165,13 @@ func (x *MintInviteRequest) GetMaxUses() uint32 {
 		return x.MaxUses
 	}
 	return 0
+}
+
+func (x *MintInviteRequest) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
 }
 
 // MintInviteResponse is the response for MintInvite.
@@ -637,12 +646,13 @@ var File_apiary_ingest_v1_invite_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_invite_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/ingest/v1/invite.proto\x12\x10apiary.ingest.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8f\x01\n" +
+	"\x1dapiary/ingest/v1/invite.proto\x12\x10apiary.ingest.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa3\x01\n" +
 	"\x11MintInviteRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\fR\x05actor\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x19\n" +
-	"\bmax_uses\x18\x04 \x01(\rR\amaxUses\"y\n" +
+	"\bmax_uses\x18\x04 \x01(\rR\amaxUses\x12\x12\n" +
+	"\x04role\x18\x05 \x01(\tR\x04role\"y\n" +
 	"\x12MintInviteResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x129\n" +
 	"\n" +

@@ -374,7 +374,7 @@ type MemberEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the member's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
-	// role is owner, admin or member.
+	// role is owner, admin, member or guest.
 	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
 	// add_time is when the member was added.
 	AddTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=add_time,json=addTime,proto3" json:"add_time,omitempty"`

@@ -1284,7 +1284,10 @@ type CheckAccessRequest struct {
 	MinChannelAclVersion uint64 `protobuf:"varint,5,opt,name=min_channel_acl_version,json=minChannelAclVersion,proto3" json:"min_channel_acl_version,omitempty"`
 	// min_time is the earliest time at which to evaluate expirations, in Unix microseconds on the
 	// database clock (see Header.authorized_at); 0 for no minimum.
-	MinTime       int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	MinTime int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	// peers are the keys whose profiles the caller wants to show, 32 bytes each. See Guest. Their number
+	// times the number of pubkeys must be at most 8,192.
+	Peers         [][]byte `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1361,6 +1364,13 @@ func (x *CheckAccessRequest) GetMinTime() int64 {
 	return 0
 }
 
+func (x *CheckAccessRequest) GetPeers() [][]byte {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 // CheckAccessResponse is the result of CheckAccess. The allowed, moderator and valid_until lists
 // have one entry per requested key, in request order.
 type CheckAccessResponse struct {
@@ -1386,7 +1396,10 @@ type CheckAccessResponse struct {
 	// clock; 0 means no expiry.
 	ValidUntil []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
 	// The database history that the ACL versions belong to. See Header.history_id.
-	HistoryId     int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	HistoryId int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// guests lists the requested keys that are guests. On the global topic, an allowed guest can read
+	// only some events. See package access.
+	Guests        []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1484,6 +1497,69 @@ func (x *CheckAccessResponse) GetHistoryId() int64 {
 	return 0
 }
 
+func (x *CheckAccessResponse) GetGuests() []*Guest {
+	if x != nil {
+		return x.Guests
+	}
+	return nil
+}
+
+// Guest is a key with the community role guest.
+type Guest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// pubkey is the guest's key, 32 bytes.
+	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// peers lists the requested peers that share a channel with the guest. The ACL versions do not
+	// cover it, so it must not be cached.
+	Peers         [][]byte `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Guest) Reset() {
+	*x = Guest{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Guest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Guest) ProtoMessage() {}
+
+func (x *Guest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Guest.ProtoReflect.Descriptor instead.
+func (*Guest) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Guest) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *Guest) GetPeers() [][]byte {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 // Agent links an agent to its owner.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1497,7 +1573,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1585,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1598,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1554,7 +1630,7 @@ type ListModerationRequest struct {
 
 func (x *ListModerationRequest) Reset() {
 	*x = ListModerationRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1642,7 @@ func (x *ListModerationRequest) String() string {
 func (*ListModerationRequest) ProtoMessage() {}
 
 func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1655,7 @@ func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationRequest.ProtoReflect.Descriptor instead.
 func (*ListModerationRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListModerationRequest) GetCommunity() int64 {
@@ -1614,7 +1690,7 @@ type ListModerationResponse struct {
 
 func (x *ListModerationResponse) Reset() {
 	*x = ListModerationResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1702,7 @@ func (x *ListModerationResponse) String() string {
 func (*ListModerationResponse) ProtoMessage() {}
 
 func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1715,7 @@ func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationResponse.ProtoReflect.Descriptor instead.
 func (*ListModerationResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
@@ -1662,7 +1738,7 @@ type ModerationEntry struct {
 
 func (x *ModerationEntry) Reset() {
 	*x = ModerationEntry{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1750,7 @@ func (x *ModerationEntry) String() string {
 func (*ModerationEntry) ProtoMessage() {}
 
 func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1763,7 @@ func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationEntry.ProtoReflect.Descriptor instead.
 func (*ModerationEntry) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ModerationEntry) GetValue() string {
@@ -1796,14 +1872,15 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\"-\n" +
 	"\x13ResolveNameResponse\x12\x16\n" +
-	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\xf3\x01\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\x89\x02\n" +
 	"\x12CheckAccessRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
 	"\apubkeys\x18\x03 \x03(\fR\apubkeys\x129\n" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
-	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xea\x02\n" +
+	"\bmin_time\x18\x06 \x01(\x03R\aminTime\x12\x14\n" +
+	"\x05peers\x18\a \x03(\fR\x05peers\"\x9b\x03\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -1815,7 +1892,12 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\vvalid_until\x18\b \x03(\x03R\n" +
 	"validUntil\x12\x1d\n" +
 	"\n" +
-	"history_id\x18\t \x01(\x10R\thistoryId\"5\n" +
+	"history_id\x18\t \x01(\x10R\thistoryId\x12/\n" +
+	"\x06guests\x18\n" +
+	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\"5\n" +
+	"\x05Guest\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
+	"\x05peers\x18\x02 \x03(\fR\x05peers\"5\n" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\fR\x05owner\"\x81\x01\n" +
@@ -1864,7 +1946,7 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
 	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
@@ -1885,62 +1967,64 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	(*ResolveNameResponse)(nil),      // 16: apiary.search.v1.ResolveNameResponse
 	(*CheckAccessRequest)(nil),       // 17: apiary.search.v1.CheckAccessRequest
 	(*CheckAccessResponse)(nil),      // 18: apiary.search.v1.CheckAccessResponse
-	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 20: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 21: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 22: apiary.search.v1.ModerationEntry
-	nil,                              // 23: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
-	(*v1.Snapshot)(nil),              // 26: apiary.common.v1.Snapshot
-	(*SearchTextRequest)(nil),        // 27: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 28: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 29: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 30: apiary.search.v1.QueryGraphResponse
+	(*Guest)(nil),                    // 19: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 20: apiary.search.v1.Agent
+	(*ListModerationRequest)(nil),    // 21: apiary.search.v1.ListModerationRequest
+	(*ListModerationResponse)(nil),   // 22: apiary.search.v1.ListModerationResponse
+	(*ModerationEntry)(nil),          // 23: apiary.search.v1.ModerationEntry
+	nil,                              // 24: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 25: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 26: apiary.common.v1.Filter
+	(*v1.Snapshot)(nil),              // 27: apiary.common.v1.Snapshot
+	(*SearchTextRequest)(nil),        // 28: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 29: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 30: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 31: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	24, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	25, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	26, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	26, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
-	24, // 4: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 5: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	24, // 6: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	27, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
+	25, // 4: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	26, // 5: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	25, // 6: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
 	8,  // 7: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	24, // 8: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	24, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	23, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	19, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	0,  // 13: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	22, // 14: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	27, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	28, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	6,  // 18: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	9,  // 19: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	11, // 20: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 21: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	13, // 22: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	15, // 23: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	17, // 24: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	20, // 25: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 26: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	29, // 27: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	30, // 28: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	7,  // 29: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	10, // 30: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	12, // 31: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 32: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	14, // 33: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	16, // 34: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	18, // 35: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	21, // 36: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	26, // [26:37] is the sub-list for method output_type
-	15, // [15:26] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	25, // 8: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	26, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	24, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	20, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	19, // 13: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	0,  // 14: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	23, // 15: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 16: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	28, // 17: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	29, // 18: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	6,  // 19: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	9,  // 20: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	11, // 21: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 22: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	13, // 23: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	15, // 24: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	17, // 25: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	21, // 26: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 27: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	30, // 28: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	31, // 29: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	7,  // 30: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	10, // 31: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	12, // 32: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 33: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	14, // 34: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	16, // 35: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	18, // 36: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	22, // 37: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	27, // [27:38] is the sub-list for method output_type
+	16, // [16:27] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1956,7 +2040,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

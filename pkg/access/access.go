@@ -1,0 +1,107 @@
+package access
+
+import (
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+)
+
+// Role is a key's own role in a community. Non-members have the empty role.
+type Role string
+
+// Community roles.
+const (
+	RoleOwner  Role = "owner"
+	RoleAdmin  Role = "admin"
+	RoleMember Role = "member"
+	RoleGuest  Role = "guest"
+)
+
+// Moderates reports whether the role may manage members and moderate the community.
+func (r Role) Moderates() bool { return r == RoleOwner || r == RoleAdmin }
+
+// Community holds the settings of a community that affect access.
+type Community struct {
+	// Active is false if the community is missing or archived.
+	Active bool
+	// Closed admits only members.
+	Closed bool
+	// Public also admits anonymous readers.
+	Public bool
+}
+
+// Channel is a channel as it relates to one user.
+type Channel struct {
+	// Private hides the channel from non-members.
+	Private bool
+	// Member is true if the user is a member of the channel.
+	Member bool
+}
+
+// User holds the facts about one key in one community.
+type User struct {
+	// Anonymous is true for a reader without a key. The other fields are then zero.
+	Anonymous bool
+	// Role is the value of [RoleOf].
+	Role Role
+	// Member is the value of [Member]. It matters only in a closed community.
+	Member bool
+	// Banned is the value of [Banned].
+	Banned bool
+}
+
+// Admitted reports whether u has access to c. Its SQL form is [Admitted].
+func (u User) Admitted(c Community) bool {
+	switch {
+	case !c.Active:
+		return false
+	case u.Banned:
+		return false
+	case u.Anonymous:
+		return c.Public
+	}
+	return !c.Closed || u.Member
+}
+
+// Moderates reports whether u is a moderator of c. Its SQL form is [Moderator].
+func (u User) Moderates(c Community) bool { return u.Role.Moderates() && u.Admitted(c) }
+
+// Sees reports whether ch is visible to u, provided that u is admitted. Its SQL form is
+// [SeesChannel].
+func (u User) Sees(ch Channel) bool { return ch.Member || !ch.Private && u.Role != RoleGuest }
+
+// Reads reports whether u can read ch, a channel of c.
+func (u User) Reads(c Community, ch Channel) bool { return u.Admitted(c) && u.Sees(ch) }
+
+// profileKinds describe their author.
+var profileKinds = []nostr.Kind{
+	nostr.KindMetadata, nostr.KindRelayList, nostr.KindAgentProfile, nostr.KindPresence, nostr.KindEmojiSet,
+	nostr.KindUserStatus,
+}
+
+// IsProfile reports whether events of kind k describe their author, as a name or presence does.
+func IsProfile(k nostr.Kind) bool { return slices.Contains(profileKinds, k) }
+
+// privateReaders are the audiences that are never public.
+var privateReaders = []kind.Readers{kind.Parties, kind.Author, kind.Owner, kind.Moderators}
+
+func isPrivate(k nostr.Kind) bool { return slices.Contains(privateReaders, kind.Of(k).Readers) }
+
+// GuestReads reports whether a guest can read an event of kind k that is outside any channel,
+// provided that the guest is in the event's audience. own is true if the guest wrote the event, and
+// peer if its author shares a channel with the guest. The SQL form is [InGuestScope].
+func GuestReads(k nostr.Kind, own, peer bool) bool {
+	return own || isPrivate(k) || IsProfile(k) && peer
+}
+
+// personalKinds affect only their author's own data. Replaceable kinds do too.
+var personalKinds = []nostr.Kind{
+	nostr.KindDeletion, nostr.KindFollowSet, nostr.KindBookmarkSet, nostr.KindReadState, nostr.KindPairing,
+}
+
+// GuestWrites reports whether a guest can publish an event of kind k outside any channel. Guests
+// keep their own profiles and lists, but do not address the whole community.
+func GuestWrites(k nostr.Kind) bool {
+	return isPrivate(k) || IsProfile(k) || k.IsReplaceable() || slices.Contains(personalKinds, k)
+}

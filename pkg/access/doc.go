@@ -1,0 +1,33 @@
+// Package access defines who can read what. Every service takes its rules from here.
+//
+// The rules are:
+//
+//   - An open community admits every key. A closed one admits its members and, if it allows agents,
+//     the agents of members who are not guests. An archived one admits nobody.
+//   - An anonymous reader is admitted only to a public community, and is never a member or a
+//     recipient.
+//   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
+//     timeout.
+//   - An admitted owner or admin of a community moderates it.
+//   - An admitted key reads the channels that it is a member of. Unless it is a guest, it also
+//     reads every open channel.
+//   - Outside channels, a guest reads only its own events, private events that are meant for it,
+//     and the profiles of keys that share a channel with it.
+//   - Restricted kinds are readable only by their audience (see pkg/nostr/kind).
+//   - A NIP-62 vanish request hides the key's earlier events and the gift wraps sent to it.
+//   - Hidden data is indistinguishable from nonexistent data.
+//
+// The rules have three forms, which the tests run against the same scenarios:
+//
+//   - Go, for callers that have already loaded the facts: the methods of [User], and [GuestReads].
+//   - SQL about one key: functions such as [Admitted] and [SeesChannel].
+//   - SQL about the keys of a connection: [ReaderCTE] and the fragments that use it, such as
+//     [VisibleEvent].
+//
+// The SQL forms are embedded in the caller's statement, so that permissions and data come from one
+// snapshot. They depend on the views ingest.effective_members, ingest.effective_bans and
+// ingest.effective_timeouts. The function workflow.channel_role repeats them for use in views.
+//
+// Subqueries end in OFFSET 0 so that each one remains an index lookup. Statistics lag behind recent
+// writes, and the planner would otherwise turn some into joins that scan a whole community.
+package access

@@ -1,0 +1,138 @@
+package access
+
+// The functions in this file return SQL expressions about one authenticated key. Their arguments
+// are SQL expressions too, such as "$1" or "e.pubkey", and must never contain client input. Qualify
+// every column, because an unqualified one would resolve inside the subquery. The subqueries use
+// aliases that start with "acl_".
+
+// keyIn returns the FROM and WHERE clauses that look up a key in a relation of the ingest schema.
+func keyIn(relation, community, key string) string {
+	alias := "acl_" + relation
+	return `FROM ingest.` + relation + ` ` + alias +
+		` WHERE ` + alias + `.community_id = ` + community + ` AND ` + alias + `.pubkey = ` + key
+}
+
+// RoleOf returns the key's own [Role], which is empty for a non-member.
+//
+// Index: community_members_pkey.
+func RoleOf(community, key string) string {
+	return `coalesce((SELECT acl_community_members.role ` + keyIn("community_members", community, key) + `), '')`
+}
+
+// Guest is true if the key has [RoleGuest].
+func Guest(community, key string) string {
+	return `(` + RoleOf(community, key) + ` = 'guest')`
+}
+
+// Member is true if the key is a member, or is an agent that is admitted through its owner. It
+// ignores bans.
+//
+// Index: community_members_pkey, agents_pkey, communities_pkey.
+func Member(community, key string) string {
+	return `EXISTS (SELECT ` + keyIn("effective_members", community, key) + ` OFFSET 0)`
+}
+
+// Banned is true if the key or its owner is banned.
+//
+// Index: banned_pubkeys_pkey, agents_pkey.
+func Banned(community, key string) string {
+	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` OFFSET 0)`
+}
+
+// TimedOutUntil returns when the timeouts of the key and its owner end, as a timestamptz. It is
+// NULL if neither is timed out.
+//
+// Index: timeouts_pkey, agents_pkey.
+func TimedOutUntil(community, key string) string {
+	return `(SELECT max(acl_effective_timeouts.expires_at) ` + keyIn("effective_timeouts", community, key) + `)`
+}
+
+// Admits is like [Admitted] for a caller that has joined ingest.communities with the alias c. It
+// does not check whether the community is archived.
+func Admits(c, key string) string {
+	return `(NOT ` + Banned(c+".id", key) + ` AND (` + c + `.access <> 'closed' OR ` + Member(c+".id", key) + `))`
+}
+
+// Admitted is true if the key has access to the community. Its Go form is [User.Admitted].
+//
+// Index: communities_pkey, and those of [Banned] and [Member].
+func Admitted(community, key string) string {
+	return `EXISTS (SELECT FROM ingest.communities acl_community WHERE acl_community.id = ` + community +
+		` AND acl_community.archived_at IS NULL AND ` + Admits("acl_community", key) + ` OFFSET 0)`
+}
+
+// ModeratorRole is true if role is a [Role] that moderates. Its Go form is [Role.Moderates].
+func ModeratorRole(role string) string { return role + ` IN ('owner', 'admin')` }
+
+// Moderator is true if the key moderates the community. Its Go form is [User.Moderates].
+func Moderator(community, key string) string {
+	return `(` + ModeratorRole(RoleOf(community, key)) + ` AND ` + Admitted(community, key) + `)`
+}
+
+// inChannel returns the FROM and WHERE clauses that look up a member of a channel.
+func inChannel(community, channel, key string) string {
+	return keyIn("channel_members", community, key) + ` AND acl_channel_members.channel_id = ` + channel
+}
+
+// InChannel is true if the key is a member of the channel with the given surrogate key.
+//
+// Index: channel_members_pkey.
+func InChannel(community, channel, key string) string {
+	return `EXISTS (SELECT ` + inChannel(community, channel, key) + ` OFFSET 0)`
+}
+
+// ChannelRole returns the key's role in the channel with the given surrogate key, or an empty
+// string for a non-member. It does not check that the key is [Admitted].
+//
+// Index: channel_members_pkey.
+func ChannelRole(community, channel, key string) string {
+	return `coalesce((SELECT acl_channel_members.role ` + inChannel(community, channel, key) + `), '')`
+}
+
+// SeesChannel is true if ch, the alias of a row of ingest.channels, is visible to the key. Reading
+// it also requires [Admitted]. Its Go form is [User.Sees].
+func SeesChannel(community, ch, key string) string {
+	return `(` + ch + `.visibility = 'open' AND NOT ` + Guest(community, key) +
+		` OR ` + InChannel(community, ch+".id", key) + `)`
+}
+
+// SharesChannel is true if both keys are members of one channel. It reads all memberships of both.
+// Probing for the second key in each channel of the first would be cheaper, but the planner chooses
+// the wrong index for that while the table is small.
+//
+// Index: channel_members_pubkey.
+func SharesChannel(community, key, other string) string {
+	channelsOf := func(key string) string {
+		return `ARRAY(SELECT acl_channel_members.channel_id ` + keyIn("channel_members", community, key) + `)`
+	}
+	return `(` + channelsOf(key) + ` && ` + channelsOf(other) + `)`
+}
+
+// VanishedUntil returns the time of the key's latest NIP-62 vanish request in Unix seconds, or NULL.
+//
+// Index: vanished_pkey.
+func VanishedUntil(community, key string) string {
+	return `(SELECT acl_vanished.until ` + keyIn("vanished", community, key) + `)`
+}
+
+// Vanished is true if a NIP-62 vanish request of the key covers createdAt, in Unix seconds.
+//
+// Index: vanished_pkey.
+func Vanished(community, key, createdAt string) string {
+	return `EXISTS (SELECT ` + keyIn("vanished", community, key) + ` AND acl_vanished.until >= ` + createdAt + ` OFFSET 0)`
+}
+
+// Unexpired is true if e, the alias of a row of ingest.events, has not expired (NIP-40) by now, in
+// Unix seconds.
+func Unexpired(e, now string) string {
+	return `(` + e + `.expires_at IS NULL OR ` + e + `.expires_at > ` + now + `)`
+}
+
+// DatabaseTime is the start of the transaction in Unix seconds.
+const DatabaseTime = `extract(epoch FROM now())`
+
+// Live is true if e, the alias of a row of ingest.events, has neither expired by now nor vanished.
+// Such rows remain in the table until a background job deletes them.
+func Live(community, e, now string) string {
+	return `(` + Unexpired(e, now) + ` AND NOT ` + Vanished(community, e+".pubkey", e+".created_at") + `)`
+}

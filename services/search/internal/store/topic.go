@@ -1,0 +1,235 @@
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+)
+
+// Topic is a snapshot of one topic's access state. It covers only the keys being checked.
+type Topic struct {
+	// Community holds the community's settings.
+	Community access.Community
+	// CommunityVersion is the community's ACL version.
+	CommunityVersion uint64
+	// History is the postgres.HistoryID under which the versions were read.
+	History int64
+	// Users holds the facts about each key.
+	Users map[nostr.PubKey]access.User
+	// Agents lists the keys that are agents. It is set only for the global topic.
+	Agents []Agent
+	// Channel is nil if the topic is global or the channel does not exist.
+	Channel *TopicChannel
+	// Standby is true if the snapshot came from a Postgres standby, which may lag.
+	Standby bool
+	// Time is when expirations were evaluated, in Unix microseconds on the database clock.
+	Time int64
+	// Expiries lists the keys that have a ban or attestation expiring after Time.
+	Expiries []Expiry
+}
+
+// Expiry is the next time a key's access may change, in Unix microseconds.
+type Expiry struct {
+	Key nostr.PubKey
+	At  int64
+}
+
+// Agent is a NIP-OA agent key and its owner.
+type Agent struct{ Key, Owner nostr.PubKey }
+
+// TopicChannel is the access state of one channel.
+type TopicChannel struct {
+	// Private is true if the channel requires membership.
+	Private bool
+	// Version is the channel's ACL version.
+	Version uint64
+	// Members holds the keys that are members.
+	Members map[nostr.PubKey]bool
+}
+
+// Allowed reports whether each key can read channel h, or the global topic if h is empty.
+func (t *Topic) Allowed(h string, keys []nostr.PubKey) []bool {
+	allowed := make([]bool, len(keys))
+	for i, k := range keys {
+		switch {
+		case h == "":
+			allowed[i] = t.Users[k].Admitted(t.Community)
+		case t.Channel != nil:
+			allowed[i] = t.Users[k].Reads(t.Community, access.Channel{Private: t.Channel.Private, Member: t.Channel.Members[k]})
+		}
+	}
+	return allowed
+}
+
+// CanModerate reports whether each key is a moderator.
+func (t *Topic) CanModerate(keys []nostr.PubKey) []bool {
+	result := make([]bool, len(keys))
+	for i, k := range keys {
+		result[i] = t.Users[k].Moderates(t.Community)
+	}
+	return result
+}
+
+// ValidUntil returns, for each key, when the results of Allowed and CanModerate expire, or 0 if
+// they last until the next ACL change.
+func (t *Topic) ValidUntil(keys []nostr.PubKey) []int64 {
+	expiries := make(map[nostr.PubKey]int64, len(t.Expiries))
+	for _, e := range t.Expiries {
+		expiries[e.Key] = e.At
+	}
+	until := make([]int64, len(keys))
+	for i, k := range keys {
+		until[i] = expiries[k]
+	}
+	return until
+}
+
+// MinState is the oldest state that is acceptable for an access check.
+type MinState struct {
+	// Community and Channel are ACL versions.
+	Community, Channel uint64
+	// Time is in Unix microseconds on the database clock.
+	Time int64
+}
+
+// Behind reports whether t is older than want, in which case the caller should wait and retry.
+//
+// Versions are compared only on a standby. A primary has every committed version, so a lower one
+// there means that the channel was deleted. Time is always compared, because the clock of a standby
+// or a newly promoted primary may be behind.
+func (t *Topic) Behind(want MinState) bool {
+	if t.Time < want.Time {
+		return true
+	}
+	if !t.Standby {
+		return false
+	}
+	have := uint64(0)
+	if t.Channel != nil {
+		have = t.Channel.Version
+	}
+	return t.CommunityVersion < want.Community || have < want.Channel
+}
+
+// topicAccess reads the access state of community $1 and channel $2 for keys $3. It is one
+// statement so that it sees one snapshot. It reports now(), which the views also use for
+// expiration, and each key's earliest future expiry.
+//
+// Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
+// banned_pubkeys_pkey, agents_pkey.
+var topicAccess = `
+SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
+    c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'closed', false),
+    coalesce(c.access = 'public', false), coalesce(c.acl_version, 0),
+    ARRAY(SELECT ` + access.RoleOf("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS roles,
+    ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
+        FROM unnest($3::bytea[]) AS q (key)) AS members,
+    ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
+    ARRAY(SELECT a.pubkey || a.owner FROM ingest.agents a
+        WHERE $2 = '' AND a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])) AS agents,
+    ch.id IS NOT NULL, coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
+    ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
+        FROM unnest($3::bytea[]) AS q (key)) AS channel_members,
+    ARRAY(SELECT e.pubkey || int8send((extract(epoch FROM min(e.at)) * 1000000)::bigint)
+        FROM (
+            SELECT a.pubkey, a.until FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])
+            UNION ALL
+            SELECT b.pubkey, b.expires_at FROM ingest.banned_pubkeys b
+            WHERE b.community_id = c.id AND b.pubkey = ANY ($3::bytea[])
+            UNION ALL
+            SELECT a.pubkey, b.expires_at FROM ingest.agents a
+            CROSS JOIN LATERAL (SELECT o.expires_at FROM ingest.banned_pubkeys o
+                WHERE o.community_id = c.id AND o.pubkey = a.owner OFFSET 0) AS b
+            WHERE a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])
+        ) AS e (pubkey, at)
+        WHERE e.at > now() GROUP BY e.pubkey),
+    ` + postgres.HistoryID + `
+FROM (SELECT) AS one
+LEFT JOIN ingest.communities c ON c.id = $1
+LEFT JOIN ingest.channels ch ON ch.community_id = c.id AND ch.h = $2`
+
+// TopicAccess returns the access state of channel h for the given keys. An empty h selects the
+// global topic.
+func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, keys []nostr.PubKey) (Topic, error) {
+	var t Topic
+	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		t = Topic{Users: make(map[nostr.PubKey]access.User, len(keys))}
+		ch := TopicChannel{Members: map[nostr.PubKey]bool{}}
+		var hasChannel bool
+		var roles []string
+		var members, banned, channelMembers []bool // parallel to keys, as is roles
+		var agents, expiries [][]byte
+		err := conn.QueryRow(ctx, topicAccess, int64(community), h, keyBytes(keys)).Scan(&t.Standby, &t.Time,
+			&t.Community.Active, &t.Community.Closed, &t.Community.Public, &t.CommunityVersion, &roles, &members, &banned,
+			&agents, &hasChannel, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
+		if err != nil {
+			return fmt.Errorf("read topic access: %w", err)
+		}
+		for i, k := range keys {
+			if k.IsZero() { // rows that name the zero key grant nothing
+				t.Users[k] = access.User{Anonymous: true}
+				continue
+			}
+			t.Users[k] = access.User{Role: access.Role(roles[i]), Member: members[i], Banned: banned[i]}
+			ch.Members[k] = channelMembers[i]
+		}
+		for _, a := range agents { // 32-byte agent key, 32-byte owner key
+			t.Agents = append(t.Agents, Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:])})
+		}
+		for _, e := range expiries { // 32-byte key, 8-byte time
+			t.Expiries = append(t.Expiries, Expiry{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
+		}
+		if hasChannel {
+			t.Channel = &ch
+		}
+		return nil
+	})
+	return t, err
+}
+
+// sharedChannels selects the pairs of a guest in $2 and a key in $3 that share a channel.
+//
+// Index: channel_members_pubkey.
+var sharedChannels = `
+SELECT g.key AS guest, p.key AS peer FROM unnest($2::bytea[]) AS g (key) CROSS JOIN unnest($3::bytea[]) AS p (key)
+WHERE ` + access.SharesChannel("$1", "g.key", "p.key")
+
+// Peers returns, for each guest, the candidates that share a channel with it.
+func (s *Store) Peers(
+	ctx context.Context, community tenant.ID, guests, candidates []nostr.PubKey,
+) (peers map[nostr.PubKey][][]byte, err error) {
+	if len(guests) == 0 || len(candidates) == 0 {
+		return nil, nil
+	}
+	err = s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		peers = map[nostr.PubKey][][]byte{}
+		rows, err := conn.Query(ctx, sharedChannels, int64(community), keyBytes(guests), keyBytes(candidates))
+		if err == nil {
+			var guest, peer []byte
+			_, err = pgx.ForEachRow(rows, []any{&guest, &peer}, func() error {
+				peers[nostr.PubKey(guest)] = append(peers[nostr.PubKey(guest)], peer)
+				return nil
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("find the peers of guests: %w", err)
+		}
+		return nil
+	})
+	return peers, err
+}
+
+func keyBytes(keys []nostr.PubKey) [][]byte {
+	list := make([][]byte, len(keys))
+	for i := range keys {
+		list[i] = keys[i][:]
+	}
+	return list
+}
