@@ -169,8 +169,8 @@ func TestMedia(t *testing.T) {
 		require.Contains(t, bob.download(spam), "not found")
 
 		require.NoError(t, bob.DeleteBlob(t.Context(), bob.mustUpload("draft").SHA256))
-		awaitAudit(t, c, mediaHost, "alice", "blob.uploaded.*"+spam.SHA256.String(),
-			"blob.blocked.*"+unrelated.SHA256.String(), "blob.unblocked", "blob.deleted")
+		awaitAudit(t, c, mediaHost, "alice", "blob.uploaded.*"+spam.SHA256.AuditID(),
+			"blob.blocked.*"+unrelated.SHA256.AuditID(), "blob.unblocked", "blob.deleted")
 	})
 
 	t.Run("vanish", func(t *testing.T) {

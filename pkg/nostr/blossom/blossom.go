@@ -45,6 +45,10 @@ func ParseName(name string) (h Hash, ext string, err error) {
 // String returns h in lowercase hex.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
+// AuditID returns the name of the blob in audit logs: the SHA-256 of String, in lowercase hex. The
+// hash itself must not be logged, because it is enough to download a file that no message attaches.
+func (h Hash) AuditID() string { return Hash(sha256.Sum256([]byte(h.String()))).String() }
+
 // MarshalText implements encoding.TextMarshaler.
 func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
 

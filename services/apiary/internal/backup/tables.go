@@ -52,7 +52,7 @@ var tables = slices.Concat(
 	inSchema("ingest", "community_members", "invites", "agents", "api_tokens",
 		"channel_members", "channel_invites", "deleted_channels",
 		"event_ids", "event_tags", "addresses", "tombstones", "address_tombstones", "vanished",
-		"reactions", "replies", "reply_counts", "reminders", "commands",
+		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	inSchema("audit", "logs", "checkpoints", "entries"),

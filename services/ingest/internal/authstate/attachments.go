@@ -1,29 +1,46 @@
 package authstate
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// Both statements use primary keys only.
 const (
+	// Index: media's communities_pkey.
 	sqlAnyAttachments = `
 SELECT q.n FROM unnest($1::bigint[]) WITH ORDINALITY AS q (id, n)
 WHERE EXISTS (SELECT FROM media.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`
 
-	sqlBlobs = `
-SELECT q.n, b.type, b.ext, b.size, b.duration, b.blurhash <> ''
-FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, sha256, n),
-LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`
+	// Indexes: event_ids_pkey, events_time.
+	sqlEditedMessages = `
+SELECT q.n, e.raw FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n),
+LATERAL (SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0) i,
+LATERAL (SELECT e.raw FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0) e`
 )
+
+// reader is NULL for an anonymous reader. Index: blobs_pkey.
+var sqlBlobs = `
+SELECT q.n, b.type, b.size, b.duration, b.blurhash <> '' AS has_thumbnail,
+    ` + access.UploadedFile("q.community_id", "q.sha256", "q.reader") + ` AS uploaded,
+    q.attached AND ` + access.ReadsFile("q.community_id", "q.sha256", "q.reader") + ` AS readable
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::boolean[])
+    WITH ORDINALITY AS q (community_id, sha256, reader, attached, n),
+LATERAL (SELECT * FROM media.live_blobs b WHERE b.community_id = q.community_id AND b.sha256 = q.sha256 OFFSET 0) b`
 
 func (q *query) addAttachments(c *policy.Candidate) {
 	for _, a := range c.Attachments {
 		q.hasAttachments = true
 		for _, link := range a.Links {
-			q.blobs.add(policy.BlobKey{Community: c.Community, Hash: link.Hash})
 			for _, host := range tenant.Candidates(link.Host) {
 				q.hosts.add(host)
 			}
@@ -32,26 +49,76 @@ func (q *query) addAttachments(c *policy.Candidate) {
 }
 
 func (q *query) queueAttachments(b *pgx.Batch, st *policy.State) {
+	q.queueBlobs(b, st)
 	if !q.hasAttachments {
 		return
 	}
 	st.AnyAttachments = map[int64]bool{}
-	st.Blobs = map[policy.BlobKey]policy.Blob{}
 	b.Queue(sqlAnyAttachments, q.communities.list).
 		Query(forEachOrdinal(func(n int) { st.AnyAttachments[q.communities.list[n]] = true }))
+	q.queueEditedAttachments(b, st)
+}
 
-	communities := make([]int64, len(q.blobs.list))
-	hashes := make([][]byte, len(q.blobs.list))
-	for i, key := range q.blobs.list {
-		communities[i] = key.Community
-		hashes[i] = key.Hash[:]
+// queueBlobs loads the stored files that the candidates mention, and the authors' access to them.
+func (q *query) queueBlobs(b *pgx.Batch, st *policy.State) {
+	var keys []policy.BlobKey
+	var communities []int64
+	var hashes, readers [][]byte
+	var attached []bool
+	for _, c := range q.all {
+		for hash, mention := range c.Files {
+			var reader []byte
+			if key, ok := c.FileReader(); ok {
+				reader = key[:]
+			}
+			keys = append(keys, policy.BlobKey{Event: c.Key(), Hash: hash})
+			communities = append(communities, c.Community)
+			hashes = append(hashes, hash[:])
+			readers = append(readers, reader)
+			attached = append(attached, mention == policy.Attached)
+		}
 	}
-	b.Queue(sqlBlobs, communities, hashes).Query(func(rows pgx.Rows) error {
+	if len(keys) == 0 {
+		return
+	}
+	st.Blobs = map[policy.BlobKey]policy.Blob{}
+	genericplan.Queue(b, sqlBlobs, communities, hashes, readers, attached).Query(func(rows pgx.Rows) error {
 		var n int64
 		var blob policy.Blob
-		columns := []any{&n, &blob.Type, &blob.Ext, &blob.Size, &blob.Duration, &blob.HasThumbnail}
+		columns := []any{&n, &blob.Type, &blob.Size, &blob.Duration, &blob.HasThumbnail, &blob.Uploaded, &blob.Readable}
 		_, err := pgx.ForEachRow(rows, columns, func() error {
-			st.Blobs[q.blobs.list[n-1]] = blob
+			st.Blobs[keys[n-1]] = blob
+			return nil
+		})
+		return err
+	})
+}
+
+// queueEditedAttachments loads the imeta tags of the messages that edits with attachments refer to.
+func (q *query) queueEditedAttachments(b *pgx.Batch, st *policy.State) {
+	var edits []*policy.Candidate
+	var communities []int64
+	var ids [][]byte
+	for _, c := range q.all {
+		if c.Event.Kind == nostr.KindMessageEdit && c.Import == nil && len(c.Attachments) > 0 {
+			edits = append(edits, c)
+			communities = append(communities, c.Community)
+			ids = append(ids, c.Reference[:])
+		}
+	}
+	if len(edits) == 0 {
+		return
+	}
+	st.EditedAttachments = map[policy.EventKey][]nostr.Tag{}
+	genericplan.Queue(b, sqlEditedMessages, communities, ids).Query(func(rows pgx.Rows) error {
+		var n int64
+		var raw []byte
+		_, err := pgx.ForEachRow(rows, []any{&n, &raw}, func() error {
+			message, err := wire.DecodeEvent(raw, wire.Limits{})
+			if err != nil {
+				return fmt.Errorf("decode edited message: %w", err)
+			}
+			st.EditedAttachments[edits[n-1].Key()] = slices.Collect(message.Tags.All("imeta"))
 			return nil
 		})
 		return err

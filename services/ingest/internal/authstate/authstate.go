@@ -39,7 +39,6 @@ type query struct {
 	parties        orderedSet[policy.MemberKey]
 	agents         orderedSet[policy.MemberKey]
 	hosts          orderedSet[string]
-	blobs          orderedSet[policy.BlobKey]
 	hasAttachments bool
 	all            []*policy.Candidate
 	deletable      []*policy.Candidate // all except deletions and vanish requests

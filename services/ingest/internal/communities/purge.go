@@ -65,6 +65,7 @@ var purgeStatements = []string{
 	purgeTable("event_ids"), sqlPurgeEvents, sqlPurgeEventTags, purgeTable("addresses"),
 	purgeTable("tombstones"), purgeTable("address_tombstones"),
 	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),
+	purgeTable("attachments"), purgeTable("channel_files"),
 	purgeTable("channel_invites"), purgeTable("channel_members"), purgeTable("channels"), purgeTable("deleted_channels"),
 	purgeTable("banned_pubkeys"), purgeTable("banned_events"), purgeTable("decided_reports"),
 	purgeTable("report_decisions"),

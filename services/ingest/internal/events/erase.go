@@ -75,12 +75,14 @@ type storedEvent struct {
 	reaction  *reactionRow // nil unless the event is a reaction with a target
 	message   bool         // the event can be part of a thread
 	dueAt     int64        // a reminder's due time, or 0
+
+	mentionsFiles bool
 }
 
 func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	st := storedEvent{
 		community: community, createdAt: ev.CreatedAt, id: ev.ID, tags: tagRows(ev), message: policy.IsMessage(ev.Kind),
-		pubkey: ev.PubKey,
+		pubkey: ev.PubKey, mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
 	}
 	if h, ok := ev.Channel(); ok && kind.Of(ev.Kind).Scope != kind.Global {
 		st.channel = strings.Clone(h)
@@ -172,6 +174,7 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	}
 	queueEraseReactions(b, list)
 	queueEraseReplies(b, list)
+	queueEraseAttachments(b, list)
 	queueCancel(b, list)
 	b.Queue(sqlEraseIDs, communities, ids)
 	oldest := slices.Min(created)

@@ -77,6 +77,7 @@ func (t *transaction) write(ctx context.Context, conn *pgx.Conn) error {
 	}
 	if len(accepted) > 0 {
 		queueEvents(b, accepted)
+		queueAttachments(b, accepted, &t.state)
 		t.queueReminders(b, accepted)
 	}
 	row, err := t.queueLog(b, accepted)

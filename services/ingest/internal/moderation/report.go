@@ -232,7 +232,7 @@ func blockBlobs(ctx context.Context, tx *txn.Tx, hashes []blossom.Hash) error {
 		if _, err := tx.Conn.Exec(ctx, `SELECT media.block_blob($1, $2)`, tx.Community, hash[:]); err != nil {
 			return fmt.Errorf("block blob: %w", err)
 		}
-		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.String()})
+		tx.Audit(audit.BlobBlocked, audit.Object{Type: "blob", ID: hash.AuditID()})
 	}
 	return nil
 }

@@ -24,11 +24,15 @@ const (
 	durationTolerance = 0.1
 )
 
+// posterTypes are the types of the images that can stand in for a video.
+var posterTypes = []string{"image/jpeg", "image/png", "image/gif", "image/webp"}
+
 // Attachment is a parsed imeta tag (NIP-92) of a channel message.
 type Attachment struct {
 	// Links holds the url, thumb and image fields by name.
 	Links map[string]BlobLink
 
+	tag    nostr.Tag
 	fields map[string]string
 	err    error // why the tag is malformed; ignored if the community allows any attachment
 }
@@ -41,21 +45,26 @@ type BlobLink struct {
 	ext  string
 }
 
-// BlobKey identifies a blob.
+// BlobKey identifies a blob that a candidate mentions.
 type BlobKey struct {
-	Community int64
-	Hash      blossom.Hash
+	Event EventKey
+	Hash  blossom.Hash
 }
 
-// Blob is the metadata that the media service recorded for a blob.
+// Blob is the metadata that the media service recorded for a blob, and a candidate's access to it.
 type Blob struct {
-	Type, Ext    string
+	Type         string
 	Size         int64
 	Duration     float64 // seconds, or 0 if unknown
 	HasThumbnail bool
+	// Uploaded is true if the candidate's FileReader has uploaded the blob, and Readable if that key
+	// may download it. Readable is set only for attached blobs.
+	Uploaded, Readable bool
 }
 
+// parseAttachments sets c.Attachments and c.Files.
 func (c *Candidate) parseAttachments() Verdict {
+	defer c.parseFiles()
 	if c.Channel == "" || !IsMessage(c.Event.Kind) && c.Event.Kind != nostr.KindMessageEdit {
 		return Verdict{}
 	}
@@ -63,7 +72,7 @@ func (c *Candidate) parseAttachments() Verdict {
 		if len(c.Attachments) == maxAttachments {
 			return Invalid(fmt.Sprintf("too many imeta tags (max %d)", maxAttachments))
 		}
-		a := Attachment{Links: map[string]BlobLink{}, fields: map[string]string{}}
+		a := Attachment{Links: map[string]BlobLink{}, tag: tag, fields: map[string]string{}}
 		a.err = a.parse(tag)
 		c.Attachments = append(c.Attachments, a)
 	}
@@ -122,49 +131,54 @@ func notLocal(field string) error {
 
 // authorizeAttachments requires attachments to match the community's blobs. Clients load them
 // automatically, so an external URL would reveal the readers' IP addresses.
+//
+// An edit may repeat the tags of its message, although the community's hosts, its policy or its
+// files may have changed since they were accepted.
 func authorizeAttachments(c *Candidate, st *State) Verdict {
 	if st.AnyAttachments[c.Community] {
 		return Verdict{}
 	}
 	for _, a := range c.Attachments {
-		if err := a.check(c.Community, st); err != nil {
+		isRepeated := func(tag nostr.Tag) bool { return slices.Equal(tag, a.tag) }
+		if slices.ContainsFunc(st.EditedAttachments[c.Key()], isRepeated) {
+			continue
+		}
+		if err := a.check(c.Key(), st); err != nil {
 			return Invalid("imeta " + err.Error())
 		}
 	}
 	return Verdict{}
 }
 
-func (a *Attachment) check(community int64, st *State) error {
+// check treats a blob that the author cannot read as missing. It ignores the declared type and
+// extension, because the stored type is only a guess, and downloads do not depend on either.
+func (a *Attachment) check(event EventKey, st *State) error {
 	if a.err != nil {
 		return a.err
 	}
 	file := a.Links["url"].Hash
 	for _, name := range []string{"url", "thumb", "image"} {
 		link, present := a.Links[name]
-		blob, stored := st.Blobs[BlobKey{community, link.Hash}]
+		blob := st.Blobs[BlobKey{event, link.Hash}]
 		switch {
 		case !present:
-		case !stored, link.Host != "" && !st.resolvesTo(link.Host, community):
+		case !blob.Readable, link.Host != "" && !st.resolvesTo(link.Host, event.Community):
 			return notLocal(name)
 		case name == "thumb":
 			if link.Hash != file || link.ext != blossom.ThumbnailExt || !blob.HasThumbnail {
 				return errors.New("thumb must be the thumbnail of the attached file")
 			}
-		case link.ext != "" && link.ext != blob.Ext:
-			return fmt.Errorf("%s must have the extension .%s", name, blob.Ext)
-		case name == "image" && !slices.Contains([]string{"jpg", "png", "gif", "webp"}, blob.Ext):
+		case name == "image" && !slices.Contains(posterTypes, blob.Type):
 			return errors.New("image must be a JPEG, PNG, GIF or WebP file")
 		}
 	}
-	return a.checkMetadata(file, st.Blobs[BlobKey{community, file}])
+	return a.checkMetadata(file, st.Blobs[BlobKey{event, file}])
 }
 
 func (a *Attachment) checkMetadata(hash blossom.Hash, blob Blob) error {
 	switch {
 	case a.fields["x"] != hash.String():
 		return errors.New("url hash does not match x")
-	case a.fields["m"] != blob.Type:
-		return fmt.Errorf("m does not match the stored type %s", blob.Type)
 	case a.fields["size"] != strconv.FormatInt(blob.Size, 10):
 		return fmt.Errorf("size does not match the stored size %d", blob.Size)
 	}

@@ -16,9 +16,9 @@ func TestAuthorizeAttachments(t *testing.T) {
 	st := &State{
 		Hosts: map[string]int64{"ours.test": 1, "theirs.test": 2},
 		Blobs: map[BlobKey]Blob{
-			{1, video}:   {Type: "video/mp4", Ext: "mp4", Size: 10, Duration: 1.5},
-			{1, poster}:  {Type: "image/png", Ext: "png", Size: 5, HasThumbnail: true},
-			{2, foreign}: {Type: "video/mp4", Ext: "mp4", Size: 10},
+			{EventKey{Community: 1}, video}:   {Type: "video/mp4", Size: 10, Duration: 1.5, Readable: true},
+			{EventKey{Community: 1}, poster}:  {Type: "image/png", Size: 5, HasThumbnail: true, Readable: true},
+			{EventKey{Community: 2}, foreign}: {Type: "video/mp4", Size: 10, Readable: true},
 		},
 	}
 	const valid = "url https://ours.test/media/VIDEO.mp4,m video/mp4,x VIDEO,size 10,duration 1.55,alt text"
@@ -34,9 +34,9 @@ func TestAuthorizeAttachments(t *testing.T) {
 		{"https://ours.test", "//evil.test", "url must refer"},
 		{"https", "javascript", "url must refer"},
 		{"VIDEO", "FOREIGN", "url must refer"},
-		{".mp4", ".html", "extension .mp4"},
+		{".mp4", ".m4v", ""},
 		{"x VIDEO", "x POSTER", "does not match x"},
-		{"video/mp4", "image/png", "stored type"},
+		{"video/mp4", "audio/mp4", ""},
 		{"size 10", "size 11", "stored size"},
 		{"size 10,", "", "must include"},
 		{"1.55", "2", "stored duration"},

@@ -58,8 +58,10 @@ type State struct {
 	Referenced map[ReferenceKey]bool
 	// RootNamed holds the replies whose root also appears in an e tag of their parent.
 	RootNamed map[EventKey]bool
-	// Blobs holds the stored blobs that attachments refer to.
+	// Blobs holds the stored blobs that the candidates mention.
 	Blobs map[BlobKey]Blob
+	// EditedAttachments maps an edit with attachments to the imeta tags of its message.
+	EditedAttachments map[EventKey][]nostr.Tag
 	// AnyAttachments holds the communities that do not validate attachments.
 	AnyAttachments map[int64]bool
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
 
@@ -85,6 +86,8 @@ type Candidate struct {
 	AgentLink *AgentLink
 	// Attachments holds the imeta tags of a channel message or edit.
 	Attachments []Attachment
+	// Files holds the files that the event mentions, whether or not they exist.
+	Files map[blossom.Hash]Mention
 }
 
 // Vanish is a NIP-62 request to erase the author's events, and the gift wraps addressed to the

@@ -46,6 +46,7 @@ func (c *Candidate) checkImport(lim Limits, now time.Time) Verdict {
 	if !v.Accepted() {
 		return v
 	}
+	c.parseAttachments() // history may exceed the limit, which then bounds the files that it shares
 	return c.checkKindRules(now)
 }
 

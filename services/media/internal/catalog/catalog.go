@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -22,7 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/media/internal/inspect"
 )
 
-// ErrNotFound is returned alike for blobs that are missing, deleted or in another community.
+// ErrNotFound is returned alike for blobs that are missing, deleted, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "")
 
 // Catalog is safe for concurrent use, also by multiple replicas.
@@ -49,6 +50,8 @@ type Blob struct {
 	ObjectKey string
 	// UploadedAt is when one particular user first uploaded the blob. Find does not set it.
 	UploadedAt time.Time
+	// InChannel is true if the blob has been attached in a channel. Only FindReadable sets it.
+	InChannel bool
 }
 
 // ThumbnailKey returns the key under which an object's thumbnail is stored.
@@ -69,6 +72,11 @@ ORDER BY uploaded_at DESC, sha256 DESC LIMIT $7`
 	whereUpload = ` WHERE community_id = $1 AND pubkey = $2 AND sha256 = $3`
 )
 
+// $3 is NULL for an anonymous reader.
+var sqlFindReadable = `
+SELECT ` + blobColumns + `, ` + access.ChannelFile("$1", "$2") + ` AS in_channel FROM media.live_blobs
+WHERE community_id = $1 AND sha256 = $2 AND ` + access.ReadsFile("$1", "$2", "$3::bytea")
+
 // scan reads blobColumns, followed by extra.
 func (b *Blob) scan(row pgx.Row, extra ...any) error {
 	var hash []byte
@@ -82,6 +90,17 @@ func (b *Blob) scan(row pgx.Row, extra ...any) error {
 // Find returns a blob or ErrNotFound. It does not check access.
 func (c *Catalog) Find(ctx context.Context, community tenant.ID, hash blossom.Hash) (b Blob, err error) {
 	err = b.scan(c.DB.QueryRow(ctx, sqlFind, community, hash[:]))
+	return b, err
+}
+
+// FindReadable is like Find, but also returns ErrNotFound if the blob is hidden from u. A zero key
+// is anonymous. The caller must check u's access to the community.
+func (c *Catalog) FindReadable(ctx context.Context, u User, hash blossom.Hash) (b Blob, err error) {
+	var reader []byte
+	if !u.PubKey.IsZero() {
+		reader = u.PubKey[:]
+	}
+	err = b.scan(c.DB.QueryRow(ctx, sqlFindReadable, u.Community, hash[:], reader), &b.InChannel)
 	return b, err
 }
 
@@ -153,7 +172,7 @@ func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.T
 
 func (u User) record(action string, hash blossom.Hash) *busv1.AuditRecord {
 	return &busv1.AuditRecord{
-		Community: int64(u.Community), Actor: u.PubKey[:], Action: action, ObjectType: "blob", ObjectId: hash.String(),
+		Community: int64(u.Community), Actor: u.PubKey[:], Action: action, ObjectType: "blob", ObjectId: hash.AuditID(),
 	}
 }
 

@@ -33,13 +33,14 @@ const (
 
 // Every statement uses primary keys only.
 const (
-	// The usage is NULL where the blob is already counted.
+	// The usage is NULL if the user has already uploaded the blob. Other users' uploads do not matter,
+	// or a preflight request would reveal whether a hidden file exists.
 	sqlCheckBlob = `
 SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3),
     (SELECT coalesce((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = $2), 0)
         WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)),
     (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
-        WHERE NOT EXISTS (SELECT FROM media.blobs WHERE community_id = $1 AND sha256 = $3))`
+        WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `))`
 
 	sqlReserve = `INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`
 

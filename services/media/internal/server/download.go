@@ -21,24 +21,47 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return catalog.ErrNotFound
 	}
-	community := httpauth.CallerFrom(r.Context()).Community
-	public, err := s.Catalog.IsPublic(r.Context(), community)
-	if err == nil && !public {
-		_, err = s.authenticateBlob(r, blossom.Get, hash)
-	}
+	b, revalidate, err := s.findReadable(r, hash)
 	if err != nil {
 		return err
 	}
-	b, err := s.Catalog.Find(r.Context(), community, hash)
+	// A shared cache would outlive a deletion, and a client's cache the loss of access to a channel.
+	w.Header().Set("Cache-Control", "private, max-age=86400, immutable")
+	if revalidate {
+		w.Header().Set("Cache-Control", "private, no-cache")
+	}
 	switch {
-	case err != nil:
-		return err
 	case ext != blossom.ThumbnailExt:
 		return s.serveObject(w, r, b.ObjectKey, b.Type, hash.String())
 	case b.Blurhash == "":
 		return catalog.ErrNotFound
 	}
 	return s.serveObject(w, r, catalog.ThumbnailKey(b.ObjectKey), "image/jpeg", hash.String()+".thumb")
+}
+
+// findReadable returns a blob that the client may download, and whether that depends on the
+// client's access to a channel. If downloads are public, it examines the token only after an
+// anonymous lookup has failed, so that a bad token does not break a public file.
+func (s *server) findReadable(r *http.Request, hash blossom.Hash) (b catalog.Blob, restricted bool, err error) {
+	ctx := r.Context()
+	caller := httpauth.CallerFrom(ctx)
+	public, err := s.Catalog.IsPublic(ctx, caller.Community)
+	if err != nil {
+		return b, false, err
+	}
+	if public {
+		b, err = s.Catalog.FindReadable(ctx, catalog.User{Community: caller.Community}, hash)
+		anonymous := caller.Grant == nil && r.Header.Get("Authorization") == ""
+		if anonymous || !errors.Is(err, catalog.ErrNotFound) {
+			return b, false, err
+		}
+	}
+	c, err := s.authenticateBlob(r, blossom.Get, hash)
+	if err != nil {
+		return b, false, err
+	}
+	b, err = s.Catalog.FindReadable(ctx, c.User, hash)
+	return b, b.InChannel, err
 }
 
 func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaType, etag string) error {
@@ -66,7 +89,6 @@ func (s *server) serveObject(w http.ResponseWriter, r *http.Request, key, mediaT
 	h.Set("Content-Disposition", disposition(mediaType))
 	h.Set("Content-Security-Policy", "default-src 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Cache-Control", "private, max-age=86400, immutable") // a shared cache would outlive a deletion
 	h.Set("ETag", `"`+etag+`"`)
 	if strings.Contains(r.Header.Get("Range"), ",") {
 		r.Header.Del("Range") // each range would be a separate S3 request

@@ -19,8 +19,8 @@ import (
 // maxPageSize is the default and maximum number of blobs in a list response.
 const maxPageSize = 1000
 
-// list returns a key's uploads (BUD-12). The hashes grant access to attachments of private
-// channels, so not even moderators may list them for another key.
+// list returns a key's uploads (BUD-12). A hash grants access to a file that no message attaches,
+// so not even moderators may list them for another key.
 func (s *server) list(w http.ResponseWriter, r *http.Request) error {
 	pubkey, err := nostr.ParsePubKey(r.PathValue("pubkey"))
 	if err != nil {

@@ -20,6 +20,22 @@ var shareLimits = [...]struct {
 	divisor int
 }{{"key", 8}, {"IP address", 4}, {"community", 2}}
 
+// Indexes of shareLimits.
+const (
+	keyShare = iota
+	addressShare
+	communityShare
+)
+
+// unreserved returns the part of a limit that anyone may use. The last quarter of the replica's
+// slots, and of a community's slots and bytes, is reserved for addresses that use almost none.
+// Without it, two addresses could fill a community's share and four the replica.
+func unreserved[N int | int64](limit N) N { return limit - limit/4 }
+
+// reservedBytesDivisor gives the fraction of a community's bytes up to which an address may draw on
+// the reserve. It takes 16 addresses to empty the reserve.
+const reservedBytesDivisor = 64
+
 func tooManyUploads(limit int, scope string) error {
 	message := fmt.Sprintf("too many concurrent uploads (maximum %d per %s)", limit, scope)
 	return fault.New(fault.RateLimited, message).After(time.Second)
@@ -70,6 +86,11 @@ func (s *uploadSlots) acquire(u catalog.User, network netip.Prefix) (*slot, erro
 		}
 		sl.shares[i] = sh
 	}
+	busy := s.uploads >= unreserved(s.maxUploads) ||
+		sl.shares[communityShare].uploads >= unreserved(s.maxUploads/shareLimits[communityShare].divisor)
+	if busy && sl.shares[keyShare].uploads+sl.shares[addressShare].uploads > 0 {
+		return nil, tooManyUploads(1, "key and IP address while the server is busy")
+	}
 	s.uploads++
 	for _, sh := range sl.shares {
 		sh.uploads++
@@ -104,6 +125,11 @@ func (sl *slot) Write(p []byte) (int, error) {
 				humanize.IBytes(uint64(limit)), shareLimits[i].scope)
 			return 0, fault.New(fault.RateLimited, message).After(10 * time.Second)
 		}
+	}
+	limit := s.maxBytes / int64(shareLimits[communityShare].divisor)
+	busy := sl.shares[communityShare].bytes+n > max(unreserved(limit), s.minShareBytes)
+	if busy && sl.shares[addressShare].bytes+n > limit/reservedBytesDivisor {
+		return 0, fault.New(fault.RateLimited, "too much data in the community's concurrent uploads").After(10 * time.Second)
 	}
 	sl.bytes += n
 	for _, sh := range sl.shares {

@@ -34,8 +34,7 @@ func TestSlot_LimitsShareOfSpool(t *testing.T) {
 	require.NoError(t, write(1, 1, 2))
 	require.ErrorContains(t, write(2, 1, 3), "B per IP address)")
 	require.NoError(t, write(1, 2, 4))
-	require.NoError(t, write(1, 2, 5))
-	require.ErrorContains(t, write(1, 3, 6), "B per community)")
+	require.ErrorContains(t, write(1, 3, 6), "community")
 	require.NoError(t, write(2, 3, 6))
 
 	slots[0].release()
@@ -67,4 +66,36 @@ func TestSlot_DecodeBacklogDoesNotStarveOthers(t *testing.T) {
 		finish <- nil
 		require.Equal(t, []string{"flood", "other community", "same community"}, []string{<-started, <-started, <-started})
 	})
+}
+
+// hoard starts uploads of the given size from a few addresses, with a new key each, until the
+// community accepts no more.
+func hoard(s *uploadSlots, community tenant.ID, addresses []byte, size int) {
+	for key := range 256 {
+		network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, addresses[key%len(addresses)]}), 32)
+		if sl, err := s.acquire(catalog.User{Community: community, PubKey: nostr.PubKey{0, byte(key)}}, network); err == nil {
+			sl.Write(make([]byte, size))
+		}
+	}
+}
+
+func TestSlot_FewAddressesCannotTakeACommunitysSlots(t *testing.T) {
+	s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+	hoard(s, 1, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 0)
+	acquireSlot(t, s, 1, 100, 100)
+}
+
+func TestSlot_FewAddressesCannotTakeTheReplicasSlots(t *testing.T) {
+	s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+	for community := range byte(4) {
+		hoard(s, tenant.ID(community+1), []byte{2 * community, 2*community + 1}, 0)
+	}
+	acquireSlot(t, s, 9, 100, 100)
+}
+
+func TestSlot_FewAddressesCannotTakeACommunitysSpool(t *testing.T) {
+	s := &uploadSlots{maxUploads: 128, maxBytes: 1024, shares: map[any]*share{}}
+	hoard(s, 1, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 64)
+	_, err := acquireSlot(t, s, 1, 100, 100).Write(make([]byte, 8))
+	require.NoError(t, err)
 }

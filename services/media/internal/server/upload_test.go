@@ -151,8 +151,9 @@ func TestUpload_EnforcesQuotas(t *testing.T) {
 	}
 	require.Equal(t, map[int]int{200: 1, 429: 7}, statuses)
 
+	bob.put("shared").is(200)
 	bob.put("first").is(200)
-	bob.put("second").fails(429, "community's storage quota")
+	f.user(openHost, "carol").put("second").fails(429, "community's storage quota")
 	bob.put("shared", "X-SHA-256", hashOf("shared").String()).is(200)
 	alice.put("second").fails(429, "8.0 KiB of 8.0 KiB")
 	f.user(closedHost, "alice").put("second").is(200)
@@ -178,6 +179,16 @@ func TestPreflight_ChecksSizeAndType(t *testing.T) {
 	head("-1", "image/png").fails(400, "X-Content-Length")
 	head("9223372036854775807", "image/png").fails(413, "500 MiB")
 	head("10", "text/plain; charset=utf-8").fails(415, "text/plain")
+}
+
+func TestPreflight_DoesNotRevealOtherUsersFiles(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.catalog.CommunityQuota = 1 << 20 })
+	f.user(openHost, "alice").put("secret").is(200)
+	head := func(data string) response {
+		return f.do(f.user(openHost, "mallory").request("HEAD /upload", blossom.Upload, hashOf(data), nil),
+			"X-SHA-256", hashOf(data).String(), "X-Content-Length", strconv.Itoa(1<<20))
+	}
+	require.Equal(t, head("missing"), head("secret"))
 }
 
 func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {
