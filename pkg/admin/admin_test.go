@@ -37,7 +37,7 @@ func newHealth(t *testing.T, log *slog.Logger) *admin.Health {
 func get(t *testing.T, s *admin.Server, path string) (code int, body string) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	s.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody))
+	s.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://[::1]"+path, http.NoBody))
 	return w.Code, w.Body.String()
 }
 
@@ -251,4 +251,33 @@ func TestHealth_LogsOneErrorPerOutage(t *testing.T) {
 			synctest.Wait()
 		}
 	})
+}
+
+func statusAt(t *testing.T, cfg admin.Config, url string) int {
+	t.Helper()
+	w := httptest.NewRecorder()
+	s := admin.NewServer(cfg, admin.Deps{Log: discard, Health: newHealth(t, discard)})
+	s.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, url, http.NoBody))
+	return w.Code
+}
+
+func TestServer_RefusesPublicHostnames(t *testing.T) {
+	for _, host := range []string{"rebind.example:9090", "localhost.rebind.example", "127.0.0.1.rebind.example"} {
+		for _, path := range []string{"/statusz", "/debug/pprof/heap"} {
+			require.Equal(t, http.StatusForbidden, statusAt(t, admin.Config{}, "http://"+host+path), host+path)
+		}
+	}
+}
+
+func TestServer_ServesAddressesAndPrivateHostnames(t *testing.T) {
+	for _, host := range []string{
+		"127.0.0.1:9090", "10.0.0.7", "[fd00::7]:9090", "[::1]", "LOCALHOST:9090", "gateway:9090", "gateway.apiary.svc",
+		"gateway.apiary.svc.cluster.local.:9090", "host.docker.internal:9464",
+	} {
+		require.Equal(t, http.StatusOK, statusAt(t, admin.Config{}, "http://"+host+"/statusz"), host)
+	}
+}
+
+func TestServer_AnswersProbesForAnyHostname(t *testing.T) {
+	require.Equal(t, http.StatusOK, statusAt(t, admin.Config{}, "http://balancer.example/healthz"))
 }

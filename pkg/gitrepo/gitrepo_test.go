@@ -69,3 +69,24 @@ func TestRefs_ApplyRejectsConflicts(t *testing.T) {
 		require.Error(t, err, ref)
 	}
 }
+
+func TestRefs_ApplyRejectsAmbiguousNames(t *testing.T) {
+	refs := gitrepo.Refs{"refs/heads/main": "1", "refs/tags/v1": "1"}
+	for _, ref := range []string{"refs/tags/main", "refs/main", "refs/tags/origin/main", "refs/heads/v1"} {
+		_, err := refs.Apply([]gitrepo.Update{{Ref: ref, New: "2"}})
+		require.ErrorContains(t, err, "ambiguous", ref)
+	}
+}
+
+func TestRefs_ApplyReplacesTagWithBranch(t *testing.T) {
+	_, err := gitrepo.Refs{"refs/tags/v1": "1"}.Apply([]gitrepo.Update{
+		{Ref: "refs/heads/v1", New: "1"}, {Ref: "refs/tags/v1", Old: "1"},
+	})
+	require.NoError(t, err)
+}
+
+func TestRefs_ApplyUpdatesRefThatIsAlreadyAmbiguous(t *testing.T) {
+	refs := gitrepo.Refs{"refs/heads/main": "1", "refs/tags/main": "1"}
+	_, err := refs.Apply([]gitrepo.Update{{Ref: "refs/heads/main", Old: "1", New: "2"}})
+	require.NoError(t, err)
+}

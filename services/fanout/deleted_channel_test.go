@@ -99,3 +99,17 @@ func TestDeletedChannel_RevokesWithUncheckedKey(t *testing.T) {
 	g.requireLost(fault.Blocked, 1)
 	requireRecreatedChannelHidden(c, g)
 }
+
+// A partition that lags can match an event after its channel was deleted and the ID was reused.
+func TestRecreatedChannel_HidesEventsOfItsPredecessor(t *testing.T) {
+	t.Parallel()
+	const predecessor, successor = 1 << 28, 2 << 28
+	c := newCluster(t)
+	c.search.versions["hive"] = successor
+	g := c.startNode().attach()
+	g.send(subscribe(1, "hive", chats, asKeys(alice)))
+	g.requireAttached(1)
+	current := c.event("hive", versions(0, successor))
+	c.publish(c.event("hive", versions(0, predecessor+8)), current)
+	g.requireDelivery(current, 1)
+}

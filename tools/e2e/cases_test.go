@@ -105,6 +105,8 @@ var cases = []testCase{
 	{"nip10_thread_reply_not_in_top_level", testTopLevel},
 	{"forum posts and votes", testForum},
 	{"read state syncs between devices", testReadPositions},
+	{"application data is private", testAppDataIsPrivate},
+	{"foreign origins", testForeignOrigins},
 }
 
 // user returns a nostrtest key name that is unique to the running test.

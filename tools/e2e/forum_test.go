@@ -91,3 +91,15 @@ func testReadPositions(t *testing.T, c *e2e.Cluster) {
 	verdict := phone.Publish(position(phone, "read-state:"+strings.Repeat("a", 1014), now))
 	require.Equal(t, "invalid: d tag too long (1025 bytes, max 1024)", verdict.Message)
 }
+
+// The kind matrix checks every read path for the kinds that the registry restricts. This test pins
+// the two kinds of NIP-78 to that list.
+func testAppDataIsPrivate(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	for _, k := range []nostr.Kind{78, 30078} {
+		alice.MustPublish(nostrtest.Kind(k), nostrtest.Tag("d", "settings"), pTag(user(t, "bob")))
+	}
+	require.Len(t, alice.Query(byAuthor(user(t, "alice"))), 2)
+	require.Empty(t, e2e.Dial(t, c.Gateway(1), user(t, "bob")).Query(byAuthor(user(t, "alice"))))
+}

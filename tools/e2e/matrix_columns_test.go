@@ -1,0 +1,145 @@
+package e2e_test
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+var matrixColumns = []column{
+	{name: "admin of the community and the channel"},
+	{
+		name:    "admin outside the channel",
+		arrange: func(s *scene) { s.joins = false },
+		lacks:   channelRights,
+	},
+	{
+		name:    "member outside the channel",
+		arrange: func(s *scene) { s.joins = false },
+		revoke:  (*scene).demote,
+		lacks:   channelRights | moderate,
+	},
+	{
+		name:    "stranger in an open community",
+		arrange: func(s *scene) { s.joins = false },
+		revoke: func(s *scene) {
+			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.c.RemoveMember(s, s.host, s.key("person"))
+		},
+		lacks: channelRights | moderate,
+	},
+	{
+		name:    "admin of another community at this host",
+		arrange: func(s *scene) { s.home = "other-" + s.host },
+		lacks:   allRights,
+	},
+	{
+		name: "admin of another community at their own host",
+		arrange: func(s *scene) {
+			s.home = "other-" + s.host
+			s.target = s.home
+		},
+		lacks: sameCommunity | sameChannel,
+	},
+	{
+		name: "removed from the channel",
+		revoke: func(s *scene) {
+			s.demote()
+			s.command(s.owner, nostr.KindRemoveUser, s.inChannel(), pTag(s.key("person")))
+		},
+		lacks: channelRights | moderate,
+	},
+	{
+		name:   "left the channel",
+		revoke: func(s *scene) { s.command(s.dialPerson(), nostr.KindLeaveRequest, s.inChannel()) },
+		lacks:  channelRights,
+	},
+	{
+		name:   "removed from the community",
+		revoke: func(s *scene) { s.command(s.owner, nostr.KindRelayRemoveMember, pTag(s.key("person"))) },
+		lacks:  allRights,
+	},
+	{name: "demoted in the community", revoke: (*scene).demote, lacks: moderate},
+	{
+		name: "demoted to a guest of the channel",
+		revoke: func(s *scene) {
+			s.demote()
+			s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key("person")), nostrtest.Tag("role", "guest"))
+		},
+		lacks: writeChannel | manageChannel | moderate,
+	},
+	{name: "banned", revoke: (*scene).ban, lacks: allRights},
+	{
+		name: "banned from an open community",
+		revoke: func(s *scene) {
+			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.ban()
+		},
+		lacks: allRights,
+	},
+	{
+		name: "timed out",
+		revoke: func(s *scene) {
+			s.demote()
+			until := strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10)
+			s.command(s.owner, nostr.KindTimeout, pTag(s.key("person")), nostrtest.Tag("expiration", until))
+		},
+		lacks: post | moderate,
+	},
+	{
+		// A request to vanish erases data and revokes tokens. It does not end a membership.
+		name: "vanished",
+		revoke: func(s *scene) {
+			// The request covers its own second, in which the rows must still be able to publish.
+			s.command(s.dialPerson(), nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), aged(time.Minute))
+		},
+		tokenLacks: allRights,
+		ownLacks:   ownData,
+	},
+	{
+		name: "channel recreated by its owner",
+		revoke: func(s *scene) {
+			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			s.createChannel(s.owner)
+		},
+		lacks:        channelRights | sameChannel,
+		limitedLacks: allRights,
+	},
+	{
+		name:    "channel recreated by an outsider",
+		arrange: func(s *scene) { s.joins = false },
+		revoke: func(s *scene) {
+			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			outsider := s.dialPerson()
+			s.createChannel(outsider)
+			s.command(outsider, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
+		},
+		lacks:        sameChannel,
+		agentLacks:   channelRights,
+		limitedLacks: allRights,
+	},
+	{
+		name: "channel recreated by a former member",
+		revoke: func(s *scene) {
+			member := s.dialPerson()
+			live := member.Subscribe(s.newMessages())
+			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
+			live.NextFrame() // fanout has closed the channel's subscriptions
+			s.createChannel(member)
+			s.command(member, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
+		},
+		lacks:        sameChannel | openSubscriptions,
+		agentLacks:   channelRights,
+		limitedLacks: allRights,
+	},
+}
+
+// demote makes the person an ordinary member of the community.
+func (s *scene) demote() {
+	s.command(s.owner, nostr.KindRelayChangeRole, pTag(s.key("person")), nostrtest.Tag("role", "member"))
+}
+
+func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person"))) }

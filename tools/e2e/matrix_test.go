@@ -1,0 +1,226 @@
+package e2e_test
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+// The access matrix tries every way to read or act (matrixRows) after every way to lack or lose
+// access (matrixColumns). Each column runs in its own community. Its rows are tried by a person, by
+// their agent and by their API tokens. A row must succeed exactly if the holder has all the rights
+// that it needs, so the columns that remove nothing show that no row passes vacuously.
+//
+// To run one column: go test ./tools/e2e -run 'TestAccessMatrix_Split/banned'
+
+// rights is a set of things that a holder may do.
+type rights uint
+
+const (
+	// enter is admission to the community that the holder's requests go to.
+	enter rights = 1 << iota
+	// post is the right to change anything in that community.
+	post
+	// moderate is the community's admin role.
+	moderate
+	// readChannel, writeChannel and manageChannel apply to the channel that now has the scene's ID.
+	readChannel
+	writeChannel
+	manageChannel
+	// openSubscriptions is set unless the loss closed subscriptions that a new one could replace.
+	openSubscriptions
+	// ownData is set while the files and tokens that the holder created earlier still exist.
+	ownData
+	// sameCommunity is set if the holder's requests go to the community that has the scene's data.
+	sameCommunity
+	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.
+	sameChannel
+
+	allRights     = sameChannel<<1 - 1
+	channelRights = readChannel | writeChannel | manageChannel
+	// readData and writeData are the rights to read and to act on what the scene's channel contains.
+	readData  = readChannel | sameChannel
+	writeData = post | writeChannel | sameChannel
+)
+
+// row is one way to read or act.
+type row struct {
+	name string
+	// covers lists the HTTP routes and client message types that the row exercises.
+	covers []string
+	needs  rights
+	// scope is the scope that lets an API token use the row. Without one, tokens must be refused.
+	scope string
+	// limitable is set if a token that is limited to the scene's channel can use the row.
+	limitable bool
+	// try makes the attempt and reports whether it succeeded. It fails the test on a server error.
+	try func(h *holder) bool
+	// prepare replaces try in a row that needs state from before the loss of access, such as an open
+	// subscription. It returns the attempt.
+	prepare func(h *holder) func() bool
+}
+
+// column is one way to lack or lose access. The person starts as an admin of both the community and
+// the private channel.
+type column struct {
+	name string
+	// arrange, if set, changes the scene's options before anyone is added.
+	arrange func(s *scene)
+	// revoke, if set, removes access after the rows have been prepared.
+	revoke func(s *scene)
+	// lacks is what the person cannot do afterward. Their agent and tokens cannot do it either.
+	lacks rights
+	// The others are what the person alone, the agent, both tokens and the limited token also lack.
+	ownLacks, agentLacks, tokenLacks, limitedLacks rights
+}
+
+// knownLeaks matches the cells that fail today, as column/holder/row.
+var knownLeaks = regexp.MustCompile(`^$`)
+
+func TestAccessMatrix_AllInOne(t *testing.T) {
+	t.Parallel()
+	runMatrix(t, e2e.AllInOne(t, allowLoopbackMirrors))
+}
+
+func TestAccessMatrix_Split(t *testing.T) {
+	t.Parallel()
+	runMatrix(t, e2e.New(t, allowLoopbackMirrors, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
+}
+
+var allowLoopbackMirrors = e2e.Configure(func(c *apiary.Config) { c.Media.MirrorAllow = []string{"127.0.0.1"} })
+
+func runMatrix(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	commit := newCommit(t)
+	// Columns mostly wait for indexing and cursors, so they overlap even on a single core.
+	var running errgroup.Group
+	running.SetLimit(4)
+	for _, col := range matrixColumns {
+		running.Go(func() error {
+			t.Run(col.name, func(t *testing.T) { runColumn(newScene(t, c, commit, col.arrange), &col) })
+			return nil
+		})
+	}
+	require.NoError(t, running.Wait())
+}
+
+func runColumn(s *scene, col *column) {
+	type cell struct {
+		name string
+		want bool
+		try  func() bool
+	}
+	var cells []cell
+	for _, h := range s.holders() {
+		for _, r := range matrixRows {
+			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {
+				continue // a WebSocket has no way to present a token
+			}
+			c := cell{name: string(h.kind) + "/" + r.name, want: col.allows(h.kind, &r)}
+			if r.prepare != nil {
+				c.try = r.prepare(h)
+			} else {
+				c.try = func() bool { return r.try(h) }
+			}
+			cells = append(cells, c)
+		}
+	}
+	if col.revoke != nil {
+		col.revoke(s)
+	}
+	for _, c := range cells {
+		s.lastResponse = ""
+		got := c.try()
+		if got != c.want && !knownLeaks.MatchString(col.name+"/"+c.name) {
+			s.Errorf("%s: succeeded = %t, want %t; last response: %.200q", c.name, got, c.want, s.lastResponse)
+		}
+	}
+}
+
+// allows reports whether a kind of holder must succeed at r.
+func (col *column) allows(kind holderKind, r *row) bool {
+	lacks := col.lacks
+	switch kind {
+	case person:
+		lacks |= col.ownLacks
+	case agent:
+		lacks |= col.agentLacks | moderate
+	case fullToken:
+		lacks |= col.tokenLacks
+	case limitedToken:
+		lacks |= col.tokenLacks | col.limitedLacks
+	}
+	if kind.isToken() && r.scope == "" || kind == limitedToken && !r.limitable {
+		return false
+	}
+	return (r.needs|enter)&lacks == 0
+}
+
+func isRoute(entryPoint string) bool { return strings.Contains(entryPoint, "/") }
+
+// A new route or client message must come with a row in matrixRows or a reason in matrixExemptions.
+func TestAccessMatrix_CoversEveryEntryPoint(t *testing.T) {
+	t.Parallel()
+	covered := map[string]bool{}
+	for _, r := range matrixRows {
+		for _, entryPoint := range r.covers {
+			covered[entryPoint] = true
+		}
+	}
+	for reason, entryPoints := range matrixExemptions {
+		for _, entryPoint := range entryPoints {
+			require.False(t, covered[entryPoint], "%s has a row but is exempt because %s", entryPoint, reason)
+			covered[entryPoint] = true
+		}
+	}
+	require.ElementsMatch(t, append(declaredRoutes(t), clientMessageTypes()...), slices.Collect(maps.Keys(covered)),
+		"list A is what the services accept, and list B is what matrixRows and matrixExemptions cover")
+}
+
+// routeLiteral matches an http.ServeMux pattern with a method, or a path of the operator API.
+var routeLiteral = regexp.MustCompile(`"((?:(?:GET|HEAD|POST|PUT|PATCH|DELETE) /|/operator/)[^" ]*)"`)
+
+// declaredRoutes returns the route patterns in the source code of the services that serve HTTP.
+func declaredRoutes(t *testing.T) []string {
+	t.Helper()
+	services := os.DirFS("../../services")
+	routes := map[string]bool{}
+	for _, service := range []string{"gateway", "audit", "workflow", "media"} {
+		require.NoError(t, fs.WalkDir(services, service, func(name string, _ fs.DirEntry, err error) error {
+			if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
+				return err
+			}
+			source, err := fs.ReadFile(services, name)
+			for _, match := range routeLiteral.FindAllSubmatch(source, -1) {
+				routes[string(match[1])] = true
+			}
+			return err
+		}))
+	}
+	return slices.Collect(maps.Keys(routes))
+}
+
+// clientMessageTypes returns the labels that the decoder recognizes in a client's frame.
+func clientMessageTypes() (types []string) {
+	for label := wire.LabelUnknown + 1; label.String() != wire.LabelUnknown.String(); label++ {
+		_, err := wire.Decode(fmt.Appendf(nil, `[%q]`, label), wire.Limits{})
+		if incomplete, ok := errors.AsType[*wire.DecodeError](err); !ok || incomplete.Label == label {
+			types = append(types, label.String())
+		}
+	}
+	return types
+}
