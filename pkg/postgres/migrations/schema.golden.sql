@@ -536,6 +536,17 @@ CREATE TABLE ingest.archived_identities (
     CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
+CREATE TABLE ingest.attachments (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL,
+    event_id bytea NOT NULL,
+    edited_id bytea,
+    channel_id bigint,
+    pubkey bytea NOT NULL,
+    created_at bigint NOT NULL,
+    expires_at bigint
+);
+
 CREATE TABLE ingest.backup_state (
     id integer NOT NULL,
     snapshot_at timestamp with time zone DEFAULT now() NOT NULL,
@@ -567,6 +578,11 @@ CREATE TABLE ingest.blocked_networks (
     reason text DEFAULT ''::text NOT NULL,
     decided_by bytea NOT NULL,
     decided_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE ingest.channel_files (
+    community_id bigint NOT NULL,
+    sha256 bytea NOT NULL
 );
 
 CREATE TABLE ingest.channel_invites (
@@ -1380,6 +1396,9 @@ ALTER TABLE ONLY ingest.api_tokens
 ALTER TABLE ONLY ingest.archived_identities
     ADD CONSTRAINT archived_identities_pkey PRIMARY KEY (community_id, pubkey);
 
+ALTER TABLE ONLY ingest.attachments
+    ADD CONSTRAINT attachments_pkey PRIMARY KEY (community_id, sha256, event_id);
+
 ALTER TABLE ONLY ingest.backup_state
     ADD CONSTRAINT backup_state_pkey PRIMARY KEY (id);
 
@@ -1391,6 +1410,9 @@ ALTER TABLE ONLY ingest.banned_pubkeys
 
 ALTER TABLE ONLY ingest.blocked_networks
     ADD CONSTRAINT blocked_networks_pkey PRIMARY KEY (community_id, network);
+
+ALTER TABLE ONLY ingest.channel_files
+    ADD CONSTRAINT channel_files_pkey PRIMARY KEY (community_id, sha256);
 
 ALTER TABLE ONLY ingest.channel_invites
     ADD CONSTRAINT channel_invites_pkey PRIMARY KEY (community_id, channel_id, code_hash);
@@ -1561,6 +1583,10 @@ CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-
 CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
 
 CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (community_id, issuer);
+
+CREATE INDEX attachments_edited ON ingest.attachments USING btree (edited_id) WHERE (edited_id IS NOT NULL);
+
+CREATE INDEX attachments_event ON ingest.attachments USING btree (event_id);
 
 CREATE INDEX banned_pubkeys_expiry ON ingest.banned_pubkeys USING btree (expires_at) WHERE (expires_at IS NOT NULL);
 
@@ -1992,6 +2018,9 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.archived_identities TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.attachments TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
+
 GRANT SELECT ON TABLE ingest.backup_state TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.banned_events TO apiary_ingest;
@@ -2003,15 +2032,20 @@ GRANT SELECT ON TABLE ingest.banned_pubkeys TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.blocked_networks TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.channel_files TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.channel_files TO apiary_media;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channel_invites TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channel_members TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.channel_members TO apiary_search;
+GRANT SELECT ON TABLE ingest.channel_members TO apiary_media;
 
 GRANT USAGE ON SEQUENCE ingest.channel_versions TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.channels TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.channels TO apiary_search;
+GRANT SELECT ON TABLE ingest.channels TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.commands TO apiary_ingest;
 
@@ -2108,6 +2142,7 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.garbage TO apiary_media;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.key_usage TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_uploads TO apiary_media;
+GRANT SELECT ON TABLE media.live_uploads TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_blobs TO apiary_media;
 GRANT SELECT ON TABLE media.live_blobs TO apiary_ingest;

@@ -28,7 +28,8 @@ var fragments = map[string]any{
 	"Member": access.Member, "Moderator": access.Moderator, "ModeratorRole": access.ModeratorRole,
 	"RoleOf": access.RoleOf, "SeesChannel": access.SeesChannel, "SharesChannel": access.SharesChannel,
 	"TimedOutUntil": access.TimedOutUntil, "Unexpired": access.Unexpired, "Vanished": access.Vanished,
-	"VanishedUntil": access.VanishedUntil,
+	"VanishedUntil": access.VanishedUntil, "UploadedFile": access.UploadedFile, "ChannelFile": access.ChannelFile,
+	"ReadsFile": access.ReadsFile,
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.
