@@ -15,6 +15,8 @@
 //     and the profiles of keys that share a channel with it.
 //   - Restricted kinds are readable only by their audience (see pkg/nostr/kind).
 //   - A NIP-62 vanish request hides the key's earlier events and the gift wraps sent to it.
+//   - A file that was attached in a channel is readable only by its uploaders and by the readers of
+//     an event that shares it.
 //   - Hidden data is indistinguishable from nonexistent data.
 //
 // The rules have three forms, which the tests run against the same scenarios:

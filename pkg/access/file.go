@@ -7,30 +7,35 @@ package access
 //
 // Index: uploads_pkey.
 func UploadedFile(community, hash, key string) string {
-	return `EXISTS (SELECT FROM media.live_uploads up
-    WHERE up.community_id = ` + community + ` AND up.sha256 = ` + hash + ` AND up.pubkey = ` + key + ` OFFSET 0)`
+	return `EXISTS (SELECT FROM media.live_uploads acl_upload WHERE acl_upload.community_id = ` + community +
+		` AND acl_upload.sha256 = ` + hash + ` AND acl_upload.pubkey = ` + key + ` OFFSET 0)`
 }
 
 // ChannelFile is true if the file has ever been attached in a channel.
 //
 // Index: channel_files_pkey.
 func ChannelFile(community, hash string) string {
-	return `EXISTS (SELECT FROM ingest.channel_files cf
-    WHERE cf.community_id = ` + community + ` AND cf.sha256 = ` + hash + ` OFFSET 0)`
+	return `EXISTS (SELECT FROM ingest.channel_files acl_file WHERE acl_file.community_id = ` + community +
+		` AND acl_file.sha256 = ` + hash + ` OFFSET 0)`
 }
 
 // ReadsFile is true if the key may download the file, provided that it is admitted to the community
 // or that downloads are public. A channel file is served to its uploaders and to the readers of an
 // event that shares it. Any other file is served to everyone who knows its hash (ADR 74).
 //
-// Index: attachments_pkey.
+// Only kinds with a public audience share files, so there is no audience to check.
+//
+// Index: attachments_pkey, channels_pkey.
 func ReadsFile(community, hash, key string) string {
+	inVisibleChannel := `EXISTS (SELECT FROM ingest.channels acl_channel
+        WHERE acl_channel.community_id = ` + community + ` AND acl_channel.id = acl_event.channel_id
+            AND ` + SeesChannel(community, "acl_channel", key) + ` OFFSET 0)`
+	inGuestScope := `(NOT ` + Guest(community, key) + ` OR acl_event.kind = ANY (` + kindArray(profileKinds) + `)
+        AND ` + SharesChannel(community, key, "acl_event.pubkey") + `)`
 	return `(NOT ` + ChannelFile(community, hash) + ` OR ` + UploadedFile(community, hash, key) + ` OR EXISTS (
-    SELECT FROM ingest.attachments e
-    WHERE e.community_id = ` + community + ` AND e.sha256 = ` + hash + `
-        AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-        AND NOT EXISTS (SELECT FROM ingest.vanished v WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)
-        AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels ch WHERE ch.community_id = e.community_id AND ch.id = e.channel_id
-          AND (ch.visibility = 'open' OR EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = e.community_id AND m.channel_id = ch.id AND m.pubkey = ` + key + ` OFFSET 0)) OFFSET 0))
+    SELECT FROM ingest.attachments acl_event
+    WHERE acl_event.community_id = ` + community + ` AND acl_event.sha256 = ` + hash + `
+        AND ` + Live(community, "acl_event", DatabaseTime) + `
+        AND CASE WHEN acl_event.channel_id IS NULL THEN ` + inGuestScope + ` ELSE ` + inVisibleChannel + ` END
     OFFSET 0))`
 }

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -29,7 +30,8 @@ func (w *trackingWriter) handlePanic(r *http.Request, log *slog.Logger, v any) {
 		panic(v)
 	}
 	err := panicError(v)
-	log.LogAttrs(r.Context(), slog.LevelError, "call failed", slog.String("method", r.Method+" "+r.URL.Path),
+	// The path is not logged, because it can be a secret, such as a file's hash or an invite code.
+	log.LogAttrs(r.Context(), slog.LevelError, "call failed", slog.String("method", cmp.Or(r.Pattern, r.Method)),
 		slog.Any("error", err))
 	if w.started {
 		panic(http.ErrAbortHandler) // a partial response must not look complete

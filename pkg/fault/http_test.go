@@ -58,9 +58,20 @@ func TestHandler_RecoversFromPanics(t *testing.T) {
 	require.Equal(t, "reached", body)
 
 	server.Close() // wait for handlers before reading the log
-	require.Contains(t, log.String(), "GET /panic")
+	require.Contains(t, log.String(), "/panic")
 	require.Contains(t, log.String(), "secret detail")
 	require.Contains(t, log.String(), "http_test.go", "the log must include the stack")
 	require.Contains(t, log.String(), "too late")
-	require.NotContains(t, log.String(), "GET /abort", "ErrAbortHandler must not be logged")
+	require.NotContains(t, log.String(), "/abort", "ErrAbortHandler must not be logged")
+}
+
+func TestHandler_DoesNotLogThePath(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /invite/{code}", func(http.ResponseWriter, *http.Request) { panic("bug") })
+	fault.Handler(slog.New(slog.NewTextHandler(&log, nil)), mux).ServeHTTP(httptest.NewRecorder(),
+		httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/invite/hunter2", http.NoBody))
+	require.NotContains(t, log.String(), "hunter2")
+	require.Contains(t, log.String(), "GET /invite/{code}")
 }

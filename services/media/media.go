@@ -120,7 +120,7 @@ func (s *Service) runJob(ctx context.Context, name string, job func(context.Cont
 	for ctx.Err() == nil {
 		if err := panics.Catch(ctx, s.log, func() error { return job(ctx) }); err != nil && ctx.Err() == nil {
 			s.log.LogAttrs(ctx, slog.LevelWarn, "maintenance job failed, retrying",
-				slog.String("job", name), slog.Any(telemetry.KeyError, err))
+				slog.String("job", name), slog.Any(telemetry.KeyError, catalog.RedactHashes(err)))
 		}
 		lifecycle.Sleep(ctx, jobInterval)
 	}

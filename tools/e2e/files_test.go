@@ -55,6 +55,7 @@ var fileCases = map[string]func(*fileFixture){
 	"unattached file":                            testUnattachedFile,
 	"caching":                                    testFileCaching,
 	"closed community":                           testFileInClosedCommunity,
+	"guest":                                      testGuestFiles,
 	"audit log":                                  testAuditLogHidesHashes,
 	"type label":                                 testTypeLabel,
 	"edit after a move":                          testEditAfterMove,
@@ -355,6 +356,42 @@ func testFileInClosedCommunity(f *fileFixture) {
 	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_CLOSED)
 	f.requireReaders(private, "alice", "bob")
 	f.requireReaders(open, f.admin, "alice", "bob", "mallory")
+}
+
+// Mallory is a guest who shares only the lobby with Bob.
+func testGuestFiles(f *fileFixture) {
+	f.command(f.alice, nostr.KindCreateGroup, "general")
+	f.command(f.mallory, nostr.KindPutUser, "lobby", pTag("bob"))
+	confined := func(c *e2e.Client, name string, width int) blossom.Descriptor {
+		d := f.upload(name, width)
+		f.post(c, "general", attaching(d))
+		return d
+	}
+	inOpenChannel := confined(f.alice, "alice", 1)
+	inOwnChannel := confined(f.bob, "bob", 2)
+	f.post(f.bob, "lobby", attaching(inOwnChannel))
+	inPeersNote := confined(f.bob, "bob", 3)
+	f.bob.MustPublish(nostrtest.Kind(nostr.KindText), nostrtest.Content(inPeersNote.URL))
+	inPeersProfile := confined(f.bob, "bob", 4)
+	f.bob.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+inPeersProfile.URL+`"}`))
+	inOtherProfile := confined(f.alice, "alice", 5)
+	f.alice.MustPublish(nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+inOtherProfile.URL+`"}`))
+	for _, name := range []string{"alice", "bob", "mallory"} {
+		f.cluster.PutMember(f.T, f.host, name)
+	}
+	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_CLOSED)
+	mallory := nostrtest.PubKey("mallory")
+	_, err := f.db.Exec(f.Context(), `UPDATE ingest.community_members SET role = 'guest'
+WHERE pubkey = $1 AND community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $2)`,
+		mallory[:], f.host)
+	require.NoError(f, err)
+
+	for _, d := range []blossom.Descriptor{inOpenChannel, inPeersNote, inOtherProfile} {
+		f.requireReaders(d, f.admin, "alice", "bob")
+	}
+	for _, d := range []blossom.Descriptor{inOwnChannel, inPeersProfile} {
+		f.requireReaders(d, f.admin, "alice", "bob", "mallory")
+	}
 }
 
 func testAuditLogHidesHashes(f *fileFixture) {

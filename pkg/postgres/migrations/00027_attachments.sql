@@ -13,6 +13,7 @@ CREATE TABLE ingest.attachments (
     edited_id    bytea,
     channel_id   bigint,
     pubkey       bytea  NOT NULL,
+    kind         int    NOT NULL,
     created_at   bigint NOT NULL,
     expires_at   bigint,
     PRIMARY KEY (community_id, sha256, event_id)
@@ -33,5 +34,6 @@ GRANT SELECT ON ingest.attachments, ingest.channel_files, ingest.channels, inges
 GRANT SELECT ON media.live_uploads TO apiary_ingest;
 
 -- +goose Down
+REVOKE SELECT ON ingest.channels, ingest.channel_members FROM apiary_media;
 REVOKE SELECT ON media.live_uploads FROM apiary_ingest;
 DROP TABLE ingest.attachments, ingest.channel_files;

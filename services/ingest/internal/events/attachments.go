@@ -14,8 +14,8 @@ const (
 	sqlInsertAttachments = `
 WITH q AS (
     SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bytea[], $7::bigint[],
-        $8::bigint[], $9::boolean[])
-        AS q (community_id, sha256, event_id, edited_id, channel_id, pubkey, created_at, expires_at, confines)
+        $8::bigint[], $9::boolean[], $10::int[])
+        AS q (community_id, sha256, event_id, edited_id, channel_id, pubkey, created_at, expires_at, confines, kind)
 ), confined AS (
     INSERT INTO ingest.channel_files (community_id, sha256)
     SELECT community_id, sha256 FROM q
@@ -23,8 +23,9 @@ WITH q AS (
         WHERE c.id = q.community_id AND strpos(c.icon, encode(q.sha256, 'hex')) > 0 OFFSET 0)
     ORDER BY community_id, sha256 ON CONFLICT DO NOTHING
 )
-INSERT INTO ingest.attachments (community_id, sha256, event_id, edited_id, channel_id, pubkey, created_at, expires_at)
-SELECT community_id, sha256, event_id, edited_id, nullif(channel_id, 0), pubkey, created_at, nullif(expires_at, 0)
+INSERT INTO ingest.attachments
+    (community_id, sha256, event_id, edited_id, channel_id, pubkey, kind, created_at, expires_at)
+SELECT community_id, sha256, event_id, edited_id, nullif(channel_id, 0), pubkey, kind, created_at, nullif(expires_at, 0)
 FROM q`
 
 	// Indexes: attachments_event, attachments_edited.
@@ -40,6 +41,7 @@ func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
 	var communities, channels, created, expires []int64
 	var hashes, ids, edited, pubkeys [][]byte
 	var confines []bool
+	var kinds []int32
 	for _, e := range entries {
 		var target []byte
 		if e.Event.Kind == nostr.KindMessageEdit && e.Reference != nil {
@@ -55,10 +57,12 @@ func queueAttachments(b *pgx.Batch, entries []*entry, st *policy.State) {
 			created = append(created, e.Event.CreatedAt)
 			expires = append(expires, e.ExpiresAt)
 			confines = append(confines, e.ConfinesFiles())
+			kinds = append(kinds, int32(e.Event.Kind))
 		}
 	}
 	if len(hashes) > 0 {
-		b.Queue(sqlInsertAttachments, communities, hashes, ids, edited, channels, pubkeys, created, expires, confines)
+		b.Queue(sqlInsertAttachments,
+			communities, hashes, ids, edited, channels, pubkeys, created, expires, confines, kinds)
 	}
 }
 

@@ -6,6 +6,7 @@ package catalog
 import (
 	"context"
 	"errors"
+	"regexp"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -25,6 +26,14 @@ import (
 
 // ErrNotFound is returned alike for blobs that are missing, deleted, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "")
+
+var hashPattern = regexp.MustCompile(`([0-9a-f]{16})[0-9a-f]{48}`)
+
+// RedactHashes returns the text of err with abbreviated hashes, for the log. Errors of the object
+// store contain hashes, and a hash is enough to download a file that no message attaches.
+func RedactHashes(err error) error {
+	return errors.New(hashPattern.ReplaceAllString(err.Error(), "$1..."))
+}
 
 // Catalog is safe for concurrent use, also by multiple replicas.
 type Catalog struct {

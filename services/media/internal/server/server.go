@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"strings"
 	"time"
 
@@ -149,10 +148,6 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.message }
 
-// hashPattern abbreviates hashes for the log. Errors of the object store contain them, and a hash is
-// enough to download a file that no message attaches.
-var hashPattern = regexp.MustCompile(`([0-9a-f]{16})[0-9a-f]{48}`)
-
 func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	e, ok := errors.AsType[*statusError](err)
 	switch {
@@ -170,7 +165,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		e = &statusError{httpjson.PrepareError(w.Header(), f), fault.Message(f)}
 		if e.status >= http.StatusInternalServerError && f.Cause != nil {
 			logged := *f
-			logged.Cause = errors.New(hashPattern.ReplaceAllString(f.Cause.Error(), "$1..."))
+			logged.Cause = catalog.RedactHashes(f.Cause)
 			s.Log.LogAttrs(r.Context(), slog.LevelError, "media request failed",
 				slog.String("route", r.Pattern), slog.Any(telemetry.KeyError, &logged))
 		}

@@ -9,7 +9,7 @@ import { Async } from "../ui/states";
 const downloadOptions = [
   { value: "auto", label: "Members only if access is closed" },
   { value: "members", label: "Members only" },
-  { value: "public", label: "Anyone with the link" },
+  { value: "public", label: "Anyone with the link, except for private channels" },
 ];
 
 const attachmentOptions = [
