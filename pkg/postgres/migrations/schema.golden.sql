@@ -543,6 +543,7 @@ CREATE TABLE ingest.attachments (
     edited_id bytea,
     channel_id bigint,
     pubkey bytea NOT NULL,
+    kind integer NOT NULL,
     created_at bigint NOT NULL,
     expires_at bigint
 );
