@@ -98,25 +98,22 @@ var (
 	NotVanished = `(NOT (SELECT has_vanished FROM reader) OR NOT ` +
 		Vanished("@community", "e.pubkey", "e.created_at") + `)`
 
-	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf. Rules
-	// that the indexed tags cannot express use the synthetic tag from kind.Mark. A gift wrap is also
-	// hidden from a recipient who later asked to vanish.
+	// InAudience is true if the reader is in event e's audience. Its Go form is kind.AudienceOf, and
+	// e.audience holds kind.NamedReaders. A gift wrap is also hidden from a recipient who later asked
+	// to vanish.
 	//
-	// Index: event_tags_value, vanished_pkey.
+	// Index: vanished_pkey.
 	InAudience = `(e.kind <> ALL (` + kindsWith(append([]kind.Readers{kind.Shared}, privateReaders...)...) + `)
         OR (e.kind <> ALL (` + kindsWith(kind.Owner) + `) AND e.pubkey = ANY (` + readerKeys + `))
         OR (e.kind = ANY (` + kindsWith(kind.Moderators) + `) AND (SELECT is_moderator FROM reader))
-        OR (e.kind = ANY (` + kindsWith(kind.Shared) + `)
-            AND ingest.has_tag(@community, e.created_at, e.id, '` + kind.MarkName + `', '` + kind.MarkPublic + `'))
+        OR (e.kind = ANY (` + kindsWith(kind.Shared) + `) AND e.audience IS NULL)
         OR (e.kind = ANY (` + kindsWith(kind.Parties, kind.Owner) + `) AND EXISTS (
             SELECT FROM unnest(` + readerKeys + `) AS q (key)
-            WHERE ingest.has_tag(@community, e.created_at, e.id,
-                    CASE WHEN e.kind = ANY (` + kindsWith(kind.Owner) + `) THEN '` + kind.MarkName + `' ELSE 'p' END,
-                    ingest.tag_key(q.key))
+            WHERE q.key = ANY (e.audience)
                 AND (e.kind <> 1059 OR NOT ` + Vanished("@community", "q.key", "e.created_at") + `) OFFSET 0)))`
 
 	// VisibleEvent is true if the reader can read event e. It combines all of the checks except
-	// [Unexpired], and needs the columns id, pubkey, kind, created_at and channel_id.
+	// [Unexpired], and needs the columns pubkey, kind, created_at, channel_id and audience.
 	VisibleEvent = `(` + ReaderAdmitted + ` AND ` + ReadableEvent + ` AND ` + InGuestScope + ` AND ` + NotVanished +
 		` AND ` + InAudience + `)`
 )

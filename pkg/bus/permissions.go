@@ -27,7 +27,7 @@ type Permissions struct {
 // publishSubjects returns Publish plus the subjects of the JetStream API calls that p implies.
 func (p Permissions) publishSubjects() []string {
 	const api = "$JS.API."
-	list := append([]string{api + "STREAM.INFO." + subject.StreamEvents, subject.AllStatusReplies}, p.Publish...)
+	list := append([]string{subject.AllStatusReplies}, p.Publish...)
 	var buckets []string
 	for _, bucket := range p.Buckets {
 		list = append(list, api+"INFO", bucketSubject(bucket, ">"))

@@ -115,7 +115,6 @@ func (b *Bus) send(ctx context.Context, msg *nats.Msg) (*Future, error) {
 func (b *Bus) resolve(ctx context.Context, f *Future, subject string, ack jetstream.PubAckFuture) {
 	defer b.slots.Release(1)
 	defer close(f.done)
-	defer func() { b.recordPublish(subject, f.err) }()
 	select {
 	case a := <-ack.Ok():
 		f.ack = Ack{Stream: a.Stream, Sequence: a.Sequence, Duplicate: a.Duplicate}

@@ -10,18 +10,31 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-// AppendAudit appends audit records to the log in tx, so that they are delivered if and only if tx
-// commits. The ingest, workflow and media roles may call it. Strings must be valid UTF-8.
+// AppendAudit queues audit records in tx, so that they are delivered if and only if tx commits. The
+// ingest, workflow and media roles may call it. Strings must be valid UTF-8.
 func AppendAudit(ctx context.Context, tx pgx.Tx, records ...*busv1.AuditRecord) error {
-	if len(records) == 0 {
-		return nil
+	b := &pgx.Batch{}
+	if err := QueueAudit(b, records...); err != nil || b.Len() == 0 {
+		return err
 	}
-	data, err := proto.Marshal(&busv1.AuditBatch{Records: records})
-	if err != nil {
-		return fmt.Errorf("encode audit records: %w", err)
-	}
-	if _, err := tx.Exec(ctx, `SELECT commitlog.append_audit($1)`, data); err != nil {
+	if err := tx.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("append audit records: %w", err)
+	}
+	return nil
+}
+
+// QueueAudit is like AppendAudit, but adds its statements to b: one for each community.
+func QueueAudit(b *pgx.Batch, records ...*busv1.AuditRecord) error {
+	byCommunity := map[int64][]*busv1.AuditRecord{}
+	for _, r := range records {
+		byCommunity[r.GetCommunity()] = append(byCommunity[r.GetCommunity()], r)
+	}
+	for community, list := range byCommunity {
+		data, err := proto.Marshal(&busv1.AuditBatch{Records: list})
+		if err != nil {
+			return fmt.Errorf("encode audit records: %w", err)
+		}
+		b.Queue(`SELECT commitlog.append_audit($1, $2)`, community, data)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func (d *delivery) decode() {
 		for _, e := range batch.GetEnvelopes() {
 			// Skip the copies that exist only for live delivery: channel state on the global topic, and
 			// reminders that have come due.
-			if h := e.GetHeader(); h.GetPartition() == p.Partition && h.GetDueAt() == 0 {
+			if h := e.GetHeader(); h.GetDueAt() == 0 {
 				d.add(&Message{item: item, Envelope: e})
 			}
 			item++

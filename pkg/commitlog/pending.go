@@ -65,7 +65,7 @@ func Enqueue(ctx context.Context, tx pgx.Tx, consumer string, m *Message) (err e
 		envelopes, err = proto.Marshal(&batch)
 	}
 	if err == nil {
-		_, err = tx.Exec(ctx, sqlEnqueue, consumer, audit, m.Envelope.GetHeader().GetPartition(), envelopes)
+		_, err = tx.Exec(ctx, sqlEnqueue, consumer, audit, 0, envelopes)
 	}
 	if err != nil {
 		return fmt.Errorf("enqueue message: %w", err)

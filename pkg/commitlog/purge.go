@@ -20,8 +20,9 @@ const purgeTimeout = 20 * time.Second
 // Every statement uses the primary keys of its tables.
 const (
 	sqlRequestPurge = `
-INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_batch_id)
-SELECT name, $1, $2, $3, (SELECT coalesce(max(id), 0) FROM commitlog.batches) FROM commitlog.consumers`
+INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
+SELECT name, $1, $2, $3, coalesce((SELECT seq FROM commitlog.heads WHERE community_id = $1), 0)
+FROM commitlog.consumers`
 
 	// Ordering by available_at makes unfinished purges take turns.
 	sqlLeasePurge = `

@@ -1,4 +1,4 @@
-// Package subject builds and parses the names of all NATS streams, subjects and buckets. Other
+// Package subject builds and parses the names of all NATS subjects and buckets. Other
 // packages must not construct these names themselves.
 package subject
 
@@ -10,19 +10,11 @@ import (
 	"strings"
 )
 
-// JetStream stream names.
-const (
-	// StreamEvents keeps committed events on disk for 24 hours, one message per commit and partition.
-	StreamEvents = "EVENTS"
-	// StreamEphemeral keeps kinds 20000 to 29999 in memory for 60 seconds.
-	StreamEphemeral = "EPHEMERAL"
-)
-
 // BucketPresence is the key-value bucket of online users.
 const BucketPresence = "presence"
 
 const (
-	eventsPrefix    = "apiary.v1.ev."
+	logPrefix       = "apiary.v1.log."
 	ephemeralPrefix = "apiary.v1.eph."
 	controlPrefix   = "apiary.v1.control."
 	pairingPrefix   = "apiary.v1.pair."
@@ -31,9 +23,9 @@ const (
 
 // Wildcards and subjects without a parameter.
 const (
-	// AllEvents matches Events of every partition.
-	AllEvents = eventsPrefix + "*"
-	// AllEphemeral matches Ephemeral of every partition.
+	// AllLogs matches Log of every community.
+	AllLogs = logPrefix + "*"
+	// AllEphemeral matches Ephemeral of every community.
 	AllEphemeral = ephemeralPrefix + "*"
 	// AllControl matches Control of every community.
 	AllControl = controlPrefix + "*"
@@ -43,10 +35,8 @@ const (
 	AllStatusRequests = statusPrefix + "*"
 	// AllStatusReplies matches every StatusReply.
 	AllStatusReplies = AllStatusRequests + ".reply"
-	// Committed carries empty notifications that wake commit log consumers.
+	// Committed carries the busv1.Committed messages that wake commit log consumers.
 	Committed = "apiary.v1.committed"
-	// RolledBack carries the epoch, in decimal, in which StreamEphemeral reused sequence numbers.
-	RolledBack = "apiary.v1.rolledback"
 	// Usage carries the gateways' reports of community quota usage.
 	Usage = "apiary.v1.usage"
 )
@@ -58,24 +48,19 @@ var ErrSubject = errors.New("malformed subject")
 // service from reading the messages that JetStream delivers to another.
 func Inbox(service string) string { return "_INBOX." + service }
 
-// Events returns the subject for a partition's committed events.
-func Events(partition uint32) string {
-	return eventsPrefix + strconv.FormatUint(uint64(partition), 10)
-}
+// Log returns the subject for a community's committed events, as busv1.LogBatch messages.
+func Log(community int64) string { return logPrefix + strconv.FormatInt(community, 10) }
 
-// Ephemeral returns the subject for a partition's ephemeral events.
-func Ephemeral(partition uint32) string {
-	return ephemeralPrefix + strconv.FormatUint(uint64(partition), 10)
-}
+// Ephemeral returns the subject for a community's ephemeral events, as busv1.EnvelopeBatch messages.
+func Ephemeral(community int64) string { return ephemeralPrefix + strconv.FormatInt(community, 10) }
 
-// Control returns the subject for a community's revocations. It is not part of a stream, so
+// Control returns the subject for a community's revocations. They can be lost, so
 // subscribers must also revalidate periodically.
 func Control(community int64) string {
 	return controlPrefix + strconv.FormatInt(community, 10)
 }
 
-// Pairing returns the subject for the device pairing events (NIP-AB) addressed to a key. It is not
-// part of a stream.
+// Pairing returns the subject for the device pairing events (NIP-AB) addressed to a key.
 func Pairing(community int64, recipient [32]byte) string {
 	return pairingPrefix + strconv.FormatInt(community, 10) + "." + hex.EncodeToString(recipient[:])
 }
@@ -107,16 +92,6 @@ func ParsePresenceKey(s string) (community int64, pubkey [32]byte, gateway strin
 	return community, pubkey, gateway, nil
 }
 
-// ParseEvents is the inverse of Events.
-func ParseEvents(s string) (uint32, error) {
-	return parsePartition(s, eventsPrefix)
-}
-
-// ParseEphemeral is the inverse of Ephemeral.
-func ParseEphemeral(s string) (uint32, error) {
-	return parsePartition(s, ephemeralPrefix)
-}
-
 // ParseControl is the inverse of Control.
 func ParseControl(s string) (int64, error) {
 	digits, ok := strings.CutPrefix(s, controlPrefix)
@@ -140,15 +115,4 @@ func ParseGateway(s string) (string, error) {
 		return "", fmt.Errorf("parse gateway %q: %w", s, ErrSubject)
 	}
 	return s, nil
-}
-
-func parsePartition(s, prefix string) (uint32, error) {
-	digits, ok := strings.CutPrefix(s, prefix)
-	if ok {
-		n, err := strconv.ParseUint(digits, 10, 32)
-		if err == nil && strconv.FormatUint(n, 10) == digits {
-			return uint32(n), nil
-		}
-	}
-	return 0, fmt.Errorf("parse subject %q: %w", s, ErrSubject)
 }

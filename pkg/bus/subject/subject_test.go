@@ -14,7 +14,7 @@ import (
 
 func TestSubjects_Format(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "apiary.v1.ev.0", subject.Events(0))
+	require.Equal(t, "apiary.v1.log.7", subject.Log(7))
 	require.Equal(t, "apiary.v1.eph.63", subject.Ephemeral(63))
 	require.Equal(t, "apiary.v1.control.12", subject.Control(12))
 }
@@ -22,13 +22,6 @@ func TestSubjects_Format(t *testing.T) {
 func TestParse_RoundTrips(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		p := rapid.Uint32().Draw(t, "partition")
-		got, err := subject.ParseEvents(subject.Events(p))
-		require.NoError(t, err)
-		require.Equal(t, p, got)
-		got, err = subject.ParseEphemeral(subject.Ephemeral(p))
-		require.NoError(t, err)
-		require.Equal(t, p, got)
 		community := rapid.Int64Range(1, math.MaxInt64).Draw(t, "community")
 		gotCommunity, err := subject.ParseControl(subject.Control(community))
 		require.NoError(t, err)
@@ -61,61 +54,27 @@ func TestParsePresenceKey_RejectsNonCanonicalForms(t *testing.T) {
 func TestParse_RejectsNonCanonicalForms(t *testing.T) {
 	t.Parallel()
 	for _, s := range []string{
-		"", "apiary.v1.ev.", "apiary.v1.ev.01", "apiary.v1.ev.+1", "apiary.v1.ev.-1", "apiary.v1.ev.1.2", "apiary.v1.ev.*",
-		"apiary.v1.ev.4294967296", "apiary.v2.ev.1", "apiary.v1.eph.1", " apiary.v1.ev.1", "apiary.v1.control.0",
+		"", "apiary.v1.control.", "apiary.v1.control.01", "apiary.v1.control.+1", "apiary.v1.control.1.2",
+		"apiary.v1.control.*", "apiary.v2.control.1", "apiary.v1.eph.1", " apiary.v1.control.1", "apiary.v1.control.0",
 		"apiary.v1.control.-1",
 	} {
-		_, err := subject.ParseEvents(s)
-		require.ErrorIs(t, err, subject.ErrSubject, s)
-		_, err = subject.ParseControl(s)
+		_, err := subject.ParseControl(s)
 		require.ErrorIs(t, err, subject.ErrSubject, s)
 	}
-	_, err := subject.ParseEphemeral("apiary.v1.ev.1")
-	require.ErrorIs(t, err, subject.ErrSubject)
 }
 
-// FuzzParse checks that at most one parser accepts a subject, and that subjects round-trip.
+// FuzzParse checks that only canonical subjects are accepted, and that subjects round-trip.
 func FuzzParse(f *testing.F) {
-	f.Add("apiary.v1.ev.63", uint32(63), int64(1))
-	f.Add("apiary.v1.eph.0", uint32(0), int64(math.MinInt64))
-	f.Add("apiary.v1.control.9223372036854775807", uint32(math.MaxUint32), int64(math.MaxInt64))
-	f.Fuzz(func(t *testing.T, s string, partition uint32, community int64) {
-		matches := 0
-		p, err := subject.ParseEvents(s)
-		matches += checkParsed(t, err, s, func() string { return subject.Events(p) }, subject.AllEvents)
-		p, err = subject.ParseEphemeral(s)
-		matches += checkParsed(t, err, s, func() string { return subject.Ephemeral(p) }, subject.AllEphemeral)
-		c, err := subject.ParseControl(s)
-		matches += checkParsed(t, err, s, func() string { return subject.Control(c) }, subject.AllControl)
-		require.LessOrEqual(t, matches, 1)
-
-		p, err = subject.ParseEvents(subject.Events(partition))
-		require.NoError(t, err)
-		require.Equal(t, partition, p)
-		p, err = subject.ParseEphemeral(subject.Ephemeral(partition))
-		require.NoError(t, err)
-		require.Equal(t, partition, p)
-		c, err = subject.ParseControl(subject.Control(community))
+	f.Add("apiary.v1.eph.0", int64(math.MinInt64))
+	f.Add("apiary.v1.control.9223372036854775807", int64(math.MaxInt64))
+	f.Fuzz(func(t *testing.T, s string, community int64) {
+		if c, err := subject.ParseControl(s); err == nil {
+			require.Equal(t, s, subject.Control(c))
+		}
+		c, err := subject.ParseControl(subject.Control(community))
 		require.Equal(t, community > 0, err == nil, "communities are numbered from 1")
 		if err == nil {
 			require.Equal(t, community, c)
 		}
 	})
-}
-
-// checkParsed returns 0 if parsing failed. Otherwise it checks that s is canonical and matches
-// wildcard, and returns 1.
-func checkParsed(t *testing.T, err error, s string, build func() string, wildcard string) int {
-	t.Helper()
-	if err != nil {
-		require.ErrorIs(t, err, subject.ErrSubject)
-		return 0
-	}
-	require.Equal(t, s, build())
-	last := strings.TrimPrefix(s, strings.TrimSuffix(wildcard, "*"))
-	require.NotEmpty(t, last)
-	require.NotContains(t, last, ".", "one token")
-	require.NotContains(t, last, "*")
-	require.NotContains(t, last, ">")
-	return 1
 }

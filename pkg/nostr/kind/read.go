@@ -1,6 +1,7 @@
 package kind
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -74,27 +75,17 @@ func (a Audience) MayHave(keys []nostr.PubKey) bool {
 	return a.public || slices.ContainsFunc(keys, func(k nostr.PubKey) bool { return a.Has(k, true) })
 }
 
-// MarkName is the name of the synthetic tag that stores the result of Mark. It is longer than one
-// letter so that client filters cannot match it.
-const MarkName = "audience"
-
-// MarkPublic is the mark of a Shared event that its author has made public.
-const MarkPublic = "*"
-
-// Mark returns a value to index with e so that queries can check its audience without parsing it.
-// The value is MarkPublic for a public Shared event, or the owner's hex public key for an Owner
-// event. For all other events, Mark returns false.
-func Mark(e *nostr.Event) (string, bool) {
+// NamedReaders returns the keys that e's p tags add to its audience, and whether e is public. With
+// e's kind and author, they let a query check the audience without parsing e.
+func NamedReaders(e *nostr.Event) (keys []nostr.PubKey, public bool) {
 	switch Of(e.Kind).Readers {
-	case Shared:
-		return MarkPublic, isShared(e.Tags)
+	case Parties:
+		return slices.Collect(maps.Keys(keysOf(e))), false
 	case Owner:
-		for owner := range ownerOf(e) {
-			return owner.String(), true
-		}
+		return slices.Collect(maps.Keys(ownerOf(e))), false
 	default:
+		return nil, AudienceOf(e).public
 	}
-	return "", false
 }
 
 func singleKey(key nostr.PubKey) map[nostr.PubKey]struct{} {

@@ -1,6 +1,7 @@
 package kind_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,17 +60,10 @@ func TestAudience(t *testing.T) {
 			require.Equal(t, c.want.alice || c.want.moderator, a.MayHave([]nostr.PubKey{alice}))
 			require.Equal(t, c.want.alice || c.want.bob || c.want.moderator, a.MayHave([]nostr.PubKey{alice, bob}))
 
-			mark, marked := kind.Mark(&nostr.Event{PubKey: author, Kind: c.kind, Tags: c.tags})
-			switch kind.Of(c.kind).Readers {
-			case kind.Shared:
-				require.Equal(t, c.want == all, marked)
-				require.Equal(t, kind.MarkPublic, mark)
-			case kind.Owner:
-				require.Equal(t, c.want.alice || c.want.bob, marked)
-				require.True(t, !marked || mark == alice.String() || mark == bob.String())
-			default:
-				require.False(t, marked)
-			}
+			named, public := kind.NamedReaders(&nostr.Event{PubKey: author, Kind: c.kind, Tags: c.tags})
+			require.Equal(t, c.want == all, public)
+			require.Equal(t, c.want.alice && !public, slices.Contains(named, alice))
+			require.Equal(t, c.want.bob && !public, slices.Contains(named, bob))
 		})
 	}
 }

@@ -10,15 +10,10 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
-	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/embedded"
@@ -27,9 +22,6 @@ import (
 const (
 	// stopTimeout is how long the server may take to flush its streams.
 	stopTimeout = 30 * time.Second
-	// ensureTimeout and ensureInterval control the retries in EnsureStreams.
-	ensureTimeout  = 10 * time.Second
-	ensureInterval = 50 * time.Millisecond
 )
 
 // Server is a NATS server that a test can stop and restart.
@@ -165,64 +157,8 @@ func (s *Server) start(tb testing.TB, dir string) {
 	}
 }
 
-// NewBus starts a server, connects to it and creates the streams.
+// NewBus starts a server and connects to it.
 func NewBus(tb testing.TB) *bus.Bus {
 	tb.Helper()
-	b := New(tb).Connect(tb)
-	EnsureStreams(tb, b)
-	return b
-}
-
-// EnsureStreams creates the streams with small size limits. It retries because the client may still
-// be reconnecting, or the server may still be deleting a stream with the same name.
-func EnsureStreams(tb testing.TB, b *bus.Bus) {
-	tb.Helper()
-	deadline := time.After(ensureTimeout)
-	retry := time.NewTicker(ensureInterval)
-	defer retry.Stop()
-	for {
-		err := b.EnsureStreams(tb.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20})
-		if err == nil {
-			return
-		}
-		select {
-		case <-retry.C:
-		case <-deadline:
-			tb.Fatalf("create streams: %v", err)
-		}
-	}
-}
-
-// ShrinkStream lowers a stream's maximum size, which bus.Bus.EnsureStreams never does.
-func (s *Server) ShrinkStream(tb testing.TB, name string, maxBytes int64) {
-	tb.Helper()
-	conn, err := nats.Connect("", nats.InProcessServer(s))
-	require.NoError(tb, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	require.NoError(tb, err)
-	stream, err := js.Stream(tb.Context(), name)
-	require.NoError(tb, err)
-	cfg := stream.CachedInfo().Config
-	cfg.MaxBytes = maxBytes
-	_, err = js.UpdateStream(tb.Context(), cfg)
-	require.NoError(tb, err)
-}
-
-// RollBackStream empties a stream and restarts its sequence in the same epoch. That happens to a
-// replicated memory stream when all nodes restart.
-func (s *Server) RollBackStream(tb testing.TB, name string) {
-	tb.Helper()
-	conn, err := nats.Connect("", nats.InProcessServer(s))
-	require.NoError(tb, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	require.NoError(tb, err)
-	stream, err := js.Stream(tb.Context(), name)
-	require.NoError(tb, err)
-	info := stream.CachedInfo()
-	info.Config.Metadata["apiary.epoch"] = strconv.FormatInt(info.Created.UnixNano(), 10)
-	require.NoError(tb, js.DeleteStream(tb.Context(), name))
-	_, err = js.CreateStream(tb.Context(), info.Config)
-	require.NoError(tb, err)
+	return New(tb).Connect(tb)
 }

@@ -24,11 +24,80 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// EnvelopeBatch holds one commit's envelopes for one partition. It is the payload of
-// apiary.v1.ev.<partition> and apiary.v1.eph.<partition>.
+// LogBatch is a range of one community's log. It is the payload of apiary.v1.log.<community>, where
+// ingest publishes one for each commit. Delivery is best effort, and batches from different
+// replicas can overtake each other. A receiver whose position is not `after` reads the log instead.
+type LogBatch struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// after is the exclusive start of the range. It is unset if the envelopes did not fit in a
+	// message, so the receiver must read the log.
+	After *v1.Position `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
+	// upto is the inclusive end. Its history also applies to the seq of each envelope.
+	Upto *v1.Position `protobuf:"bytes,2,opt,name=upto,proto3" json:"upto,omitempty"`
+	// envelopes holds the entries to deliver, in seq order. Other entries, such as imported events,
+	// are left out, so the list can be empty. Channel state events (kind.State) appear once, although
+	// they are delivered both in their channel and on the global topic.
+	Envelopes     []*v1.Envelope `protobuf:"bytes,3,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogBatch) Reset() {
+	*x = LogBatch{}
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogBatch) ProtoMessage() {}
+
+func (x *LogBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogBatch.ProtoReflect.Descriptor instead.
+func (*LogBatch) Descriptor() ([]byte, []int) {
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *LogBatch) GetAfter() *v1.Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *LogBatch) GetUpto() *v1.Position {
+	if x != nil {
+		return x.Upto
+	}
+	return nil
+}
+
+func (x *LogBatch) GetEnvelopes() []*v1.Envelope {
+	if x != nil {
+		return x.Envelopes
+	}
+	return nil
+}
+
+// EnvelopeBatch holds ephemeral events of one community. It is the payload of
+// apiary.v1.eph.<community>. Delivery is best effort.
 type EnvelopeBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// envelopes are in commit order. The list is never empty.
+	// envelopes is never empty.
 	Envelopes     []*v1.Envelope `protobuf:"bytes,1,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -36,7 +105,7 @@ type EnvelopeBatch struct {
 
 func (x *EnvelopeBatch) Reset() {
 	*x = EnvelopeBatch{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[0]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -48,7 +117,7 @@ func (x *EnvelopeBatch) String() string {
 func (*EnvelopeBatch) ProtoMessage() {}
 
 func (x *EnvelopeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[0]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -61,12 +130,58 @@ func (x *EnvelopeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvelopeBatch.ProtoReflect.Descriptor instead.
 func (*EnvelopeBatch) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{0}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *EnvelopeBatch) GetEnvelopes() []*v1.Envelope {
 	if x != nil {
 		return x.Envelopes
+	}
+	return nil
+}
+
+// Committed wakes the consumers of the log. It is the payload of apiary.v1.committed.
+type Committed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// communities have new log entries or audit records.
+	Communities   []int64 `protobuf:"varint,1,rep,packed,name=communities,proto3" json:"communities,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Committed) Reset() {
+	*x = Committed{}
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Committed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Committed) ProtoMessage() {}
+
+func (x *Committed) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Committed.ProtoReflect.Descriptor instead.
+func (*Committed) Descriptor() ([]byte, []int) {
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Committed) GetCommunities() []int64 {
+	if x != nil {
+		return x.Communities
 	}
 	return nil
 }
@@ -92,7 +207,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -104,7 +219,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -117,7 +232,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Revocation) GetTarget() isRevocation_Target {
@@ -201,7 +316,7 @@ type PresenceRecord struct {
 
 func (x *PresenceRecord) Reset() {
 	*x = PresenceRecord{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -213,7 +328,7 @@ func (x *PresenceRecord) String() string {
 func (*PresenceRecord) ProtoMessage() {}
 
 func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -226,7 +341,7 @@ func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
 func (*PresenceRecord) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PresenceRecord) GetStatus() string {
@@ -247,9 +362,15 @@ var File_apiary_bus_v1_bus_proto protoreflect.FileDescriptor
 
 const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\n" +
-	"\x17apiary/bus/v1/bus.proto\x12\rapiary.bus.v1\x1a\x1capiary/common/v1/event.proto\"I\n" +
+	"\x17apiary/bus/v1/bus.proto\x12\rapiary.bus.v1\x1a\x1capiary/common/v1/event.proto\"\xa6\x01\n" +
+	"\bLogBatch\x120\n" +
+	"\x05after\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12.\n" +
+	"\x04upto\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\x04upto\x128\n" +
+	"\tenvelopes\x18\x03 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"I\n" +
 	"\rEnvelopeBatch\x128\n" +
-	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"\x8d\x01\n" +
+	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"-\n" +
+	"\tCommitted\x12 \n" +
+	"\vcommunities\x18\x01 \x03(\x03R\vcommunities\"\x8d\x01\n" +
 	"\n" +
 	"Revocation\x12\x18\n" +
 	"\x06pubkey\x18\x01 \x01(\fH\x00R\x06pubkey\x12\x1a\n" +
@@ -274,20 +395,26 @@ func file_apiary_bus_v1_bus_proto_rawDescGZIP() []byte {
 	return file_apiary_bus_v1_bus_proto_rawDescData
 }
 
-var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_apiary_bus_v1_bus_proto_goTypes = []any{
-	(*EnvelopeBatch)(nil),  // 0: apiary.bus.v1.EnvelopeBatch
-	(*Revocation)(nil),     // 1: apiary.bus.v1.Revocation
-	(*PresenceRecord)(nil), // 2: apiary.bus.v1.PresenceRecord
-	(*v1.Envelope)(nil),    // 3: apiary.common.v1.Envelope
+	(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
+	(*EnvelopeBatch)(nil),  // 1: apiary.bus.v1.EnvelopeBatch
+	(*Committed)(nil),      // 2: apiary.bus.v1.Committed
+	(*Revocation)(nil),     // 3: apiary.bus.v1.Revocation
+	(*PresenceRecord)(nil), // 4: apiary.bus.v1.PresenceRecord
+	(*v1.Position)(nil),    // 5: apiary.common.v1.Position
+	(*v1.Envelope)(nil),    // 6: apiary.common.v1.Envelope
 }
 var file_apiary_bus_v1_bus_proto_depIdxs = []int32{
-	3, // 0: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	5, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
+	5, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
+	6, // 2: apiary.bus.v1.LogBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	6, // 3: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_apiary_bus_v1_bus_proto_init() }
@@ -295,7 +422,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 	if File_apiary_bus_v1_bus_proto != nil {
 		return
 	}
-	file_apiary_bus_v1_bus_proto_msgTypes[1].OneofWrappers = []any{
+	file_apiary_bus_v1_bus_proto_msgTypes[3].OneofWrappers = []any{
 		(*Revocation_Pubkey)(nil),
 		(*Revocation_Network)(nil),
 		(*Revocation_Community)(nil),
@@ -306,7 +433,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_bus_v1_bus_proto_rawDesc), len(file_apiary_bus_v1_bus_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

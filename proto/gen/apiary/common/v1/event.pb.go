@@ -5,7 +5,7 @@
 // source: apiary/common/v1/event.proto
 
 // Package apiary.common.v1 defines the messages shared by all services: events, filters,
-// principals, stream positions and error reasons.
+// principals, log positions and error reasons.
 
 package commonv1
 
@@ -24,59 +24,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Stream names one of the two JetStream streams that carry envelopes.
-type Stream int32
-
-const (
-	// STREAM_UNSPECIFIED is never sent.
-	Stream_STREAM_UNSPECIFIED Stream = 0
-	// STREAM_EVENTS carries committed events.
-	Stream_STREAM_EVENTS Stream = 1
-	// STREAM_EPHEMERAL carries kinds 20000 to 29999, which are not stored.
-	Stream_STREAM_EPHEMERAL Stream = 2
-)
-
-// Enum value maps for Stream.
-var (
-	Stream_name = map[int32]string{
-		0: "STREAM_UNSPECIFIED",
-		1: "STREAM_EVENTS",
-		2: "STREAM_EPHEMERAL",
-	}
-	Stream_value = map[string]int32{
-		"STREAM_UNSPECIFIED": 0,
-		"STREAM_EVENTS":      1,
-		"STREAM_EPHEMERAL":   2,
-	}
-)
-
-func (x Stream) Enum() *Stream {
-	p := new(Stream)
-	*p = x
-	return p
-}
-
-func (x Stream) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (Stream) Descriptor() protoreflect.EnumDescriptor {
-	return file_apiary_common_v1_event_proto_enumTypes[0].Descriptor()
-}
-
-func (Stream) Type() protoreflect.EnumType {
-	return &file_apiary_common_v1_event_proto_enumTypes[0]
-}
-
-func (x Stream) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use Stream.Descriptor instead.
-func (Stream) EnumDescriptor() ([]byte, []int) {
-	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{0}
-}
-
 // Header holds the metadata that services need to route an event without parsing its JSON. Ingest
 // sets it after verification; other services must not modify it.
 type Header struct {
@@ -93,29 +40,24 @@ type Header struct {
 	Community int64 `protobuf:"varint,5,opt,name=community,proto3" json:"community,omitempty"`
 	// channel is the NIP-29 group ID the event is delivered on, empty for the global topic.
 	Channel string `protobuf:"bytes,6,opt,name=channel,proto3" json:"channel,omitempty"`
-	// partition is the partition of the topic (community, channel).
-	Partition uint32 `protobuf:"varint,7,opt,name=partition,proto3" json:"partition,omitempty"`
-	// community_acl_version is the community's ACL version when the event was committed.
+	// channel_id is the surrogate key of that channel, or 0. A channel that is created with the group
+	// ID of a deleted one has another key.
+	ChannelId int64 `protobuf:"varint,7,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
+	// community_acl_version is the community's ACL version when the event was committed. For an event
+	// that is read from the log, it is the version at the time of that read.
 	CommunityAclVersion uint64 `protobuf:"varint,8,opt,name=community_acl_version,json=communityAclVersion,proto3" json:"community_acl_version,omitempty"`
-	// channel_acl_version is the channel's ACL version when the event was committed, or 0 on the
-	// global topic.
+	// channel_acl_version is the channel's ACL version at the same time, or 0 on the global topic.
 	ChannelAclVersion uint64 `protobuf:"varint,9,opt,name=channel_acl_version,json=channelAclVersion,proto3" json:"channel_acl_version,omitempty"`
-	// commit_xid is the ID (xid8) of the Postgres transaction that stored the event, or 0 for
-	// ephemeral events. Compare it with a Snapshot to learn whether a query could see the event.
-	CommitXid uint64 `protobuf:"varint,10,opt,name=commit_xid,json=commitXid,proto3" json:"commit_xid,omitempty"`
-	// database_id identifies the Postgres cluster that commit_xid belongs to.
-	DatabaseId uint64 `protobuf:"varint,11,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`
+	// seq is the entry's number in its community's log, or 0 for an ephemeral event. It must never
+	// reach a client.
+	Seq int64 `protobuf:"varint,10,opt,name=seq,proto3" json:"seq,omitempty"`
 	// traceparent is the W3C trace context of the submission, empty when it is not sampled.
 	Traceparent string `protobuf:"bytes,12,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	// begun_at is the start time of transaction commit_xid, in Unix microseconds on the database
-	// clock, or 0 for ephemeral events. It is compared with Snapshot.taken_at.
-	BegunAt int64 `protobuf:"varint,13,opt,name=begun_at,json=begunAt,proto3" json:"begun_at,omitempty"`
 	// subject is the 32-byte public key that a relay-signed presence event (kind 20001) describes.
 	// Live filters treat it as a second author. It is empty for all other events.
 	Subject []byte `protobuf:"bytes,14,opt,name=subject,proto3" json:"subject,omitempty"`
 	// due_at is the due time, in Unix seconds, of a stored reminder (kind 30300, NIP-ER) that is
-	// being republished because it is due. It is 0 otherwise. Live delivery must deduplicate by
-	// (community, id, due_at). Consumers that act once per event have already processed this one.
+	// being republished because it is due. It is 0 otherwise. Such an envelope has a seq of its own.
 	DueAt int64 `protobuf:"varint,15,opt,name=due_at,json=dueAt,proto3" json:"due_at,omitempty"`
 	// authorized_at is when ingest last checked permissions under its locks, shortly before the
 	// commit, in Unix microseconds on the database clock; 0 if unknown. Time-limited grants and bans
@@ -200,9 +142,9 @@ func (x *Header) GetChannel() string {
 	return ""
 }
 
-func (x *Header) GetPartition() uint32 {
+func (x *Header) GetChannelId() int64 {
 	if x != nil {
-		return x.Partition
+		return x.ChannelId
 	}
 	return 0
 }
@@ -221,16 +163,9 @@ func (x *Header) GetChannelAclVersion() uint64 {
 	return 0
 }
 
-func (x *Header) GetCommitXid() uint64 {
+func (x *Header) GetSeq() int64 {
 	if x != nil {
-		return x.CommitXid
-	}
-	return 0
-}
-
-func (x *Header) GetDatabaseId() uint64 {
-	if x != nil {
-		return x.DatabaseId
+		return x.Seq
 	}
 	return 0
 }
@@ -240,13 +175,6 @@ func (x *Header) GetTraceparent() string {
 		return x.Traceparent
 	}
 	return ""
-}
-
-func (x *Header) GetBegunAt() int64 {
-	if x != nil {
-		return x.BegunAt
-	}
-	return 0
 }
 
 func (x *Header) GetSubject() []byte {
@@ -380,16 +308,14 @@ func (x *Principal) GetPubkeys() [][]byte {
 	return nil
 }
 
-// Position identifies an envelope in a stream. Reading resumes after that envelope.
+// Position is a point in a community's log. Reading continues after it. See package eventlog.
 type Position struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// epoch identifies the stream's incarnation (its creation time in Unix nanoseconds). Positions of
-	// different epochs cannot be compared.
-	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// sequence is the JetStream stream sequence of the message that holds the envelope.
-	Sequence uint64 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// index is the envelope's zero-based index in that message.
-	Index         uint32 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
+	// history is the database history in which seq was assigned. Numbers of different histories are
+	// not comparable.
+	History int64 `protobuf:"fixed64,1,opt,name=history,proto3" json:"history,omitempty"`
+	// seq is the number of the last entry before this point, or 0 at the start of the log.
+	Seq           int64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -424,163 +350,16 @@ func (*Position) Descriptor() ([]byte, []int) {
 	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Position) GetEpoch() uint64 {
+func (x *Position) GetHistory() int64 {
 	if x != nil {
-		return x.Epoch
+		return x.History
 	}
 	return 0
 }
 
-func (x *Position) GetSequence() uint64 {
+func (x *Position) GetSeq() int64 {
 	if x != nil {
-		return x.Sequence
-	}
-	return 0
-}
-
-func (x *Position) GetIndex() uint32 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
-// Cursor is a partition's position in both streams.
-type Cursor struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// events is the position in STREAM_EVENTS.
-	Events *Position `protobuf:"bytes,1,opt,name=events,proto3" json:"events,omitempty"`
-	// ephemeral is the position in STREAM_EPHEMERAL.
-	Ephemeral     *Position `protobuf:"bytes,2,opt,name=ephemeral,proto3" json:"ephemeral,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Cursor) Reset() {
-	*x = Cursor{}
-	mi := &file_apiary_common_v1_event_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Cursor) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Cursor) ProtoMessage() {}
-
-func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_common_v1_event_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
-func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *Cursor) GetEvents() *Position {
-	if x != nil {
-		return x.Events
-	}
-	return nil
-}
-
-func (x *Cursor) GetEphemeral() *Position {
-	if x != nil {
-		return x.Ephemeral
-	}
-	return nil
-}
-
-// Snapshot is the Postgres snapshot of a query (pg_current_snapshot). An event whose commit_xid is
-// visible in the snapshot was covered by the query and need not be delivered live.
-type Snapshot struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// database_id identifies the Postgres cluster; xids of another cluster cannot be compared.
-	DatabaseId uint64 `protobuf:"varint,1,opt,name=database_id,json=databaseId,proto3" json:"database_id,omitempty"`
-	// xmin is the lowest running transaction ID. All lower IDs had completed.
-	Xmin uint64 `protobuf:"varint,2,opt,name=xmin,proto3" json:"xmin,omitempty"`
-	// xmax is one past the highest completed transaction ID. IDs from xmax up are not visible.
-	Xmax uint64 `protobuf:"varint,3,opt,name=xmax,proto3" json:"xmax,omitempty"`
-	// in_progress lists the running transactions between xmin and xmax, in ascending order.
-	InProgress []uint64 `protobuf:"varint,4,rep,packed,name=in_progress,json=inProgress,proto3" json:"in_progress,omitempty"`
-	// taken_at is an upper bound on when the snapshot was taken, in Unix microseconds on the database
-	// clock. A transaction that began later is never visible, regardless of its ID. This matters
-	// after a crash, when Postgres reuses the IDs of transactions that wrote no WAL.
-	TakenAt       int64 `protobuf:"varint,5,opt,name=taken_at,json=takenAt,proto3" json:"taken_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Snapshot) Reset() {
-	*x = Snapshot{}
-	mi := &file_apiary_common_v1_event_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Snapshot) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Snapshot) ProtoMessage() {}
-
-func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_common_v1_event_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
-func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_apiary_common_v1_event_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *Snapshot) GetDatabaseId() uint64 {
-	if x != nil {
-		return x.DatabaseId
-	}
-	return 0
-}
-
-func (x *Snapshot) GetXmin() uint64 {
-	if x != nil {
-		return x.Xmin
-	}
-	return 0
-}
-
-func (x *Snapshot) GetXmax() uint64 {
-	if x != nil {
-		return x.Xmax
-	}
-	return 0
-}
-
-func (x *Snapshot) GetInProgress() []uint64 {
-	if x != nil {
-		return x.InProgress
-	}
-	return nil
-}
-
-func (x *Snapshot) GetTakenAt() int64 {
-	if x != nil {
-		return x.TakenAt
+		return x.Seq
 	}
 	return 0
 }
@@ -589,7 +368,7 @@ var File_apiary_common_v1_event_proto protoreflect.FileDescriptor
 
 const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\x8f\x04\n" +
+	"\x1capiary/common/v1/event.proto\x12\x10apiary.common.v1\"\xc7\x03\n" +
 	"\x06Header\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x1d\n" +
@@ -597,17 +376,14 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"created_at\x18\x03 \x01(\x03R\tcreatedAt\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\rR\x04kind\x12\x1c\n" +
 	"\tcommunity\x18\x05 \x01(\x03R\tcommunity\x12\x18\n" +
-	"\achannel\x18\x06 \x01(\tR\achannel\x12\x1c\n" +
-	"\tpartition\x18\a \x01(\rR\tpartition\x122\n" +
-	"\x15community_acl_version\x18\b \x01(\x04R\x13communityAclVersion\x12.\n" +
-	"\x13channel_acl_version\x18\t \x01(\x04R\x11channelAclVersion\x12\x1d\n" +
+	"\achannel\x18\x06 \x01(\tR\achannel\x12\x1d\n" +
 	"\n" +
-	"commit_xid\x18\n" +
-	" \x01(\x04R\tcommitXid\x12\x1f\n" +
-	"\vdatabase_id\x18\v \x01(\x04R\n" +
-	"databaseId\x12 \n" +
-	"\vtraceparent\x18\f \x01(\tR\vtraceparent\x12\x19\n" +
-	"\bbegun_at\x18\r \x01(\x03R\abegunAt\x12\x18\n" +
+	"channel_id\x18\a \x01(\x03R\tchannelId\x122\n" +
+	"\x15community_acl_version\x18\b \x01(\x04R\x13communityAclVersion\x12.\n" +
+	"\x13channel_acl_version\x18\t \x01(\x04R\x11channelAclVersion\x12\x10\n" +
+	"\x03seq\x18\n" +
+	" \x01(\x03R\x03seq\x12 \n" +
+	"\vtraceparent\x18\f \x01(\tR\vtraceparent\x12\x18\n" +
 	"\asubject\x18\x0e \x01(\fR\asubject\x12\x15\n" +
 	"\x06due_at\x18\x0f \x01(\x03R\x05dueAt\x12#\n" +
 	"\rauthorized_at\x18\x10 \x01(\x03R\fauthorizedAt\x12\x1d\n" +
@@ -617,26 +393,10 @@ const file_apiary_common_v1_event_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x18.apiary.common.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03raw\x18\x02 \x01(\fR\x03raw\"%\n" +
 	"\tPrincipal\x12\x18\n" +
-	"\apubkeys\x18\x01 \x03(\fR\apubkeys\"R\n" +
-	"\bPosition\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\rR\x05index\"v\n" +
-	"\x06Cursor\x122\n" +
-	"\x06events\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\x06events\x128\n" +
-	"\tephemeral\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\tephemeral\"\x8f\x01\n" +
-	"\bSnapshot\x12\x1f\n" +
-	"\vdatabase_id\x18\x01 \x01(\x04R\n" +
-	"databaseId\x12\x12\n" +
-	"\x04xmin\x18\x02 \x01(\x04R\x04xmin\x12\x12\n" +
-	"\x04xmax\x18\x03 \x01(\x04R\x04xmax\x12\x1f\n" +
-	"\vin_progress\x18\x04 \x03(\x04R\n" +
-	"inProgress\x12\x19\n" +
-	"\btaken_at\x18\x05 \x01(\x03R\atakenAt*I\n" +
-	"\x06Stream\x12\x16\n" +
-	"\x12STREAM_UNSPECIFIED\x10\x00\x12\x11\n" +
-	"\rSTREAM_EVENTS\x10\x01\x12\x14\n" +
-	"\x10STREAM_EPHEMERAL\x10\x02BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/common/v1;commonv1b\x06proto3"
+	"\apubkeys\x18\x01 \x03(\fR\apubkeys\"6\n" +
+	"\bPosition\x12\x18\n" +
+	"\ahistory\x18\x01 \x01(\x10R\ahistory\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x03R\x03seqBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/common/v1;commonv1b\x06proto3"
 
 var (
 	file_apiary_common_v1_event_proto_rawDescOnce sync.Once
@@ -650,26 +410,20 @@ func file_apiary_common_v1_event_proto_rawDescGZIP() []byte {
 	return file_apiary_common_v1_event_proto_rawDescData
 }
 
-var file_apiary_common_v1_event_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_common_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_apiary_common_v1_event_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_apiary_common_v1_event_proto_goTypes = []any{
-	(Stream)(0),       // 0: apiary.common.v1.Stream
-	(*Header)(nil),    // 1: apiary.common.v1.Header
-	(*Envelope)(nil),  // 2: apiary.common.v1.Envelope
-	(*Principal)(nil), // 3: apiary.common.v1.Principal
-	(*Position)(nil),  // 4: apiary.common.v1.Position
-	(*Cursor)(nil),    // 5: apiary.common.v1.Cursor
-	(*Snapshot)(nil),  // 6: apiary.common.v1.Snapshot
+	(*Header)(nil),    // 0: apiary.common.v1.Header
+	(*Envelope)(nil),  // 1: apiary.common.v1.Envelope
+	(*Principal)(nil), // 2: apiary.common.v1.Principal
+	(*Position)(nil),  // 3: apiary.common.v1.Position
 }
 var file_apiary_common_v1_event_proto_depIdxs = []int32{
-	1, // 0: apiary.common.v1.Envelope.header:type_name -> apiary.common.v1.Header
-	4, // 1: apiary.common.v1.Cursor.events:type_name -> apiary.common.v1.Position
-	4, // 2: apiary.common.v1.Cursor.ephemeral:type_name -> apiary.common.v1.Position
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0, // 0: apiary.common.v1.Envelope.header:type_name -> apiary.common.v1.Header
+	1, // [1:1] is the sub-list for method output_type
+	1, // [1:1] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_apiary_common_v1_event_proto_init() }
@@ -682,14 +436,13 @@ func file_apiary_common_v1_event_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_common_v1_event_proto_rawDesc), len(file_apiary_common_v1_event_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   6,
+			NumEnums:      0,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_apiary_common_v1_event_proto_goTypes,
 		DependencyIndexes: file_apiary_common_v1_event_proto_depIdxs,
-		EnumInfos:         file_apiary_common_v1_event_proto_enumTypes,
 		MessageInfos:      file_apiary_common_v1_event_proto_msgTypes,
 	}.Build()
 	File_apiary_common_v1_event_proto = out.File

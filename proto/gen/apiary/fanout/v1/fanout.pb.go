@@ -172,7 +172,7 @@ type Subscribe struct {
 	Principal *v1.Principal `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
 	// resume_after replays all events after this cursor. If it is unset, delivery starts at the
 	// current end of the streams.
-	ResumeAfter *v1.Cursor `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
+	ResumeAfter *v1.Position `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
 	// client_replay is true if the client caused the replay, by presenting a cursor or by reading
 	// slowly. Such replays have their own queue, so failovers do not wait for them.
 	ClientReplay  bool `protobuf:"varint,7,opt,name=client_replay,json=clientReplay,proto3" json:"client_replay,omitempty"`
@@ -245,7 +245,7 @@ func (x *Subscribe) GetPrincipal() *v1.Principal {
 	return nil
 }
 
-func (x *Subscribe) GetResumeAfter() *v1.Cursor {
+func (x *Subscribe) GetResumeAfter() *v1.Position {
 	if x != nil {
 		return x.ResumeAfter
 	}
@@ -497,7 +497,7 @@ type Attached struct {
 	// partition is the topic's partition.
 	Partition uint32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// from is the starting cursor. Every matching event after it is delivered.
-	From          *v1.Cursor `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	From          *v1.Position `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -546,7 +546,7 @@ func (x *Attached) GetPartition() uint32 {
 	return 0
 }
 
-func (x *Attached) GetFrom() *v1.Cursor {
+func (x *Attached) GetFrom() *v1.Position {
 	if x != nil {
 		return x.From
 	}
@@ -558,8 +558,6 @@ type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// partition is the topic's partition.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// stream is the stream that carried the event.
-	Stream v1.Stream `protobuf:"varint,2,opt,name=stream,proto3,enum=apiary.common.v1.Stream" json:"stream,omitempty"`
 	// position is the event's position in that stream.
 	Position *v1.Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// handles are the subscriptions to deliver to.
@@ -611,13 +609,6 @@ func (x *Delivery) GetPartition() uint32 {
 	return 0
 }
 
-func (x *Delivery) GetStream() v1.Stream {
-	if x != nil {
-		return x.Stream
-	}
-	return v1.Stream(0)
-}
-
 func (x *Delivery) GetPosition() *v1.Position {
 	if x != nil {
 		return x.Position
@@ -653,7 +644,7 @@ type Watermark struct {
 	// partition is the partition number.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// cursor is the last processed position.
-	Cursor *v1.Cursor `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor *v1.Position `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// caught_up lists resumed handles that have nothing left to replay. Each is listed once.
 	CaughtUp      []uint64 `protobuf:"varint,3,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -697,7 +688,7 @@ func (x *Watermark) GetPartition() uint32 {
 	return 0
 }
 
-func (x *Watermark) GetCursor() *v1.Cursor {
+func (x *Watermark) GetCursor() *v1.Position {
 	if x != nil {
 		return x.Cursor
 	}
@@ -839,14 +830,14 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\aCommand\x12;\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1b.apiary.fanout.v1.SubscribeH\x00R\tsubscribe\x12A\n" +
 	"\vunsubscribe\x18\x02 \x01(\v2\x1d.apiary.fanout.v1.UnsubscribeH\x00R\vunsubscribeB\t\n" +
-	"\acommand\"\xac\x02\n" +
+	"\acommand\"\xae\x02\n" +
 	"\tSubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
 	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\achannel\x18\x03 \x01(\tR\achannel\x122\n" +
 	"\afilters\x18\x04 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x129\n" +
-	"\tprincipal\x18\x05 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12;\n" +
-	"\fresume_after\x18\x06 \x01(\v2\x18.apiary.common.v1.CursorR\vresumeAfter\x12#\n" +
+	"\tprincipal\x18\x05 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12=\n" +
+	"\fresume_after\x18\x06 \x01(\v2\x1a.apiary.common.v1.PositionR\vresumeAfter\x12#\n" +
 	"\rclient_replay\x18\a \x01(\bR\fclientReplay\"%\n" +
 	"\vUnsubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\">\n" +
@@ -858,21 +849,20 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\twatermark\x18\x03 \x01(\v2\x1b.apiary.fanout.v1.WatermarkH\x00R\twatermark\x12,\n" +
 	"\x04lost\x18\x04 \x01(\v2\x16.apiary.fanout.v1.LostH\x00R\x04lost\x12)\n" +
 	"\x03bus\x18\x05 \x01(\v2\x15.apiary.fanout.v1.BusH\x00R\x03busB\x06\n" +
-	"\x04item\"n\n" +
+	"\x04item\"p\n" +
 	"\bAttached\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\rR\tpartition\x12,\n" +
-	"\x04from\x18\x03 \x01(\v2\x18.apiary.common.v1.CursorR\x04from\"\x82\x02\n" +
+	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
+	"\x04from\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\x04from\"\xd0\x01\n" +
 	"\bDelivery\x12\x1c\n" +
-	"\tpartition\x18\x01 \x01(\rR\tpartition\x120\n" +
-	"\x06stream\x18\x02 \x01(\x0e2\x18.apiary.common.v1.StreamR\x06stream\x126\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x126\n" +
 	"\bposition\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x18\n" +
 	"\ahandles\x18\x04 \x03(\x04R\ahandles\x126\n" +
 	"\benvelope\x18\x05 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x1c\n" +
-	"\trecovered\x18\x06 \x01(\bR\trecovered\"x\n" +
+	"\trecovered\x18\x06 \x01(\bR\trecovered\"z\n" +
 	"\tWatermark\x12\x1c\n" +
-	"\tpartition\x18\x01 \x01(\rR\tpartition\x120\n" +
-	"\x06cursor\x18\x02 \x01(\v2\x18.apiary.common.v1.CursorR\x06cursor\x12\x1b\n" +
+	"\tpartition\x18\x01 \x01(\rR\tpartition\x122\n" +
+	"\x06cursor\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\x06cursor\x12\x1b\n" +
 	"\tcaught_up\x18\x03 \x03(\x04R\bcaughtUp\"l\n" +
 	"\x04Lost\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x120\n" +
@@ -910,11 +900,9 @@ var file_apiary_fanout_v1_fanout_proto_goTypes = []any{
 	(*Bus)(nil),            // 10: apiary.fanout.v1.Bus
 	(*v1.Filter)(nil),      // 11: apiary.common.v1.Filter
 	(*v1.Principal)(nil),   // 12: apiary.common.v1.Principal
-	(*v1.Cursor)(nil),      // 13: apiary.common.v1.Cursor
-	(v1.Stream)(0),         // 14: apiary.common.v1.Stream
-	(*v1.Position)(nil),    // 15: apiary.common.v1.Position
-	(*v1.Envelope)(nil),    // 16: apiary.common.v1.Envelope
-	(v1.Reason)(0),         // 17: apiary.common.v1.Reason
+	(*v1.Position)(nil),    // 13: apiary.common.v1.Position
+	(*v1.Envelope)(nil),    // 14: apiary.common.v1.Envelope
+	(v1.Reason)(0),         // 15: apiary.common.v1.Reason
 }
 var file_apiary_fanout_v1_fanout_proto_depIdxs = []int32{
 	1,  // 0: apiary.fanout.v1.AttachRequest.commands:type_name -> apiary.fanout.v1.Command
@@ -922,26 +910,25 @@ var file_apiary_fanout_v1_fanout_proto_depIdxs = []int32{
 	3,  // 2: apiary.fanout.v1.Command.unsubscribe:type_name -> apiary.fanout.v1.Unsubscribe
 	11, // 3: apiary.fanout.v1.Subscribe.filters:type_name -> apiary.common.v1.Filter
 	12, // 4: apiary.fanout.v1.Subscribe.principal:type_name -> apiary.common.v1.Principal
-	13, // 5: apiary.fanout.v1.Subscribe.resume_after:type_name -> apiary.common.v1.Cursor
+	13, // 5: apiary.fanout.v1.Subscribe.resume_after:type_name -> apiary.common.v1.Position
 	5,  // 6: apiary.fanout.v1.AttachResponse.items:type_name -> apiary.fanout.v1.Item
 	6,  // 7: apiary.fanout.v1.Item.attached:type_name -> apiary.fanout.v1.Attached
 	7,  // 8: apiary.fanout.v1.Item.delivery:type_name -> apiary.fanout.v1.Delivery
 	8,  // 9: apiary.fanout.v1.Item.watermark:type_name -> apiary.fanout.v1.Watermark
 	9,  // 10: apiary.fanout.v1.Item.lost:type_name -> apiary.fanout.v1.Lost
 	10, // 11: apiary.fanout.v1.Item.bus:type_name -> apiary.fanout.v1.Bus
-	13, // 12: apiary.fanout.v1.Attached.from:type_name -> apiary.common.v1.Cursor
-	14, // 13: apiary.fanout.v1.Delivery.stream:type_name -> apiary.common.v1.Stream
-	15, // 14: apiary.fanout.v1.Delivery.position:type_name -> apiary.common.v1.Position
-	16, // 15: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
-	13, // 16: apiary.fanout.v1.Watermark.cursor:type_name -> apiary.common.v1.Cursor
-	17, // 17: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
-	0,  // 18: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
-	4,  // 19: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
-	19, // [19:20] is the sub-list for method output_type
-	18, // [18:19] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	13, // 12: apiary.fanout.v1.Attached.from:type_name -> apiary.common.v1.Position
+	13, // 13: apiary.fanout.v1.Delivery.position:type_name -> apiary.common.v1.Position
+	14, // 14: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
+	13, // 15: apiary.fanout.v1.Watermark.cursor:type_name -> apiary.common.v1.Position
+	15, // 16: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
+	0,  // 17: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
+	4,  // 18: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
+	18, // [18:19] is the sub-list for method output_type
+	17, // [17:18] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_apiary_fanout_v1_fanout_proto_init() }

@@ -103,7 +103,12 @@ type QueryRequest struct {
 	// filters are combined with OR, and each has its own limit. The maximum is 10 filters.
 	Filters []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
 	// paging is either empty or has one entry per filter, in the same order.
-	Paging        []*Paging `protobuf:"bytes,4,rep,name=paging,proto3" json:"paging,omitempty"`
+	Paging []*Paging `protobuf:"bytes,4,rep,name=paging,proto3" json:"paging,omitempty"`
+	// after, if set, resumes a subscription. The query then returns the next page of the events that
+	// were committed after this position and that the filters would match live, in commit order and
+	// under the ordinary access rules. It ignores limits. It fails with NOT_FOUND if the log does not
+	// know the position's history.
+	After         *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -162,6 +167,13 @@ func (x *QueryRequest) GetFilters() []*v1.Filter {
 func (x *QueryRequest) GetPaging() []*Paging {
 	if x != nil {
 		return x.Paging
+	}
+	return nil
+}
+
+func (x *QueryRequest) GetAfter() *v1.Position {
+	if x != nil {
+		return x.After
 	}
 	return nil
 }
@@ -244,12 +256,14 @@ func (x *Paging) GetPrefix() bool {
 // QueryResponse is one chunk of a query's results.
 type QueryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// snapshot is set only in the first response.
-	Snapshot *v1.Snapshot `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// position is set only in the first response. The query covered every event up to it and none
+	// after it, so live delivery or the next page of a resume continues there.
+	Position *v1.Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// events are raw JSON objects as they were submitted.
 	Events [][]byte `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
 	// truncated is set in the first response if any filter exhausted its share of the response size
-	// limit. More events may match even if that filter returned fewer than its limit.
+	// limit. More events may match even if that filter returned fewer than its limit. In a resume,
+	// it means that position is not yet the end of the log.
 	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -285,9 +299,9 @@ func (*QueryResponse) Descriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *QueryResponse) GetSnapshot() *v1.Snapshot {
+func (x *QueryResponse) GetPosition() *v1.Position {
 	if x != nil {
-		return x.Snapshot
+		return x.Position
 	}
 	return nil
 }
@@ -1399,7 +1413,10 @@ type CheckAccessResponse struct {
 	HistoryId int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
 	// guests lists the requested keys that are guests. On the global topic, an allowed guest can read
 	// only some events. See package access.
-	Guests        []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
+	Guests []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
+	// channel_id is the channel's surrogate key, or 0. The result applies only to events that have
+	// the same Header.channel_id.
+	ChannelId     int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1502,6 +1519,13 @@ func (x *CheckAccessResponse) GetGuests() []*Guest {
 		return x.Guests
 	}
 	return nil
+}
+
+func (x *CheckAccessResponse) GetChannelId() int64 {
+	if x != nil {
+		return x.ChannelId
+	}
+	return 0
 }
 
 // Guest is a key with the community role guest.
@@ -1784,19 +1808,20 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xcd\x01\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xff\x01\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
 	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x120\n" +
-	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\"p\n" +
+	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
+	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\"p\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
 	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
 	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"}\n" +
 	"\rQueryResponse\x126\n" +
-	"\bsnapshot\x18\x01 \x01(\v2\x1a.apiary.common.v1.SnapshotR\bsnapshot\x12\x16\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
@@ -1880,7 +1905,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
 	"\bmin_time\x18\x06 \x01(\x03R\aminTime\x12\x14\n" +
-	"\x05peers\x18\a \x03(\fR\x05peers\"\x9b\x03\n" +
+	"\x05peers\x18\a \x03(\fR\x05peers\"\xba\x03\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -1894,7 +1919,9 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
 	"history_id\x18\t \x01(\x10R\thistoryId\x12/\n" +
 	"\x06guests\x18\n" +
-	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\"5\n" +
+	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\x12\x1d\n" +
+	"\n" +
+	"channel_id\x18\v \x01(\x03R\tchannelId\"5\n" +
 	"\x05Guest\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05peers\x18\x02 \x03(\fR\x05peers\"5\n" +
@@ -1975,7 +2002,7 @@ var file_apiary_search_v1_search_proto_goTypes = []any{
 	nil,                              // 24: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
 	(*v1.Principal)(nil),             // 25: apiary.common.v1.Principal
 	(*v1.Filter)(nil),                // 26: apiary.common.v1.Filter
-	(*v1.Snapshot)(nil),              // 27: apiary.common.v1.Snapshot
+	(*v1.Position)(nil),              // 27: apiary.common.v1.Position
 	(*SearchTextRequest)(nil),        // 28: apiary.search.v1.SearchTextRequest
 	(*QueryGraphRequest)(nil),        // 29: apiary.search.v1.QueryGraphRequest
 	(*SearchTextResponse)(nil),       // 30: apiary.search.v1.SearchTextResponse
@@ -1985,46 +2012,47 @@ var file_apiary_search_v1_search_proto_depIdxs = []int32{
 	25, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
 	26, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
 	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	27, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
-	25, // 4: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	26, // 5: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	25, // 6: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	8,  // 7: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	25, // 8: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	26, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	24, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	20, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	19, // 13: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	0,  // 14: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	23, // 15: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 16: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	28, // 17: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	29, // 18: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	6,  // 19: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	9,  // 20: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	11, // 21: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 22: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	13, // 23: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	15, // 24: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	17, // 25: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	21, // 26: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 27: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	30, // 28: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	31, // 29: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	7,  // 30: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	10, // 31: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	12, // 32: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 33: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	14, // 34: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	16, // 35: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	18, // 36: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	22, // 37: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	27, // [27:38] is the sub-list for method output_type
-	16, // [16:27] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	27, // 3: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	27, // 4: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	25, // 5: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	26, // 6: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	25, // 7: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	8,  // 8: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	25, // 9: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	26, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	24, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	20, // 13: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	19, // 14: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	0,  // 15: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	23, // 16: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 17: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
+	28, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	29, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	6,  // 20: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	9,  // 21: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	11, // 22: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	4,  // 23: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	13, // 24: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	15, // 25: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	17, // 26: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	21, // 27: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 28: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
+	30, // 29: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	31, // 30: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	7,  // 31: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	10, // 32: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	12, // 33: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	5,  // 34: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	14, // 35: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	16, // 36: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	18, // 37: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	22, // 38: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	28, // [28:39] is the sub-list for method output_type
+	17, // [17:28] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }

@@ -1,0 +1,63 @@
+package eventlog
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+)
+
+const (
+	// idBits is the number of bits of an event's ID in its ord.
+	idBits = 30
+	// MaxCreatedAt is the latest created_at that can be stored, in the year 2242. The earliest is 0.
+	MaxCreatedAt = 1<<(63-idBits) - 1
+)
+
+// Ord returns the sort key of an event whose createdAt is in [0, MaxCreatedAt]. Sorting by
+// (ord DESC, id) gives the order of NIP-01: newest first, and the lowest ID first within a second.
+// The ID's bits are inverted so that ascending indexes, which grow at their end, can serve it.
+func Ord(createdAt int64, id nostr.ID) int64 {
+	return createdAt<<idBits | int64(^binary.BigEndian.Uint32(id[:])>>(32-idBits))
+}
+
+// OrdRange returns the inclusive bounds on ord for events created from since to until, in Unix
+// seconds. It accepts any values. If no event can match, low is greater than high.
+func OrdRange(since, until int64) (low, high int64) {
+	if since > MaxCreatedAt || until < 0 {
+		return 1, 0
+	}
+	return max(since, 0) << idBits, min(until, MaxCreatedAt)<<idBits | (1<<idBits - 1)
+}
+
+// AuthorKey returns the author_key column for a public key.
+func AuthorKey(pubkey nostr.PubKey) int64 { return int64(binary.BigEndian.Uint64(pubkey[:])) }
+
+// Salt is a community's index_salt.
+type Salt [16]byte
+
+// IndexKey returns the key of a tag with a single-letter name: the first eight bytes of
+// SHA-256(salt ‖ name ‖ postgres.TagKey(value)).
+func IndexKey(salt Salt, name byte, value string) int64 {
+	input := make([]byte, 0, 256)
+	input = append(input, salt[:]...)
+	input = append(input, name)
+	input = append(input, postgres.TagKey(value)...)
+	sum := sha256.Sum256(input)
+	return int64(binary.BigEndian.Uint64(sum[:]))
+}
+
+// appendTagKeys appends the distinct keys of ev's single-letter tags that have a value. It omits h
+// tags, because queries match the channel_id column.
+func appendTagKeys(keys []int64, salt Salt, ev *nostr.Event) []int64 {
+	start := len(keys)
+	for _, tag := range ev.Tags {
+		if len(tag) > 1 && nostr.IsIndexed(tag[0]) && tag[0] != "h" {
+			keys = append(keys, IndexKey(salt, tag[0][0], tag[1]))
+		}
+	}
+	slices.Sort(keys[start:])
+	return keys[:start+len(slices.Compact(keys[start:]))]
+}
