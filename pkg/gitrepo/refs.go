@@ -34,7 +34,8 @@ type Update struct {
 	Forced bool
 }
 
-// Apply returns a copy of r with the updates applied. It fails unless each ref has its Old value.
+// Apply returns a copy of r with the updates applied. It fails unless each ref has its Old value,
+// and if a new ref would make a short name such as "main" ambiguous.
 func (r Refs) Apply(updates []Update) (Refs, error) {
 	next := make(Refs, len(r))
 	maps.Copy(next, r)
@@ -58,7 +59,34 @@ func (r Refs) Apply(updates []Update) (Refs, error) {
 			}
 		}
 	}
+	// Git prefers a tag to a branch, so a new tag could stand in for a protected branch.
+	for _, u := range updates {
+		if r[u.Ref] != "" || next[u.Ref] == "" {
+			continue
+		}
+		for _, other := range namesakes(u.Ref) {
+			if other != u.Ref && next[other] != "" {
+				return nil, fmt.Errorf("%s and %s would be ambiguous; rename or delete one of them", u.Ref, other)
+			}
+		}
+	}
 	return next, nil
+}
+
+// namesakes returns the refs that a client can abbreviate in the same way as ref. That includes
+// "origin/NAME", which is a clone's name for a branch. See gitrevisions(7).
+func namesakes(ref string) []string {
+	name, isBranch := strings.CutPrefix(ref, BranchPrefix)
+	if isBranch {
+		return []string{"refs/" + name, TagPrefix + name, TagPrefix + "origin/" + name}
+	}
+	name, isTag := strings.CutPrefix(ref, TagPrefix)
+	if !isTag {
+		name = strings.TrimPrefix(ref, "refs/")
+	}
+	return []string{
+		"refs/" + name, TagPrefix + name, BranchPrefix + name, BranchPrefix + strings.TrimPrefix(name, "origin/"),
+	}
 }
 
 // Head returns the default branch: current if it exists, or else main, master or the first branch.
