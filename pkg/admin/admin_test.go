@@ -278,6 +278,11 @@ func TestServer_ServesAddressesAndPrivateHostnames(t *testing.T) {
 	}
 }
 
+func TestServer_ServesListedHostnames(t *testing.T) {
+	cfg := admin.Config{Hosts: []string{"Relay.example"}}
+	require.Equal(t, http.StatusOK, statusAt(t, cfg, "http://relay.example:9090/statusz"))
+}
+
 func TestServer_AnswersProbesForAnyHostname(t *testing.T) {
 	require.Equal(t, http.StatusOK, statusAt(t, admin.Config{}, "http://balancer.example/healthz"))
 }

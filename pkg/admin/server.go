@@ -2,7 +2,8 @@
 // /debug/pprof. The handlers respond from memory and never call a dependency.
 //
 // The listener is unauthenticated and exposes profiles and configuration (with secrets redacted),
-// so it must not be reachable by clients.
+// so it must not be reachable by clients. It refuses public hostnames, which a web page could point
+// at it through DNS rebinding.
 package admin
 
 import (
@@ -24,7 +25,8 @@ import (
 
 // Config configures the admin listener.
 type Config struct {
-	Listen string `help:"Address to listen on for health checks, metrics and profiling. Do not expose it to clients. Empty disables it." default:"127.0.0.1:9090" hostport:"empty"`
+	Listen string   `help:"Address to listen on for health checks, metrics and profiling. Do not expose it to clients. Empty disables it." default:"127.0.0.1:9090" hostport:"empty"`
+	Hosts  []string `help:"Public hostnames at which the admin listener serves metrics and profiles. IP addresses and private names are always allowed." placeholder:"HOST" advanced:""`
 }
 
 const (
@@ -121,15 +123,15 @@ func (s *Server) Handler() http.Handler {
 		}
 		writeText(w, code, s.deps.Health.State())
 	})
-	mux.HandleFunc("GET /statusz", s.statusz)
+	mux.HandleFunc("GET /statusz", s.checkHost(s.statusz))
 	if s.deps.Metrics != nil {
-		mux.Handle("GET /metrics", s.deps.Metrics)
+		mux.HandleFunc("GET /metrics", s.checkHost(s.deps.Metrics.ServeHTTP))
 	}
-	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/", s.checkHost(pprof.Index))
 	// pprof.Cmdline is omitted because flags can contain secrets.
-	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	mux.HandleFunc("GET /debug/pprof/profile", s.checkHost(pprof.Profile))
+	mux.HandleFunc("GET /debug/pprof/symbol", s.checkHost(pprof.Symbol))
+	mux.HandleFunc("GET /debug/pprof/trace", s.checkHost(pprof.Trace))
 	return mux
 }
 
