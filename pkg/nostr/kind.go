@@ -16,6 +16,7 @@ const (
 	KindGenericRepost            Kind = 16    // NIP-18 repost of another kind
 	KindPublicChatMetadata       Kind = 41    // NIP-28 public chat metadata
 	KindVanish                   Kind = 62    // NIP-62 request to vanish
+	KindAppData                  Kind = 78    // NIP-78 application data that is not replaceable
 	KindGiftWrap                 Kind = 1059  // NIP-59 gift wrap, signed with a one-time key
 	KindFileMetadata             Kind = 1063  // NIP-94 file metadata
 	KindGitPatch                 Kind = 1617  // NIP-34 patch

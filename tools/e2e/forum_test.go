@@ -97,7 +97,7 @@ func testReadPositions(t *testing.T, c *e2e.Cluster) {
 func testAppDataIsPrivate(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
-	for _, k := range []nostr.Kind{78, 30078} {
+	for _, k := range []nostr.Kind{nostr.KindAppData, nostr.KindReadState} {
 		alice.MustPublish(nostrtest.Kind(k), nostrtest.Tag("d", "settings"), pTag(user(t, "bob")))
 	}
 	require.Len(t, alice.Query(byAuthor(user(t, "alice"))), 2)

@@ -51,6 +51,10 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, MaxAge: AnyAge},
 	},
 	{
+		First: nostr.KindAppData, Name: "AppData", Description: "application data that is not replaceable",
+		Source: "NIP-78", Rules: Rules{Scope: Global, Readers: Author},
+	},
+	{
 		First: nostr.KindGiftWrap, Name: "GiftWrap",
 		Description: "gift wrap, signed with a one-time key", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP, MaxAge: giftWrapAge},
@@ -326,7 +330,7 @@ var standardKinds = []Info{
 	{
 		First: nostr.KindReadState, Name: "ReadState",
 		Description: "application data, such as NIP-RS read positions", Source: "NIP-78",
-		Rules: Rules{Scope: Global},
+		Rules: Rules{Scope: Global, Readers: Author},
 	},
 	{
 		First: nostr.KindAgentMemory, Name: "AgentMemory", Description: "an agent's memory (engram)", Source: "NIP-AE",
