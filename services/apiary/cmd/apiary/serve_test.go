@@ -25,6 +25,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
@@ -203,6 +204,18 @@ func TestServe_EndToEnd(t *testing.T) {
 	fourth := serve(t, dir)
 	requireStored(t, dir, fourth.url)
 	fourth.stop()
+}
+
+// A proxy can forward a forged "Host: localhost", which would expose the open community.
+func TestServe_CreatesNoCommunityUnderSystemd(t *testing.T) {
+	unit := repo.ReadFile(t, "deploy/systemd/apiary.service")
+	require.Contains(t, string(unit), "\nEnvironment=APIARY_DISABLE_DEFAULT_COMMUNITY=true\n")
+	dir := home(t)
+	s := serve(t, dir, "--disable-default-community", "--postgres.url="+pgtest.URL(t), "--log.level=error")
+	stdout, stderr, code := apiary(t, dir, "community", "list", "--data", "data")
+	require.Zero(t, code, stderr)
+	require.NotContains(t, stdout, "localhost")
+	s.stop()
 }
 
 func TestServe_RejectsSecondInstanceOnDatabase(t *testing.T) {

@@ -12,12 +12,13 @@ import (
 
 // Config holds the settings of "apiary serve".
 type Config struct {
-	boot.DataConfig `embed:""`
-	OwnerLink       bool               `help:"Print a single-use link at startup that makes its visitor an owner of the localhost community." env:"-"`
-	Postgres        database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
-	Services        apiary.Config      `embed:""`
-	NATS            NATSConfig         `embed:"" prefix:"nats." group:"NATS"`
-	Process         boot.Config        `embed:""`
+	boot.DataConfig         `embed:""`
+	OwnerLink               bool               `help:"Print a single-use link at startup that makes its visitor an owner of the localhost community." env:"-"`
+	DisableDefaultCommunity bool               `help:"Do not create an open community for localhost. Set this behind a proxy."`
+	Postgres                database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
+	Services                apiary.Config      `embed:""`
+	NATS                    NATSConfig         `embed:"" prefix:"nats." group:"NATS"`
+	Process                 boot.Config        `embed:""`
 }
 
 // NATSConfig configures the embedded NATS server.

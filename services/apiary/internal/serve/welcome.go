@@ -18,11 +18,13 @@ import (
 // localHost is the hostname of the default community. Requests for 127.0.0.1 also resolve to it.
 const localHost = "localhost"
 
-// welcome creates the default community and prints the startup banner.
-func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
-	created, err := createCommunity(ctx, services, p.operator)
-	if err != nil {
-		return err
+// welcome creates the default community, unless it is disabled, and prints the startup banner.
+func (p *process) welcome(ctx context.Context, services *apiary.Service) (err error) {
+	created := false
+	if !p.cfg.DisableDefaultCommunity {
+		if created, err = createCommunity(ctx, services, p.operator); err != nil {
+			return err
+		}
 	}
 	var ownerCode string
 	if p.cfg.OwnerLink {
@@ -103,6 +105,11 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 	if ownerCode != "" {
 		fmt.Fprintf(&b, "Open this link to use the workspace as its owner (it works once):\n")
 		fmt.Fprintf(&b, "    http%s/invite/%s\n\n", strings.TrimPrefix(url, "ws"), ownerCode)
+	}
+	if p.cfg.DisableDefaultCommunity {
+		fmt.Fprintf(&b, "To add a community:\n")
+		fmt.Fprintf(&b, "    %s community create HOST --owner PUBKEY%s\n", p.cmd.Program, dataFlag)
+		return b.String()
 	}
 	fmt.Fprintf(&b, "Try it in two other terminals:\n")
 	fmt.Fprintf(&b, "    %s client listen%s\n", p.cmd.Program, relayFlag)
