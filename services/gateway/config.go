@@ -34,6 +34,7 @@ type Config struct {
 	TrustForwardedHost  bool          `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
 	TrustedProxies      []string      `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
 	PathPrefix          string        `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
+	AllowedOrigins      []string      `help:"Other websites that may use the community at localhost, such as https://app.example, or * for all. Other hosts allow every origin." placeholder:"ORIGIN"`
 	DisableWebApp       bool          `help:"Do not serve the web app."`
 	StaticDir           string        `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir"`
 	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
@@ -142,6 +143,9 @@ func (c *Config) Validate() error {
 	for _, key := range c.OperatorKeys {
 		_, err := nip19.ParsePubKey(key)
 		check(err == nil, "operator-keys must be public keys, got %q", key)
+	}
+	for _, origin := range c.AllowedOrigins {
+		check(edge.ValidOrigin(origin), "allowed-origins must be * or look like https://app.example, got %q", origin)
 	}
 	check(validPrefix.MatchString(c.PathPrefix),
 		"path-prefix must be a path such as /relay, without a trailing slash, got %q", c.PathPrefix)

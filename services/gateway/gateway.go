@@ -204,7 +204,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
-		PathPrefix: cfg.PathPrefix, Limiter: limiter,
+		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),

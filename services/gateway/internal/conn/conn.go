@@ -91,7 +91,7 @@ type Upgrader struct {
 // On error it has already sent a response. The connection inherits ctx's values but not its
 // cancellation.
 //
-// Any origin is allowed: there are no cookies, and NIP-42 binds authentication to the host.
+// It ignores the origin, which the router checks.
 func (u *Upgrader) Upgrade(
 	ctx context.Context, w http.ResponseWriter, r *http.Request, throttle Throttle,
 ) (*Conn, error) {

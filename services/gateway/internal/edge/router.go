@@ -40,6 +40,8 @@ type Router struct {
 	TrustedProxies []netip.Prefix
 	// PathPrefix is the relay's public path, or "". Requests may arrive with or without it.
 	PathPrefix string
+	// AllowedOrigins lists the other websites that may use localhost. See [ValidOrigin].
+	AllowedOrigins []string
 	// Operator receives all requests to the operator hosts.
 	Operator *operatorapi.API
 
@@ -131,6 +133,11 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		rt.Operator.ServeHTTP(w, r.WithContext(httpauth.WithCaller(ctx, caller)))
 		return
 	}
+	if !rt.allowsOrigin(r, host) {
+		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
+		httpjson.Error(w, http.StatusForbidden, "this website may not use localhost; add it to --gateway.allowed-origins")
+		return
+	}
 
 	mark := rt.Directory.revocations.Mark()
 	c, err := rt.Directory.Resolve(httpauth.WithCaller(ctx, caller), host)
@@ -197,7 +204,7 @@ func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	// Any origin is allowed because no route uses cookies. "*" does not cover Authorization.
+	// dispatch has checked the origin, and no route uses cookies. "*" does not cover Authorization.
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Access-Control-Allow-Headers", "*, Authorization")
