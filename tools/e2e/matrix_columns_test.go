@@ -10,7 +10,7 @@ import (
 )
 
 var matrixColumns = []column{
-	{name: "admin of the community and the channel"},
+	{name: "admin of the community and the channel", short: true},
 	{
 		name:    "admin outside the channel",
 		arrange: func(s *scene) { s.joins = false },
@@ -45,7 +45,7 @@ var matrixColumns = []column{
 		lacks: sameCommunity | sameChannel,
 	},
 	{
-		name: "removed from the channel",
+		name: "removed from the channel", short: true,
 		revoke: func(s *scene) {
 			s.demote()
 			s.command(s.owner, nostr.KindRemoveUser, s.inChannel(), pTag(s.key("person")))
@@ -69,9 +69,26 @@ var matrixColumns = []column{
 			s.demote()
 			s.command(s.owner, nostr.KindPutUser, s.inChannel(), pTag(s.key("person")), nostrtest.Tag("role", "guest"))
 		},
-		lacks: writeChannel | manageChannel | moderate,
+		lacks: contribute | manageChannel | moderate,
 	},
-	{name: "banned", revoke: (*scene).ban, lacks: allRights},
+	{
+		name:       "demoted to a guest of the community",
+		revoke:     (*scene).makeGuest,
+		lacks:      roam | moderate,
+		agentLacks: allRights,
+	},
+	{
+		name:  "guest outside an open channel",
+		short: true,
+		arrange: func(s *scene) {
+			s.joins = false
+			s.visibility = "public"
+		},
+		revoke:     (*scene).makeGuest,
+		lacks:      channelRights | roam | moderate,
+		agentLacks: allRights,
+	},
+	{name: "banned", short: true, revoke: (*scene).ban, lacks: allRights},
 	{
 		name: "banned from an open community",
 		revoke: func(s *scene) {
@@ -97,7 +114,7 @@ var matrixColumns = []column{
 			s.command(s.dialPerson(), nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), aged(time.Minute))
 		},
 		tokenLacks: allRights,
-		ownLacks:   ownData,
+		ownLacks:   ownTokens,
 	},
 	{
 		name: "channel recreated by its owner",
@@ -140,6 +157,11 @@ var matrixColumns = []column{
 // demote makes the person an ordinary member of the community.
 func (s *scene) demote() {
 	s.command(s.owner, nostr.KindRelayChangeRole, pTag(s.key("person")), nostrtest.Tag("role", "member"))
+}
+
+// makeGuest makes the person a guest of the community.
+func (s *scene) makeGuest() {
+	s.command(s.owner, nostr.KindRelayChangeRole, pTag(s.key("person")), nostrtest.Tag("role", "guest"))
 }
 
 func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person"))) }

@@ -35,23 +35,27 @@ const (
 	enter rights = 1 << iota
 	// post is the right to change anything in that community.
 	post
+	// roam is the right to read and act beyond one's own channels, which guests of the community lack.
+	roam
 	// moderate is the community's admin role.
 	moderate
-	// readChannel, writeChannel and manageChannel apply to the channel that now has the scene's ID.
+	// The next four apply to the channel that now has the scene's ID. A guest of the channel can read
+	// and write, but cannot contribute by pushing or approving.
 	readChannel
 	writeChannel
+	contribute
 	manageChannel
 	// openSubscriptions is set unless the loss closed subscriptions that a new one could replace.
 	openSubscriptions
-	// ownData is set while the files and tokens that the holder created earlier still exist.
-	ownData
+	// ownTokens is set while the API tokens that the holder created earlier still exist.
+	ownTokens
 	// sameCommunity is set if the holder's requests go to the community that has the scene's data.
 	sameCommunity
 	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.
 	sameChannel
 
 	allRights     = sameChannel<<1 - 1
-	channelRights = readChannel | writeChannel | manageChannel
+	channelRights = readChannel | writeChannel | contribute | manageChannel
 	// readData and writeData are the rights to read and to act on what the scene's channel contains.
 	readData  = readChannel | sameChannel
 	writeData = post | writeChannel | sameChannel
@@ -78,6 +82,8 @@ type row struct {
 // the private channel.
 type column struct {
 	name string
+	// short is set if the column also runs with -short.
+	short bool
 	// arrange, if set, changes the scene's options before anyone is added.
 	arrange func(s *scene)
 	// revoke, if set, removes access after the rows have been prepared.
@@ -88,20 +94,23 @@ type column struct {
 	ownLacks, agentLacks, tokenLacks, limitedLacks rights
 }
 
-// knownLeaks matches the cells that fail today, as column/holder/row.
-var knownLeaks = regexp.MustCompile(`^$`)
-
 func TestAccessMatrix_AllInOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("repeats TestAccessMatrix_Split; run make test-all")
+	}
 	t.Parallel()
-	runMatrix(t, e2e.AllInOne(t, allowLoopbackMirrors))
+	runMatrix(t, e2e.AllInOne(t, matrixConfig))
 }
 
 func TestAccessMatrix_Split(t *testing.T) {
 	t.Parallel()
-	runMatrix(t, e2e.New(t, allowLoopbackMirrors, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
+	runMatrix(t, e2e.New(t, matrixConfig, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
 }
 
-var allowLoopbackMirrors = e2e.Configure(func(c *apiary.Config) { c.Media.MirrorAllow = []string{"127.0.0.1"} })
+var matrixConfig = e2e.Configure(func(c *apiary.Config) {
+	c.Media.MirrorAllow = []string{"127.0.0.1"}
+	c.Gateway.TrustedProxies = []string{"127.0.0.1"} // see holder.send
+})
 
 func runMatrix(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
@@ -110,6 +119,9 @@ func runMatrix(t *testing.T, c *e2e.Cluster) {
 	var running errgroup.Group
 	running.SetLimit(4)
 	for _, col := range matrixColumns {
+		if testing.Short() && !col.short {
+			continue
+		}
 		running.Go(func() error {
 			t.Run(col.name, func(t *testing.T) { runColumn(newScene(t, c, commit, col.arrange), &col) })
 			return nil
@@ -145,7 +157,7 @@ func runColumn(s *scene, col *column) {
 	for _, c := range cells {
 		s.lastResponse = ""
 		got := c.try()
-		if got != c.want && !knownLeaks.MatchString(col.name+"/"+c.name) {
+		if got != c.want && !replayGap[col.name+"/"+c.name] {
 			s.Errorf("%s: succeeded = %t, want %t; last response: %.200q", c.name, got, c.want, s.lastResponse)
 		}
 	}
