@@ -269,11 +269,12 @@ func (req *Request) verifyToken(r *http.Request) error {
 }
 
 // Attestation returns the NIP-OA attestation in the verified token or in r's X-Auth-Tag header. It
-// returns nil if there is no valid one.
+// returns nil if there is no valid one. One from the header is provisional.
 func Attestation(r *http.Request, token *nostr.Event) *auth.Attestation {
 	attestation, err := auth.AttestationOf(token)
 	if tags := r.Header.Values(attestationHeader); len(tags) == 1 && token.Tags.Count(auth.AttestationTag) == 0 {
 		attestation, err = auth.DecodeAttestation(tags[0], token.PubKey)
+		attestation.Provisional = true
 	}
 	if err == nil && attestation.Covers(token.CreatedAt) {
 		return &attestation

@@ -48,6 +48,7 @@ const (
 	KindRelaySetProfile          Kind = 9033  // set the community's icon and display settings
 	KindIdentityArchiveRequest   Kind = 9035  // NIP-IA request to archive an identity
 	KindIdentityUnarchiveRequest Kind = 9036  // NIP-IA request to unarchive an identity
+	KindRevokeAgent              Kind = 9037  // revoke the key of one of the author's agents
 	KindBan                      Kind = 9040  // ban a key from the community
 	KindUnban                    Kind = 9041  // lift a ban
 	KindTimeout                  Kind = 9042  // time out a user

@@ -34,6 +34,23 @@ const (
 // Ended reports whether a run with this status is final.
 func (s Status) Ended() bool { return s == Completed || s == Failed || s == Canceled }
 
+// WebhooksDisabled is the message for a call_webhook step in a community that does not allow them.
+const WebhooksDisabled = "outgoing webhooks are off in this community; a community admin can turn them on"
+
+// Settings is the response of GET /workflows/settings.
+type Settings struct {
+	// OutgoingWebhooks reports whether the community allows call_webhook steps.
+	OutgoingWebhooks bool `json:"outgoing_webhooks"`
+}
+
+// State is the response of GET /workflows/{id}, and of the requests that change it.
+type State struct {
+	// Suspended reports whether a channel admin has disabled the workflow.
+	Suspended bool `json:"suspended"`
+	// Secrets is sorted by name. It is empty for all users except the workflow's owner.
+	Secrets []Secret `json:"secrets"`
+}
+
 // Run is one execution of a workflow. Times are in Unix seconds.
 type Run struct {
 	ID         uuid.UUID `json:"id"`

@@ -112,7 +112,8 @@ func (d *Definition) use(variable string) bool {
 
 func (d *Definition) useTemplate(t template) error {
 	for _, s := range t {
-		if s.variable != "" && !d.use(s.variable) {
+		// Secrets are set after the save. They are not in use, which would allow them in conditions.
+		if s.variable != "" && !strings.HasPrefix(s.variable, secretPrefix) && !d.use(s.variable) {
 			return fmt.Errorf("unknown variable %.100s; use the status or an output of an earlier step", s.source)
 		}
 	}
@@ -138,6 +139,7 @@ func (d *Definition) parseStep(m *mapping) *Step {
 		retry.rejectUnknown()
 	}
 	s.parseArgs(m, d.On)
+	m.check("action", len(secretsIn(s.text, s.channel, s.to, s.from)) == 0, "only call_webhook can use secrets")
 	m.rejectUnknown()
 	return s
 }

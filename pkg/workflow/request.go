@@ -14,6 +14,11 @@ import (
 	"golang.org/x/net/http/httpguts"
 )
 
+// ChainHeader identifies the run that sent a webhook. If the request reaches a /hooks URL, the new run
+// joins that run's chain, so the loop limits apply. Its value is the workflow ID, the chain ID and
+// the chain's length, separated by spaces.
+const ChainHeader = "Apiary-Chain"
+
 // Request is the rendered HTTP request of a call_webhook step.
 type Request struct {
 	Method string
@@ -32,7 +37,7 @@ var (
 	// reservedHeaders are set by the HTTP client or by the relay.
 	reservedHeaders = []string{
 		"Connection", "Content-Length", "Host", "Transfer-Encoding", "Upgrade",
-		"Webhook-Id", "Webhook-Signature", "Webhook-Timestamp",
+		ChainHeader, "Webhook-Id", "Webhook-Signature", "Webhook-Timestamp",
 	}
 	completeOrigin = regexp.MustCompile(`^https?://[^/?#]+[/?]`)
 	jsonStart      = regexp.MustCompile(`^\s*(\{|\[\s*([\[{"\d]|$))`)

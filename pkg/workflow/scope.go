@@ -30,7 +30,8 @@ type Trigger struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
-	// Chain is shared by all runs that one original trigger causes. It is set only for events.
+	// Chain is shared by all runs that one original trigger causes. It is nil if the run starts
+	// its own chain.
 	Chain *uuid.UUID `json:"-"`
 }
 

@@ -17,7 +17,7 @@ const maxRenderedSize = 64 << 10
 
 var (
 	placeholder    = regexp.MustCompile(`\{\{([^{}]*)\}\}`)
-	variablePath   = regexp.MustCompile(`^(trigger|inputs|steps\.\w+(?:\.output)?)\.(.+)$`)
+	variablePath   = regexp.MustCompile(`^(trigger|inputs|secrets|steps\.\w+(?:\.output)?)\.(.+)$`)
 	bracketIndex   = regexp.MustCompile(`\[(\d+|\*)\]`)
 	truncateFilter = regexp.MustCompile(`^truncate\(\s*(\d{1,5})\s*\)$`)
 )
@@ -46,6 +46,14 @@ func parseTemplate(text string) (template, error) {
 			return nil, errors.New("a placeholder can have only one *")
 		}
 		s := segment{source: text[match[0]:match[1]], variable: strings.ReplaceAll(path[1], ".", "_") + "_" + path[2]}
+		if path[1] == "secrets" {
+			if err := CheckSecretName(path[2]); err != nil {
+				return nil, err
+			}
+			if strings.TrimSpace(filter) != "" {
+				return nil, errors.New("a secret cannot have a filter")
+			}
+		}
 		if err := s.setFilter(strings.TrimSpace(filter)); err != nil {
 			return nil, err
 		}

@@ -62,6 +62,12 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		workflow := proxy(deps.Workflow, http.StatusUnauthorized)
 		r.Handle("POST /hooks/{id}", proxy(deps.Workflow, http.StatusNotFound)) // a wrong secret gets 404
 		r.Handle("POST /workflows/validate", api.RequireMember(64<<10, workflow))
+		r.Handle("GET /workflows/settings", api.RequireMember(0, workflow))
+		r.Handle("GET /workflows/{id}", api.RequireMember(0, workflow))
+		r.Handle("POST /workflows/{id}/disable", api.RequireMember(0, workflow))
+		r.Handle("POST /workflows/{id}/enable", api.RequireMember(0, workflow))
+		r.Handle("PUT /workflows/{id}/secrets/{name}", api.RequireMember(64<<10, workflow))
+		r.Handle("DELETE /workflows/{id}/secrets/{name}", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}/runs", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
 		r.Handle("GET /workflows/{id}/runs/{run}", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals",

@@ -92,7 +92,7 @@ func (s *Service) CheckAccess(
 		resp.Guests = append(resp.Guests, &searchv1.Guest{Pubkey: key[:], Peers: peers[key]})
 	}
 	for _, a := range topic.Agents {
-		resp.Agents = append(resp.Agents, &searchv1.Agent{Pubkey: a.Key[:], Owner: a.Owner[:]})
+		resp.Agents = append(resp.Agents, &searchv1.Agent{Pubkey: a.Key[:], Owner: a.Owner[:], Provisional: a.Provisional})
 	}
 	if topic.Channel != nil {
 		resp.ChannelAclVersion = topic.Channel.Version

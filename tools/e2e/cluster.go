@@ -223,9 +223,15 @@ func (c *Cluster) RemoveMember(tb testing.TB, host, name string) {
 // PutMember adds the named nostrtest key to the community at host.
 func (c *Cluster) PutMember(tb testing.TB, host, name string) {
 	tb.Helper()
+	c.SetRole(tb, host, name, "member")
+}
+
+// SetRole is like PutMember with another role.
+func (c *Cluster) SetRole(tb testing.TB, host, name, role string) {
+	tb.Helper()
 	key := nostrtest.PubKey(name)
 	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.PutMember(ctx, &ingestv1.PutMemberRequest{Host: host, Pubkey: key[:], Role: "member"})
+		_, err := directory.PutMember(ctx, &ingestv1.PutMemberRequest{Host: host, Pubkey: key[:], Role: role})
 		return err
 	})
 }

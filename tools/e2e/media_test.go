@@ -106,17 +106,18 @@ func TestMedia(t *testing.T) {
 		}
 		hasOwner := func(name string) (found bool) {
 			key := nostrtest.PubKey(name)
-			row := db.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM ingest.agents WHERE pubkey = $1)", key[:])
+			row := db.QueryRow(t.Context(),
+				"SELECT EXISTS (SELECT FROM ingest.agents WHERE pubkey = $1 AND NOT provisional)", key[:])
 			require.NoError(t, row.Scan(&found))
 			return found
 		}
 		hash, now := newMediaClient(t, c, "bob").mustUpload("log").SHA256.String(), time.Now().Unix()
-		for name, registered := range map[string]bool{"victim": false, "header-bot": true} {
+		for _, name := range []string{"victim", "header-bot"} {
 			ev := nostrtest.Event(t, name, nostrtest.Kind(24242), nostrtest.CreatedAt(now), nostrtest.Content("Get"),
 				nostrtest.Tag("t", "get"), nostrtest.Tag("x", hash), nostrtest.Tag("expiration", strconv.FormatInt(now+300, 10)))
 			token := "Nostr " + base64.StdEncoding.EncodeToString(nostrtest.Raw(ev))
 			require.Equal(t, http.StatusOK, send(name, token, http.MethodGet, "/"+hash, ""), name)
-			require.Equal(t, registered, hasOwner(name), name)
+			require.False(t, hasOwner(name), name)
 		}
 
 		const filters = `[{"kinds":[1]}]`
@@ -131,7 +132,7 @@ func TestMedia(t *testing.T) {
 		}
 		unused := e2e.Token(t, mediaHost, "victim", "/query", filters)
 		require.Equal(t, http.StatusOK, send("victim", unused, http.MethodPost, "/query", filters))
-		require.True(t, hasOwner("victim"))
+		require.False(t, hasOwner("victim"), "unused NIP-98 token")
 	})
 
 	t.Run("reports", func(t *testing.T) {

@@ -251,7 +251,7 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	old := anonymous.MustPublish(aged(1000 * time.Hour))
 	require.Equal(t, old.ID, global.Next().ID)
 	lobby := anonymous.Subscribe(inChannel("lobby"))
-	message := anonymous.MustPublish(channelEvent(9, "lobby")...)
+	message := owner.MustPublish(channelEvent(9, "lobby")...)
 	require.Equal(t, message.ID, lobby.Next().ID)
 	require.EqualValues(t, 2, anonymous.Count(withIDs(old, message)))
 	require.Empty(t, anonymous.Query(withIDs(secret, dm)))
@@ -260,7 +260,7 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 
 	for _, opts := range [][]nostrtest.Option{
 		channelEvent(9, "staff"), channelEvent(9, "missing"),
-		channelEvent(9, "news"),
+		channelEvent(9, "news"), channelEvent(9, "lobby"),
 		{
 			nostrtest.Kind(nostr.KindAgentFrame), pTag("bot"), nostrtest.Tag("agent", nostrtest.PubKey("bot").String()),
 			nostrtest.Tag("frame", "control"), nostrtest.Content("Ag" + strings.Repeat("A", 130)),

@@ -134,9 +134,9 @@ func TestAPITokens(t *testing.T) {
 
 	reader = create("bob", read)
 	c.RemoveMember(t, host, "bob")
-	require.Equal(t, http.StatusForbidden, query(host, bearer(reader)))
+	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)))
 	status, _ := e2e.HTTP(t, http.MethodGet, c.Gateway(1), host, blob, bearer(other), "")
-	require.Equal(t, http.StatusForbidden, status)
+	require.Equal(t, http.StatusUnauthorized, status)
 
 	for range 50 {
 		reader = create("carol", read)

@@ -2,13 +2,18 @@ package e2e_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -28,6 +33,56 @@ func testWorkflowPermissions(f *workflowFixture) {
 	require.Empty(f, f.owner.Query(f.chat()))
 }
 
+// api returns an SDK client for one of the fixture's users.
+func (f *workflowFixture) api(name string) workflows.Client {
+	relay := sdk.New(sdk.Config{URL: f.c.Gateway(0), Key: nostrtest.Key(user(f.T, name))})
+	f.Cleanup(relay.Close)
+	return workflows.Client{Client: relay}
+}
+
+// A secret reaches its origin, and nothing that the channel's members can read.
+func testWorkflowSecrets(f *workflowFixture) {
+	received := make(chan string, 1)
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		received <- r.Header.Get("Authorization")
+		fmt.Fprint(w, r.Header.Get("Authorization"))
+	}))
+	defer receiver.Close()
+	f.accepted(f.save(f.owner, `
+name: Deploy
+trigger: {on: manual}
+steps: [{id: a, action: call_webhook, url: "`+receiver.URL+`", headers: {Authorization: "Bearer {{secrets.KEY}}"}}]`))
+	secret := workflow.SecretValue{Origin: receiver.URL, Value: "hunter2"}
+	state, err := f.api("owner").SetSecret(f.Context(), uuid.MustParse(f.workflow), "KEY", secret)
+	require.NoError(f, err)
+	require.Equal(f, "KEY", state.Secrets[0].Name)
+
+	f.accepted(f.send(f.owner, nostr.KindTriggerWorkflow, f.workflow))
+	run := f.awaitRun(nostr.KindWorkflowCompleted)
+	require.Equal(f, "Bearer hunter2", <-received)
+	require.NotContains(f, fmt.Sprint(run.Trace), "hunter2")
+	for _, ev := range f.member.Query(inChannel(f.id)) {
+		require.NotContains(f, ev.Content, "hunter2")
+	}
+}
+
+// A channel admin disables a member's workflow, which the member cannot undo, and then deletes it.
+func testWorkflowModeration(f *workflowFixture) {
+	id := uuid.MustParse(f.workflow)
+	admin := f.api("owner")
+	f.accepted(f.save(f.member, gatedWorkflow("any", "approved")))
+	_, err := admin.SetSuspended(f.Context(), id, true)
+	require.NoError(f, err)
+	f.accepted(f.save(f.member, gatedWorkflow("any", "saved again")))
+	f.rejected("disabled", f.send(f.member, nostr.KindTriggerWorkflow, f.workflow))
+	_, err = f.api("member").SetSuspended(f.Context(), id, false)
+	require.ErrorIs(f, err, sdk.ErrDenied)
+
+	require.NoError(f, admin.Delete(f.Context(), id))
+	_, err = admin.State(f.Context(), id)
+	require.ErrorIs(f, err, sdk.ErrNotFound)
+}
+
 // otherCommunity creates a second community with the same owner and returns its host.
 func (f *workflowFixture) otherCommunity() string {
 	return f.c.CreateCommunity(f, uuid.NewString()+".example", user(f.T, "owner"))
@@ -41,6 +96,8 @@ func testWorkflowConfinement(f *workflowFixture) {
 		return []string{
 			f.send(e2e.DialHost(f, url, host, key), nostr.KindTriggerWorkflow, id).Message,
 			fmt.Sprint(f.hook(host, id, secret, "", "")),
+			fmt.Sprint(e2e.Get(f, url, host, key, "/workflows/"+id)),
+			fmt.Sprint(e2e.Post(f, url, host, key, "/workflows/"+id+"/disable", "")),
 			fmt.Sprint(e2e.Get(f, url, host, key, path)),
 			fmt.Sprint(e2e.Get(f, url, host, key, path+"/"+run)),
 			fmt.Sprint(e2e.Get(f, url, host, key, path+"/"+run+"/approvals")),

@@ -37,6 +37,9 @@ func TestWorkflows_Split(t *testing.T) {
 
 func workflowSuite(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
+	admin := user(t, "admin")
+	c.SetRole(t, "localhost", admin, "admin")
+	mustCommand(t, e2e.Dial(t, c.Gateway(0), admin), nostr.KindRelaySetProfile, nostrtest.Tag("outgoing_webhooks", "true"))
 	for name, test := range map[string]func(*workflowFixture){
 		"incident_triage":                      testIncidentTriage,
 		"all_actions":                          testWorkflowActions,
@@ -46,6 +49,8 @@ func workflowSuite(t *testing.T, c *e2e.Cluster) {
 		"concurrent_decisions":                 testConcurrentDecisions,
 		"versions":                             testWorkflowVersions,
 		"permissions":                          testWorkflowPermissions,
+		"secrets":                              testWorkflowSecrets,
+		"moderation":                           testWorkflowModeration,
 		"cancel":                               testCancelRun,
 		"workflow_run_confinement":             testWorkflowConfinement,
 		"approval_token_is_community_confined": testApprovalConfinement,

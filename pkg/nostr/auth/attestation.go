@@ -33,6 +33,9 @@ var (
 type Attestation struct {
 	// Owner signed the attestation for Agent. The two keys always differ.
 	Owner, Agent nostr.PubKey
+	// Provisional is set if the agent did not sign the tag, so anyone could have attached it to the
+	// agent's request. It can admit the agent, but must give the owner no power over it.
+	Provisional bool
 	// after and before are the bounds of created_at, both exclusive.
 	after, before int64
 }

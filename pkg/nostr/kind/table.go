@@ -206,6 +206,10 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Command, Shape: Shape{OneP: true}},
 	},
 	{
+		First: nostr.KindRevokeAgent, Name: "RevokeAgent", Description: "revoke the key of one of the author's agents",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+	},
+	{
 		First: nostr.KindBan, Name: "Ban", Description: "ban a key from the community",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},

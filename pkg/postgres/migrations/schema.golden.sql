@@ -372,6 +372,7 @@ CREATE TABLE ingest.communities (
     retention_days integer DEFAULT 0 NOT NULL,
     retention_due_at timestamp with time zone,
     retention_started_at timestamp with time zone,
+    outgoing_webhooks boolean DEFAULT false NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -505,6 +506,7 @@ CREATE TABLE ingest.agents (
     owner bytea NOT NULL,
     until timestamp with time zone,
     attested_at timestamp with time zone DEFAULT now() NOT NULL,
+    provisional boolean DEFAULT false NOT NULL,
     CONSTRAINT agents_check CHECK (((octet_length(owner) = 32) AND (owner <> pubkey))),
     CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
@@ -603,6 +605,8 @@ CREATE TABLE ingest.channel_members (
     role text NOT NULL,
     added_at timestamp with time zone DEFAULT now() NOT NULL,
     hidden_at timestamp with time zone,
+    added_by bytea,
+    CONSTRAINT channel_members_added_by_check CHECK ((octet_length(added_by) = 32)),
     CONSTRAINT channel_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT channel_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text, 'bot'::text])))
 );
@@ -970,6 +974,14 @@ CREATE TABLE ingest.report_decisions (
     CONSTRAINT report_decisions_status_check CHECK ((status = ANY (ARRAY['resolved'::text, 'dismissed'::text, 'escalated'::text])))
 );
 
+CREATE TABLE ingest.revoked_agents (
+    community_id bigint NOT NULL,
+    owner bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
+    CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
 CREATE TABLE ingest.tombstones (
     community_id bigint NOT NULL,
     id bytea NOT NULL,
@@ -1116,7 +1128,7 @@ CREATE VIEW media.repository_members AS
         CASE
             WHEN ((m.pubkey = r.owner) OR (m.pubkey = ( SELECT a.owner
                FROM ingest.agents a
-              WHERE ((a.community_id = r.community_id) AND (a.pubkey = r.owner))))) THEN 'owner'::text
+              WHERE ((a.community_id = r.community_id) AND (a.pubkey = r.owner) AND (NOT a.provisional))))) THEN 'owner'::text
             ELSE m.role
         END AS role
    FROM ((media.repositories r
@@ -1202,6 +1214,11 @@ CREATE VIEW workflow.channel_members AS
           WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey))) AS profile
    FROM ingest.channel_members m;
 
+CREATE VIEW workflow.communities AS
+ SELECT communities.id,
+    communities.outgoing_webhooks
+   FROM ingest.communities;
+
 CREATE TABLE workflow.definitions (
     key uuid NOT NULL,
     community_id bigint NOT NULL,
@@ -1215,7 +1232,8 @@ CREATE TABLE workflow.definitions (
     secret_hash bytea,
     signing_key bytea,
     next_fire_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    suspended boolean DEFAULT false NOT NULL
 );
 
 CREATE VIEW workflow.live_definitions AS
@@ -1233,7 +1251,8 @@ CREATE VIEW workflow.live_definitions AS
     d.next_fire_at,
     d.created_at,
     ch.h,
-    COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role
+    COALESCE(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), ''::text) AS owner_role,
+    d.suspended
    FROM (workflow.definitions d
      JOIN ingest.channels ch ON (((ch.community_id = d.community_id) AND (ch.id = d.channel_id))))
   WHERE (EXISTS ( SELECT
@@ -1323,6 +1342,14 @@ CREATE TABLE workflow.river_queue (
     metadata jsonb DEFAULT '{}'::jsonb NOT NULL,
     paused_at timestamp with time zone,
     updated_at timestamp with time zone DEFAULT CURRENT_TIMESTAMP NOT NULL
+);
+
+CREATE TABLE workflow.secrets (
+    definition uuid NOT NULL,
+    name text NOT NULL,
+    origin text NOT NULL,
+    value bytea NOT NULL,
+    updated_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
 CREATE TABLE workflow.skips (
@@ -1496,6 +1523,9 @@ ALTER TABLE ONLY ingest.reply_counts
 ALTER TABLE ONLY ingest.report_decisions
     ADD CONSTRAINT report_decisions_pkey PRIMARY KEY (community_id, report_id);
 
+ALTER TABLE ONLY ingest.revoked_agents
+    ADD CONSTRAINT revoked_agents_pkey PRIMARY KEY (community_id, owner, pubkey);
+
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_pkey PRIMARY KEY (community_id, pubkey);
 
@@ -1564,6 +1594,9 @@ ALTER TABLE ONLY workflow.river_queue
 
 ALTER TABLE ONLY workflow.runs
     ADD CONSTRAINT runs_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY workflow.secrets
+    ADD CONSTRAINT secrets_pkey PRIMARY KEY (definition, name);
 
 ALTER TABLE ONLY workflow.skips
     ADD CONSTRAINT skips_pkey PRIMARY KEY (definition, reason);
@@ -1813,6 +1846,9 @@ ALTER TABLE ONLY ingest.moderation_actions
 ALTER TABLE ONLY ingest.report_decisions
     ADD CONSTRAINT report_decisions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.revoked_agents
+    ADD CONSTRAINT revoked_agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -1836,6 +1872,9 @@ ALTER TABLE ONLY workflow.approvals
 
 ALTER TABLE ONLY workflow.runs
     ADD CONSTRAINT runs_definition_version_fkey FOREIGN KEY (definition, version) REFERENCES workflow.versions(definition, version) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.secrets
+    ADD CONSTRAINT secrets_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
 
 ALTER TABLE ONLY workflow.skips
     ADD CONSTRAINT skips_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
@@ -2120,6 +2159,8 @@ GRANT SELECT ON TABLE ingest.reply_counts TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.tombstones TO apiary_search;
 
@@ -2178,6 +2219,8 @@ GRANT UPDATE(note) ON TABLE workflow.approvals TO apiary_ingest;
 
 GRANT SELECT ON TABLE workflow.channel_members TO apiary_workflow;
 
+GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
 GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
 
@@ -2199,6 +2242,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_notification TO apiary
 GRANT USAGE ON SEQUENCE workflow.river_notification_id_seq TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_queue TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.secrets TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.skips TO apiary_workflow;
 

@@ -69,6 +69,8 @@ type Applied struct {
 	ID            uuid.UUID `json:"workflow_id"`
 	WebhookSecret string    `json:"webhook_secret,omitempty"`
 	SigningSecret string    `json:"signing_secret,omitempty"`
+	// Warning gives a reason why the saved workflow will fail, if the relay knows one.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Apply creates or updates a workflow from its YAML source.
@@ -101,20 +103,32 @@ func (c Client) Apply(ctx context.Context, channel, source string, opts ApplyOpt
 	return result, err
 }
 
-// Delete deletes one of the user's workflows and its runs, or returns sdk.ErrNotFound.
+// Delete deletes a workflow and its runs, or returns sdk.ErrNotFound. It requires the workflow's
+// owner or an admin of its channel. If several workflows have the ID, it deletes the user's own, and
+// fails if the user has none.
 func (c Client) Delete(ctx context.Context, id uuid.UUID) error {
 	list, err := c.List(ctx, "")
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(list, func(s Summary) bool { return s.Owner == c.PubKey() && s.ID == id })
-	if i < 0 {
-		return fmt.Errorf("%w: you own no workflow %s", sdk.ErrNotFound, id)
+	list = slices.DeleteFunc(list, func(s Summary) bool { return s.ID != id })
+	own := slices.IndexFunc(list, func(s Summary) bool { return s.Owner == c.PubKey() })
+	var event *nostr.Event
+	switch {
+	case own >= 0:
+		event = &nostr.Event{
+			Kind: nostr.KindDeletion, CreatedAt: max(time.Now().Unix(), list[own].UpdatedAt),
+			Tags: nostr.Tags{{"a", fmt.Sprintf("%d:%s:%s", nostr.KindWorkflow, c.PubKey(), id)}},
+		}
+	case len(list) == 0:
+		return fmt.Errorf("%w: no workflow %s", sdk.ErrNotFound, id)
+	case len(list) > 1:
+		return fmt.Errorf("%w: %d workflows have the ID %s; delete the event of one", sdk.ErrInvalid, len(list), id)
+	default:
+		tags := nostr.Tags{{"h", list[0].Channel}, {"e", list[0].Version.String()}}
+		event = &nostr.Event{Kind: nostr.KindDeleteEvent, Tags: tags}
 	}
-	_, err = c.Publish(ctx, &nostr.Event{
-		Kind: nostr.KindDeletion, CreatedAt: max(time.Now().Unix(), list[i].UpdatedAt),
-		Tags: nostr.Tags{{"a", fmt.Sprintf("%d:%s:%s", nostr.KindWorkflow, c.PubKey(), id)}},
-	})
+	_, err = c.Publish(ctx, event)
 	return err
 }
 

@@ -159,6 +159,8 @@ func (c *Channel) canSetRole(actor, oldRole, newRole string) bool {
 		return oldRole != owner || c.Owners() > 1
 	case c.Roles[actor] == admin:
 		return oldRole != owner && newRole != owner
+	case c.Roles[actor] == "guest", c.Roles[actor] == "bot" && c.Private && newRole == member:
+		return false
 	}
 	return oldRole == "" && newRole != owner && newRole != admin
 }

@@ -458,6 +458,73 @@ paths:
                       type: object
                       properties: {line: {type: integer}, column: {type: integer}, message: {type: string}}
         default: {$ref: "#/components/responses/Error"}
+  /workflows/settings:
+    get:
+      tags: [Workflows]
+      summary: Get the community's workflow settings
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json: {schema: {type: object, properties: {outgoing_webhooks: {type: boolean}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Workflows]
+      summary: Get a workflow's state
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/disable":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Workflows]
+      summary: Disable a workflow as a channel admin
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/enable":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Workflows]
+      summary: Enable a workflow that a channel admin disabled
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/secrets/{name}":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: name, in: path, required: true, schema: {type: string}}
+    put:
+      tags: [Workflows]
+      summary: Set a secret
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [origin, value]
+              properties: {origin: {type: string}, value: {type: string, writeOnly: true}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Workflows]
+      summary: Delete a secret
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
   "/workflows/{id}/runs":
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     get:
@@ -1036,6 +1103,18 @@ components:
         details: {type: object}
         nonce: {type: string}
         hash: {type: string}
+    WorkflowState:
+      type: object
+      properties:
+        suspended: {type: boolean}
+        secrets:
+          type: array
+          items:
+            type: object
+            properties:
+              name: {type: string}
+              origin: {type: string}
+              updated_at: {$ref: "#/components/schemas/UnixTime"}
     Run:
       type: object
       properties:

@@ -18,6 +18,15 @@ type Auditor struct {
 	seen auditlog.VerifyOptions
 }
 
+// AddAdmin adds an admin to the localhost community.
+func (c *Cluster) AddAdmin(ctx context.Context, key nostr.PubKey) error {
+	command := c.Plan.Community
+	connection := command.Args[slices.Index(command.Args, "--ingest"):]
+	command.Args = append([]string{"community", "member-add", "localhost", key.String(), "--role", "admin"}, connection...)
+	_, err := c.supervisor.Run(ctx, command)
+	return err
+}
+
 // NewAuditor adds an admin to the localhost community. The caller must close the Auditor's HTTP
 // client.
 func (c *Cluster) NewAuditor(ctx context.Context) (*Auditor, error) {
@@ -25,11 +34,7 @@ func (c *Cluster) NewAuditor(ctx context.Context) (*Auditor, error) {
 	if err != nil {
 		return nil, err
 	}
-	command := c.Plan.Community
-	connection := command.Args[slices.Index(command.Args, "--ingest"):]
-	command.Args = append([]string{"community", "member-add", "localhost", key.PubKey().String(), "--role", "admin"},
-		connection...)
-	if _, err := c.supervisor.Run(ctx, command); err != nil {
+	if err := c.AddAdmin(ctx, key.PubKey()); err != nil {
 		return nil, err
 	}
 	http := client.NewHTTP(client.Config{URL: "http://localhost", Addr: c.Plan.Backends[0], Key: key})

@@ -49,7 +49,7 @@ var tables = slices.Concat(
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
 		{name: "ingest.events", key: communityID, omit: []string{"commit_xid"}},
 	},
-	inSchema("ingest", "community_members", "invites", "agents", "api_tokens",
+	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
 		"channel_members", "channel_invites", "deleted_channels",
 		"event_ids", "event_tags", "addresses", "tombstones", "address_tombstones", "vanished",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
@@ -60,6 +60,7 @@ var tables = slices.Concat(
 	inSchema("workflow", "definitions"),
 	[]table{
 		{name: "workflow.versions", where: ofDefinition},
+		{name: "workflow.secrets", where: ofDefinition},
 		{name: "workflow.skips", where: ofDefinition},
 		{name: "workflow.runs", key: communityID, where: ofDefinition},
 		{name: "workflow.approvals", where: `run_id IN (SELECT id FROM workflow.runs WHERE ` + ofDefinition + `)`},

@@ -85,19 +85,23 @@ func New(timeout time.Duration, deps Deps) *Authorizer {
 //
 // attestation is the verified NIP-OA attestation that the key presented, or nil. A new attestation
 // is registered with ingest and may grant access. If that fails, the key keeps the access it
-// already had, unless the owner is banned.
+// already had, unless the owner is banned. A provisional attestation counts only for a key that has
+// no access without it.
 //
 // consume, if not nil, is the request's replay check. It must pass before a registration, so that a
-// used token cannot give its signer an owner.
+// used token cannot admit its signer.
 func (a *Authorizer) Authorize(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey, attestation *auth.Attestation,
 	consume func() error,
 ) (owner nostr.PubKey, err error) {
-	owner, accessErr := a.checkAccess(ctx, c, key, a.Revocations.Version(c.ID))
+	known, accessErr := a.checkAccess(ctx, c, key, a.Revocations.Version(c.ID))
+	copy(owner[:], known.GetOwner())
 	switch {
 	case attestation == nil, accessErr != nil && fault.ReasonOf(accessErr) != fault.Restricted:
 		return owner, accessErr
-	case accessErr == nil && owner == attestation.Owner:
+	case accessErr == nil && attestation.Provisional:
+		return owner, nil
+	case accessErr == nil && owner == attestation.Owner && !known.GetProvisional():
 		return owner, nil // already registered
 	}
 	version, err := a.registerAgent(ctx, c, client, attestation, consume)
@@ -141,33 +145,34 @@ func (a *Authorizer) AuthorizePublish(
 	return nil
 }
 
-// checkAccess queries search, requiring a community ACL version of at least minVersion.
+// checkAccess queries search, requiring a community ACL version of at least minVersion. It returns the
+// key's registration if the key is an agent.
 func (a *Authorizer) checkAccess(
 	ctx context.Context, c Community, key nostr.PubKey, minVersion uint64,
-) (owner nostr.PubKey, err error) {
+) (agent *searchv1.Agent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if err := a.checks.Acquire(ctx, 1, c.ID); err != nil {
-		return owner, context.Cause(ctx)
+		return agent, context.Cause(ctx)
 	}
 	defer a.checks.Release(1)
 	resp, err := a.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
 		Community: c.ID, Pubkeys: [][]byte{key[:]}, MinCommunityAclVersion: minVersion,
 	})
 	if err != nil {
-		return owner, err
+		return agent, err
 	}
-	for _, agent := range resp.GetAgents() {
-		copy(owner[:], agent.GetOwner())
+	if agents := resp.GetAgents(); len(agents) > 0 {
+		agent = agents[0]
 	}
 	// c.Closed comes from a cache and may be stale, so only the response decides.
 	switch {
 	case len(resp.GetBanned()) > 0:
-		return owner, ErrBanned
+		return agent, ErrBanned
 	case len(resp.GetAllowed()) != 1 || !resp.GetAllowed()[0]:
-		return owner, ErrNotMember
+		return agent, ErrNotMember
 	}
-	return owner, nil
+	return agent, nil
 }
 
 // registerAgent stores an attestation and returns the ACL version at which it takes effect.
@@ -184,7 +189,9 @@ func (a *Authorizer) registerAgent(
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	req := &ingestv1.AttestRequest{Community: c.ID, Agent: attestation.Agent[:], Owner: attestation.Owner[:]}
+	req := &ingestv1.AttestRequest{
+		Community: c.ID, Agent: attestation.Agent[:], Owner: attestation.Owner[:], Provisional: attestation.Provisional,
+	}
 	if until := attestation.Until(); !until.IsZero() {
 		req.Until = timestamppb.New(until)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/quota"
@@ -30,7 +31,7 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		if err := req.checkTokenWrite(ev); err != nil {
 			return withPrefix(err)
 		}
-		err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.Attestation, req.Consume, ev)
+		err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.attestationFor(ev), req.Consume, ev)
 		if err != nil {
 			return withPrefix(err)
 		}
@@ -52,6 +53,18 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 			Message  string `json:"message"`
 		}{ev.ID.String(), fault.Succeeded(v.Reason), fault.FrameText(v.Reason, v.Message)}, nil
 	})
+}
+
+// attestationFor returns the attestation of a request that publishes ev. Buzz's clients sign their
+// tag only in the event. The NIP-98 token covers the body, so the event needs no verification here.
+func (r request) attestationFor(ev *nostr.Event) *auth.Attestation {
+	if r.Token == nil || ev.PubKey != r.PubKey || r.Token.Tags.Count(auth.AttestationTag) > 0 {
+		return r.Attestation
+	}
+	if signed, err := auth.AttestationOf(ev); err == nil && signed.Covers(r.Token.CreatedAt) {
+		return &signed
+	}
+	return r.Attestation
 }
 
 // withPrefix adds the NIP-01 prefix of err's reason to its message.

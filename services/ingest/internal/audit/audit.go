@@ -20,6 +20,7 @@ type Action string
 // The actions that ingest records. The audit service derives event creation from envelopes.
 const (
 	AgentAttested Action = "agent.attested"
+	AgentRevoked  Action = "agent.revoked"
 
 	BlobBlocked Action = "blob.blocked"
 

@@ -164,6 +164,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindIdentityArchiveRequest, "owner", tags{bob, tag("-")}, `identity.archived pubkey:bob`},
 		{nostr.KindIdentityUnarchiveRequest, "bob", tags{bob, tag("-")}, `identity.unarchived pubkey:bob`},
 
+		{nostr.KindRevokeAgent, "owner", tags{bob}, `agent.revoked pubkey:bob`},
 		{nostr.KindTimeout, "owner", tags{bob, soon}, `user.timed_out pubkey:bob expires_at=\d+`},
 		{nostr.KindUntimeout, "owner", tags{bob}, `user.timeout_lifted pubkey:bob`},
 		{nostr.KindBan, "owner", tags{bob, tag("reason", secret)}, `user.banned pubkey:bob`},

@@ -57,7 +57,7 @@ WHERE t.expires_at IS NOT NULL`
 SELECT q.n, a.owner
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, pubkey, n)
 CROSS JOIN LATERAL (SELECT a.owner FROM ingest.agents a
-    WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey OFFSET 0) AS a`
+    WHERE a.community_id = q.community_id AND a.pubkey = q.pubkey AND NOT a.provisional OFFSET 0) AS a`
 
 	// Index: banned_events_pkey.
 	sqlBannedEvents = `

@@ -31,13 +31,13 @@ SELECT q.n, EXISTS (SELECT FROM ingest.event_ids s WHERE s.community_id = q.comm
     r.root_id, coalesce(r.depth, 0), EXISTS (SELECT FROM ingest.event_tags t
         WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.root
             AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
-    EXISTS (SELECT FROM ingest.agents a
-        WHERE a.community_id = q.community_id AND a.pubkey = e.pubkey AND a.owner = q.by OFFSET 0),
+    ` + access.Owns("q.community_id", "q.by", "e.pubkey") + `,
     EXISTS (SELECT FROM ingest.event_tags t
         WHERE t.community_id = q.community_id AND t.name = 'p' AND t.value = ingest.tag_key(q.by)
             AND t.created_at = e.created_at AND t.id = q.id OFFSET 0),
     EXISTS (SELECT FROM ingest.agents a
-        WHERE a.owner = q.by AND a.community_id = q.community_id AND EXISTS (SELECT FROM ingest.event_tags t
+        WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
+        AND EXISTS (SELECT FROM ingest.event_tags t
             WHERE t.community_id = q.community_id AND t.name = 'p'
                 AND t.value = ingest.tag_key(a.pubkey)
                 AND t.created_at = e.created_at AND t.id = q.id OFFSET 0) OFFSET 0)

@@ -13,23 +13,23 @@ import (
 )
 
 const (
-	// Indexes: channel_members_pubkey, channel_invites_pkey.
-	sqlDeleteAllInvitesBy = `
-DELETE FROM ingest.channel_invites i
-USING ingest.channel_members m
-WHERE m.community_id = $1 AND m.pubkey = $2
-    AND i.community_id = $1 AND i.channel_id = m.channel_id AND i.created_by = $2`
-
-	// Removes users $2 from all channels except conversations. For each affected channel, it bumps the
-	// ACL version, schedules a new member list, and returns whether an owner was removed.
-	// Indexes: channel_members_pubkey, channels_pkey.
+	// Removes users $2, and the agents that users $4 brought, from all channels except conversations,
+	// and deletes their invites. For each affected channel, it bumps the ACL version, schedules a new
+	// member list, and returns whether an owner was removed.
+	// Indexes: agents_owner, channel_members_pubkey, channel_invites_pkey, channels_pkey.
 	sqlLeaveChannels = `
-WITH deleted AS (
+WITH agents AS (
+    SELECT a.pubkey, a.owner FROM ingest.agents a WHERE a.owner = ANY ($4::bytea[]) AND a.community_id = $1
+), deleted AS (
     DELETE FROM ingest.channel_members m
     USING ingest.channels c
-    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[]) AND c.community_id = $1 AND c.id = m.channel_id
-        AND c.type <> 'dm'
-    RETURNING m.channel_id, m.role
+    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[] || ARRAY(SELECT pubkey FROM agents))
+        AND (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
+        AND c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
+    RETURNING m.channel_id, m.pubkey, m.role
+), invites AS (
+    DELETE FROM ingest.channel_invites i
+    USING deleted d WHERE i.community_id = $1 AND i.channel_id = d.channel_id AND i.created_by = d.pubkey
 ), left_channels AS (
     SELECT channel_id, bool_or(role = 'owner') AS owned FROM deleted GROUP BY channel_id
 ), bumped AS (
@@ -41,16 +41,19 @@ WITH deleted AS (
 SELECT id, h, owned FROM bumped ORDER BY id`
 
 	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
-	// member.
-	// Index: channel_members_pkey.
+	// member. It passes over agents whose owners brought them and are in the channel.
+	// Indexes: channel_members_pkey, agents_pkey.
 	sqlInheritChannels = `
-UPDATE ingest.channel_members m SET role = 'owner'
+UPDATE ingest.channel_members m SET role = 'owner', added_by = NULL
 FROM unnest($2::bigint[]) AS q (channel_id)
 CROSS JOIN LATERAL (
     SELECT successor.pubkey FROM ingest.channel_members successor
     WHERE successor.community_id = $1 AND successor.channel_id = q.channel_id AND successor.role IN ('admin', 'member')
         AND NOT EXISTS (SELECT FROM ingest.channel_members o
             WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.role = 'owner')
+        AND NOT EXISTS (SELECT FROM ingest.agents a
+            JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = a.owner
+            WHERE a.community_id = $1 AND a.pubkey = successor.pubkey AND a.owner = successor.added_by)
     ORDER BY successor.role, successor.added_at, successor.pubkey LIMIT 1
 ) AS next
 WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey
@@ -71,7 +74,7 @@ WHERE NOT EXISTS (
         SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.role = 'owner')
     AND (c.visibility = 'open'
         OR EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id))
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = NULL
 RETURNING channel_id, pubkey`
 
 	// Returns the private channels in $2 that have no members.
@@ -92,9 +95,9 @@ const (
 	eventBytes = 512
 )
 
-// RemoveFromAll removes users who are leaving the community from all of its channels, and reports
-// whether they were in any. Conversations keep their participants. It requires the exclusive
-// community lock and an emit budget of policy.MaxEmitBytes.
+// RemoveFromAll removes users who are leaving the community from all of its channels, together with
+// the agents that they brought, and reports whether they were in any. Conversations keep their
+// participants. It requires the exclusive community lock and an emit budget of policy.MaxEmitBytes.
 //
 // A channel that loses its last owner passes to a remaining admin or member, or else to a community
 // owner. An empty private channel is deleted, because it would be unreadable and still occupy its
@@ -103,13 +106,20 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 	pubkeys := make([][]byte, len(keys))
 	for i, key := range keys {
 		pubkeys[i] = key[:]
-		if err := tx.Exec(ctx, "delete member's channel invites", sqlDeleteAllInvitesBy, tx.Community, key[:]); err != nil {
-			return false, err
-		}
 	}
-	rows, err := tx.Conn.Query(ctx, sqlLeaveChannels, tx.Community, pubkeys, policy.MemberListDelay.Seconds())
+	hs, err := leaveChannels(ctx, tx, pubkeys, pubkeys)
 	if err != nil {
-		return false, fmt.Errorf("leave channels: %w", err)
+		return false, err
+	}
+	return len(hs) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+}
+
+// leaveChannels removes pubkeys, and the agents that owners brought, and returns the h values of
+// the affected channels.
+func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([]string, error) {
+	rows, err := tx.Conn.Query(ctx, sqlLeaveChannels, tx.Community, pubkeys, policy.MemberListDelay.Seconds(), owners)
+	if err != nil {
+		return nil, fmt.Errorf("leave channels: %w", err)
 	}
 	var ids, lostOwner []int64
 	var hs []string
@@ -127,22 +137,22 @@ func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, 
 		return nil
 	})
 	if err != nil {
-		return false, fmt.Errorf("leave channels: %w", err)
+		return nil, fmt.Errorf("leave channels: %w", err)
 	}
 	if len(lostOwner) > 0 {
 		if err := assignOwners(ctx, tx, hByID, sqlInheritChannels, tx.Community, lostOwner); err != nil {
-			return false, fmt.Errorf("promote new channel owners: %w", err)
+			return nil, fmt.Errorf("promote new channel owners: %w", err)
 		}
 	}
 	if len(ids) > 0 {
 		if err := assignOwners(ctx, tx, hByID, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
-			return false, fmt.Errorf("assign channels to community owner: %w", err)
+			return nil, fmt.Errorf("assign channels to community owner: %w", err)
 		}
 		if err := dropAbandoned(ctx, tx, ids); err != nil {
-			return false, err
+			return nil, err
 		}
 	}
-	return len(ids) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+	return hs, nil
 }
 
 // assignOwners runs a statement that returns (channel_id, pubkey) for each new owner, and audits

@@ -30,8 +30,8 @@ SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FI
     count(*) FILTER (WHERE role = 'owner'), count(*),
     EXISTS (SELECT FROM ingest.agents a JOIN ingest.channel_members o
             ON o.community_id = a.community_id AND o.channel_id = $2 AND o.pubkey = a.pubkey AND o.role = 'owner'
-        WHERE a.owner = $3 AND a.community_id = $1),
-    EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = $4 AND a.owner = $3),
+        WHERE a.owner = $3 AND a.community_id = $1 AND NOT a.provisional),
+    ` + access.Owns("$1", "$3", "$4") + ` AS owns_target,
     ` + access.RoleOf("$1", "$3") + ` AS community_role
 FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2`
 
@@ -99,6 +99,11 @@ type Channel struct {
 	OwnsOwner bool
 	// OwnsTarget reports whether the target is one of the actor's agents.
 	OwnsTarget bool
+
+	// These are set only by loadForMember. targetCeiling is the role of the owner who brought the
+	// target, if that owner is a member.
+	targetAgents  []agentMember
+	targetCeiling Role
 
 	actor      access.User
 	aclVersion uint64

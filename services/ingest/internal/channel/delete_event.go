@@ -21,8 +21,8 @@ var (
 	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
 	// Indexes: event_ids_pkey, events_time, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
-SELECT e.raw, EXISTS (SELECT FROM ingest.agents a
-    WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
+SELECT e.raw, ` + access.Owns("$1", "$4", "e.pubkey") + ` AS owns_author
+FROM ingest.event_ids i
 JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
 WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
     AND ` + access.Live("$1", "e", access.DatabaseTime)
@@ -77,7 +77,8 @@ var notDeletable = policy.Invalid("target event not found or not yours to delete
 
 // Authorize checks that actor may delete target, which is nil if the channel has no such event.
 // Authors may delete their own events. An agent's owner and the channel's managers may delete only
-// kinds that all members can read. Commands and relay-signed events cannot be deleted.
+// kinds that all members can read. Relay-signed events and commands cannot be deleted, except for
+// workflow definitions.
 func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
@@ -91,7 +92,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	}
 	rules := kind.Of(target.Kind)
 	switch {
-	case rules.Sender == kind.Command, rules.Sender == kind.Relay:
+	case rules.Sender == kind.Command && target.Kind != nostr.KindWorkflow, rules.Sender == kind.Relay:
 		return notDeletable
 	case target.Author == actor:
 		return policy.Verdict{}
@@ -121,7 +122,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		return v, nil
 	}
 	tx.Erase(ev)
-	if kind.Of(ev.Kind).Readers == kind.Public {
+	if kind.Of(ev.Kind).Readers == kind.Public && ev.Kind != nostr.KindWorkflow {
 		emitNotice(tx, ch, notice{
 			Type: "message_deleted", Actor: actor.String(), TargetEvent: ev.ID.String(), removalReason: d.reason,
 		})

@@ -18,18 +18,26 @@ import (
 )
 
 var (
-	// Index: channel_members_pkey.
+	// Gives user $4 the role $5 on behalf of actor $3. A manager whose added_by is not in the channel
+	// becomes independent of that user, who could otherwise demote the manager by joining.
+	// Indexes: channel_members_pkey, agents_pkey.
 	sqlPutMember = `
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role) VALUES ($1, $2, $3, $4)
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, added_by)
+SELECT $1, $2, $4, $5, CASE WHEN $5 NOT IN ('owner', 'admin') OR EXISTS (SELECT FROM ingest.channel_members o
+    WHERE o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = source.pubkey) THEN source.pubkey END
+FROM (
+    SELECT CASE WHEN m.pubkey IS NULL THEN ` + sqlResponsibleUser + ` ELSE m.added_by END AS pubkey
+    FROM (SELECT) AS one
+    LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
+) AS source
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by`
 
 	// Returns whether a user has access to the community, the user's owner if it is an agent, and its
 	// agent profile (kind 10100).
 	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
 	// addresses_pkey, events_time.
 	sqlInvitee = `
-SELECT ` + access.Admits("c", "$2") + `,
-    (SELECT a.owner FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $2),
+SELECT ` + access.Admits("c", "$2") + `, ` + access.OwnerOf("c.id", "$2") + `,
     (SELECT e.raw FROM ingest.addresses a
         JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
         WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')
@@ -52,7 +60,7 @@ var (
 type PutUser struct {
 	Target nostr.PubKey
 	// Role is optional. If it is empty, an existing member's role is unchanged and a new member gets
-	// RoleMember.
+	// RoleMember, or the lower role of the owner who brings it.
 	Role Role
 }
 
@@ -95,7 +103,8 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 }
 
 // Authorize checks the actor's permissions. Unless the channel is closed, anyone who can see it may
-// add members, but only managers can grant a manager role.
+// add members, except for its guests. Nobody grants a role above their own, or above the member role
+// that they could get by joining.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
@@ -105,32 +114,42 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return policy.NotChannelMember
 	case ch.Type == Direct && ch.TargetRole == "":
 		return fixedMembership
+	case ch.TargetRole == "" && ch.ActorRole == RoleGuest:
+		return policy.Invalid("guests cannot add members")
+	case ch.TargetRole == "" && ch.ActorRole == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:
+		return policy.Invalid("a bot can add only bots and guests to this channel")
 	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
 		return policy.Invalid("only owners/admins may make others owners/admins")
 	case ch.TargetRole == "" && ch.Members >= MaxMembers:
 		return channelFull
 	case ch.TargetRole == "":
-		return p.authorizeOwnerChange(ch)
+		return p.authorizeRole(ch)
 	case p.Role == "" || p.Role == ch.TargetRole:
 		return policy.Verdict{}
 	case !ch.ActorRole.Manages():
 		return policy.Invalid("only owners/admins may change an active member's role")
-	case ch.TargetRole == RoleOwner && ch.Owners == 1:
+	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot demote the last owner — transfer ownership first")
 	}
-	return p.authorizeOwnerChange(ch)
+	return p.authorizeRole(ch)
 }
 
-// authorizeOwnerChange allows only owners to grant or revoke ownership.
-func (p *PutUser) authorizeOwnerChange(ch *Channel) policy.Verdict {
+// newRole returns the role of a target that is not a member yet.
+func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(RoleMember)) }
+
+// authorizeRole allows only owners to grant or revoke ownership, and limits the role of an agent.
+func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
 	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActorRole != RoleOwner {
 		return policy.Invalid("only owners may grant or revoke ownership")
+	}
+	if ch.capRole(p.Role) != p.Role {
+		return policy.Invalid("an agent cannot have a higher role than the owner who brought it")
 	}
 	return policy.Verdict{}
 }
 
 func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error) {
-	ch, err := Load(ctx, tx, tx.Channel, p.Target)
+	ch, err := loadForMember(ctx, tx, p.Target)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -146,7 +165,7 @@ func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error
 	if v, err := authorizeInvitee(ctx, tx, p.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	return policy.Verdict{}, addMember(ctx, tx, ch, p.Target, cmp.Or(p.Role, RoleMember))
+	return policy.Verdict{}, addMember(ctx, tx, ch, p.Target, p.newRole(ch))
 }
 
 // authorizeInvitee checks that key has access to the community and that its add policy lets the
@@ -220,7 +239,7 @@ func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 
 func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 	actor := tx.Actor
-	ch, err := Load(ctx, tx, tx.Channel, actor)
+	ch, err := loadForMember(ctx, tx, actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -231,12 +250,13 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 	if v := j.Authorize(ch, valid); !v.Accepted() {
 		return v, nil
 	}
-	if err := addMember(ctx, tx, ch, actor, RoleMember); err != nil {
+	role := ch.capRole(RoleMember)
+	if err := addMember(ctx, tx, ch, actor, role); err != nil {
 		return policy.Verdict{}, err
 	}
 	// NIP-29 clients track membership through kind 9000 events.
 	tx.Emit(txn.Draft{Kind: nostr.KindPutUser, Channel: ch.H, Tags: nostr.Tags{
-		{"h", ch.H}, {"p", actor.String(), string(RoleMember)},
+		{"h", ch.H}, {"p", actor.String(), string(role)},
 	}})
 	return policy.Verdict{}, nil
 }
@@ -251,18 +271,25 @@ func addMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, r
 	return nil
 }
 
-// setRole inserts or updates a member.
+// setRole inserts or updates the target of loadForMember, and demotes the agents that would outrank
+// it.
 func setRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
-	if _, err := tx.Conn.Exec(ctx, sqlPutMember, tx.Community, ch.ID, key[:], role); err != nil {
-		return fmt.Errorf("store channel member: %w", err)
+	if err := storeRole(ctx, tx, ch, key, role); err != nil {
+		return err
 	}
-	if !role.Manages() {
-		if err := deleteInvitesBy(ctx, tx, ch, key); err != nil {
-			return err
-		}
+	if err := demoteAgents(ctx, tx, ch, role); err != nil {
+		return err
 	}
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}
 	return emitSnapshot(ctx, tx, ch, membersPart)
+}
+
+func storeRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
+	err := tx.Exec(ctx, "store channel member", sqlPutMember, tx.Community, ch.ID, tx.Actor[:], key[:], role)
+	if err != nil || role.Manages() {
+		return err
+	}
+	return deleteInvitesBy(ctx, tx, ch, key)
 }

@@ -2,7 +2,6 @@ package channel
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -20,7 +19,7 @@ type RemoveUser struct{ Target nostr.PubKey }
 
 var removeUserHandler = command.Handler[*RemoveUser]{
 	Kind:    nostr.KindRemoveUser,
-	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Rules:   policy.CommandRules{EmitBytes: policy.MaxEmitBytes},
 	Parse:   parseRemoveUser,
 	Execute: removeUser,
 	Action:  audit.ChannelMemberRemoved,
@@ -49,7 +48,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 		return policy.Invalid("target is not an active member")
 	case ch.Type == Direct:
 		return fixedMembership
-	case ch.TargetRole == RoleOwner && ch.Owners == 1:
+	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot remove the last owner")
 	case ch.TargetRole == RoleOwner && ch.ActorRole != RoleOwner && !owns:
 		return policy.Invalid("only owners may grant or revoke ownership")
@@ -59,14 +58,14 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 
 func removeUser(ctx context.Context, tx *txn.Tx, r *RemoveUser) (policy.Verdict, error) {
 	actor := tx.Actor
-	ch, err := Load(ctx, tx, tx.Channel, r.Target)
+	ch, err := loadForMember(ctx, tx, r.Target)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
 	if v := r.Authorize(ch, r.Target == actor); !v.Accepted() {
 		return v, nil
 	}
-	return policy.Verdict{}, removeMember(ctx, tx, ch, r.Target)
+	return removalResponse(ch), removeMember(ctx, tx, ch, r.Target)
 }
 
 // Leave is the payload of kind 9022.
@@ -74,7 +73,7 @@ type Leave struct{}
 
 var leaveHandler = command.Handler[*Leave]{
 	Kind:    nostr.KindLeaveRequest,
-	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	Rules:   policy.CommandRules{EmitBytes: policy.MaxEmitBytes},
 	Parse:   func(*policy.Candidate) (*Leave, policy.Verdict) { return &Leave{}, policy.Verdict{} },
 	Execute: leave,
 	Action:  audit.ChannelLeft,
@@ -93,7 +92,7 @@ func authorizeLeave(ch *Channel) policy.Verdict {
 		return notInChannel
 	case ch.Type == Direct:
 		return fixedMembership
-	case ch.ActorRole == RoleOwner && ch.Owners == 1:
+	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot remove the last owner")
 	}
 	return policy.Verdict{}
@@ -101,7 +100,7 @@ func authorizeLeave(ch *Channel) policy.Verdict {
 
 func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 	actor := tx.Actor
-	ch, err := Load(ctx, tx, tx.Channel, actor)
+	ch, err := loadForMember(ctx, tx, actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -116,23 +115,34 @@ func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 	return policy.Verdict{}, nil
 }
 
-// removeMember removes a member and announces it. The new ACL version keeps later events from
-// reaching the member.
+// removeMember removes the target of loadForMember and the agents that it brought, and announces
+// it. The new ACL version keeps later events from reaching them.
 func removeMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
-	if _, err := tx.Conn.Exec(ctx, sqlRemoveMember, tx.Community, ch.ID, key[:]); err != nil {
-		return fmt.Errorf("remove channel member: %w", err)
-	}
-	if err := deleteInvitesBy(ctx, tx, ch, key); err != nil {
+	if err := deleteMember(ctx, tx, ch, key); err != nil {
 		return err
 	}
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}
+	announceDeparture(tx, ch, key)
+	if err := removeAgents(ctx, tx, ch); err != nil {
+		return err
+	}
+	return emitSnapshot(ctx, tx, ch, membersPart)
+}
+
+func deleteMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
+	if err := tx.Exec(ctx, "remove channel member", sqlRemoveMember, tx.Community, ch.ID, key[:]); err != nil {
+		return err
+	}
+	return deleteInvitesBy(ctx, tx, ch, key)
+}
+
+func announceDeparture(tx *txn.Tx, ch *Channel, key nostr.PubKey) {
 	n := notice{Type: "member_removed", Actor: tx.Actor.String(), Target: key.String()}
 	if tx.Actor == key {
 		n.Type = "member_left"
 	}
 	emitNotice(tx, ch, n)
 	notify(tx, ch, nostr.KindMemberRemoved, key)
-	return emitSnapshot(ctx, tx, ch, membersPart)
 }

@@ -184,7 +184,11 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 		f.Command(f.Community, "alice", nostr.KindPutUser, nostrtest.Channel(long), storetest.P("bob")),
 		f.Command(f.Community, "alice", nostr.KindRemoveUser, nostrtest.Channel(long), storetest.P("bob")),
 	} {
-		require.Equal(t, policy.MemberEmitBytes, c.Command.EmitBytes)
+		want := policy.MemberEmitBytes
+		if c.Event.Kind == nostr.KindLeaveRequest || c.Event.Kind == nostr.KindRemoveUser {
+			want = policy.MaxEmitBytes // the member's agents may leave too
+		}
+		require.Equal(t, want, c.Command.EmitBytes)
 		v, row := f.Execute(c)
 		require.Equal(t, policy.Verdict{}, v)
 		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers),

@@ -40,4 +40,5 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, s.addToConversationHandler())
 	command.Register(r, hideConversationHandler)
 	r.OnVanish(clearHidden)
+	r.OnVanish(removeAgentsOnVanish)
 }

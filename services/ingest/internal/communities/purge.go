@@ -72,7 +72,7 @@ var purgeStatements = []string{
 	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
 	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
-	purgeTable("agents"), purgeTable("community_members"),
+	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
 }
 
 // purgeTable returns the purge statement for an unpartitioned table with an index that starts with

@@ -15,6 +15,9 @@ import (
 )
 
 const (
+	// Without a closed community they admit nobody, but would still pass on bans. Index: agents_pkey.
+	sqlDeleteProvisionalAgents = `DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`
+
 	// A NULL argument leaves its column unchanged. Returns whether access, agents or quotas changed.
 	// Gateways must see those immediately. Index: communities_pkey.
 	sqlUpdateCommunity = `
@@ -118,6 +121,11 @@ func (s *Store) UpdateCommunity(ctx context.Context, community int64, u Update) 
 			}
 			if !hasMembers {
 				return ErrNoMembers
+			}
+		}
+		if u.Access != nil && *u.Access != AccessClosed {
+			if err := tx.Exec(ctx, "delete provisional agents", sqlDeleteProvisionalAgents, community); err != nil {
+				return err
 			}
 		}
 		tx.RevokeAll()

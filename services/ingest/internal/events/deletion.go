@@ -33,8 +33,7 @@ WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey =
     SELECT FROM ingest.event_tags p
     WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = ingest.tag_key(q.pubkey)
         AND p.created_at = e.created_at AND p.id = e.id))
-    OR EXISTS (SELECT FROM ingest.agents a
-        WHERE a.community_id = e.community_id AND a.pubkey = e.pubkey AND a.owner = q.pubkey OFFSET 0))`
+    OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`
 
 	// Returns the events among $3 whose channel user $2 can read, and whether $2 wrote them. If $4 is
 	// true, the user has not authenticated and only public access counts.
@@ -57,8 +56,7 @@ WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `
 	// Index: agents_pkey.
 	sqlForeignAuthor = `
 SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
-WHERE q.pubkey <> $2 AND NOT EXISTS (SELECT FROM ingest.agents a
-    WHERE a.community_id = $1 AND a.pubkey = q.pubkey AND a.owner = $2 OFFSET 0)
+WHERE q.pubkey <> $2 AND NOT ` + access.Owns("$1", "$2", "q.pubkey") + `
 LIMIT 1`
 
 	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total

@@ -12,14 +12,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 var (
-	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's agents
-	// up to $5.
+	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's
+	// unrevoked agents up to $5.
 	// Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
-	// agents_owner.
+	// agents_owner, revoked_agents_pkey.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     ` + access.Banned("c.id", "$2") + `
@@ -29,17 +30,25 @@ SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = c.id AND a.pubkey = $3)
         OR EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = c.id),
     (SELECT count(*) FROM (SELECT FROM ingest.agents a
-        WHERE a.owner = $3 AND a.community_id = c.id LIMIT $5) AS counted)
+        WHERE a.owner = $3 AND a.community_id = c.id AND NOT EXISTS (SELECT FROM ingest.revoked_agents r
+            WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = a.pubkey)
+        LIMIT $5) AS counted),
+    coalesce(known.provisional, false) AS provisional,
+    EXISTS (SELECT FROM ingest.revoked_agents r
+        WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = $2) AS revoked,
+    ` + access.RoleOf("c.id", "$2") + ` <> '' AS agent_is_member
 FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
 
-	// Keeps the later expiration, because the agent could present that attestation again.
-	// Index: agents_pkey.
+	// Keeps the later expiration, because the agent could present that attestation again. Another owner
+	// replaces a provisional one. Index: agents_pkey.
 	sqlAttest = `
-INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES ($1, $2, $3, $4)
+INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, pubkey) DO UPDATE
-SET until = CASE WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
+SET owner = excluded.owner, provisional = agents.provisional AND excluded.provisional,
+    until = CASE WHEN agents.owner <> excluded.owner THEN excluded.until
+    WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
     ELSE greatest(agents.until, excluded.until) END`
 
 	// Returns an owner's agents and whether each one is a member in its own right.
@@ -73,6 +82,7 @@ var (
 	ErrGuestOwner    = errors.New("a guest cannot own agents")
 	ErrOtherOwner    = errors.New("agent has another owner")
 	ErrNestedAgent   = errors.New("an agent cannot own agents")
+	ErrRevokedAgent  = errors.New("owner has revoked the agent")
 	ErrTooManyAgents = errors.New("too many agents")
 )
 
@@ -83,6 +93,10 @@ type Attestation struct {
 	Agent, Owner nostr.PubKey
 	// Until is the expiration, or the zero Time for none.
 	Until time.Time
+	// Provisional is set if the agent did not sign the attestation tag. Such an attestation only admits
+	// a non-member to a closed community. It gives the owner no power over the key, and ends when the
+	// key becomes a member or signs an attestation.
+	Provisional bool
 }
 
 // attestationState holds the facts needed to accept or reject an attestation.
@@ -93,8 +107,11 @@ type attestationState struct {
 	role                 access.Role   // the owner's role
 	nested               bool          // the owner is an agent, or the agent owns agents
 	owner                *nostr.PubKey // the agent's recorded owner, if any
-	covered              bool          // a recorded attestation lasts at least as long
+	covered              bool          // recording the attestation would change nothing
 	agents               int           // the owner's agent count, capped at the limit
+	provisional          bool          // the recorded attestation is provisional
+	revoked              bool          // the owner has revoked the agent
+	agentIsMember        bool          // in its own right
 }
 
 func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, maxAgents int) (attestationState, error) {
@@ -103,7 +120,8 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	var owner []byte
 	var covered *bool
 	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
-		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents)
+		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents,
+			&st.provisional, &st.revoked, &st.agentIsMember)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return st, txn.ErrNoCommunity
@@ -111,7 +129,10 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 		return st, fmt.Errorf("read attestation state: %w", err)
 	}
 	st.version = uint64(version)
-	st.covered = covered != nil && *covered
+	st.covered = covered != nil && *covered && (a.Provisional || !st.provisional)
+	if a.Provisional && (!st.closed || !st.admitsAgents || st.agentIsMember) {
+		st.covered = true // it would grant nothing
+	}
 	if owner != nil {
 		st.owner = new(nostr.PubKey(owner))
 	}
@@ -127,11 +148,13 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 		return ErrNotMember
 	case st.role == access.RoleGuest:
 		return ErrGuestOwner
-	case st.owner != nil && *st.owner != a.Owner:
+	case st.revoked:
+		return ErrRevokedAgent
+	case st.owner != nil && *st.owner != a.Owner && !st.provisional:
 		return ErrOtherOwner
 	case st.nested:
 		return ErrNestedAgent
-	case st.owner == nil && st.agents >= maxAgents:
+	case (st.owner == nil || *st.owner != a.Owner) && st.agents >= maxAgents:
 		return ErrTooManyAgents
 	}
 	return nil
@@ -139,7 +162,7 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 
 // Attest records an attestation and returns the ACL version from which it applies. maxAgents is the
 // limit per owner. It can return txn.ErrNoCommunity, ErrBanned, ErrNotMember, ErrGuestOwner,
-// ErrOtherOwner, ErrNestedAgent and ErrTooManyAgents.
+// ErrOtherOwner, ErrRevokedAgent, ErrNestedAgent and ErrTooManyAgents.
 //
 // Agents attest on every connection, so repeated and rejected attestations are handled without the
 // community lock.
@@ -173,10 +196,19 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 	if err != nil || st.covered {
 		return err
 	}
-	if _, err := tx.Conn.Exec(ctx, sqlAttest, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until)); err != nil {
-		return fmt.Errorf("store attestation: %w", err)
+	err = tx.Exec(ctx, "store attestation", sqlAttest,
+		a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), a.Provisional)
+	if err != nil {
+		return err
 	}
-	tx.Audit(audit.AgentAttested, audit.User(a.Agent).With("owner", a.Owner.String()).Until(a.Until.Unix()))
+	if err := channel.AdoptAgent(ctx, tx, a.Agent, a.Owner); err != nil {
+		return err
+	}
+	object := audit.User(a.Agent).With("owner", a.Owner.String()).Until(a.Until.Unix())
+	if a.Provisional {
+		object = object.With("provisional", "true")
+	}
+	tx.Audit(audit.AgentAttested, object)
 	if !st.closed || !st.admitsAgents {
 		return nil // the attestation grants no access
 	}

@@ -39,7 +39,7 @@ func (s *AgentServer) Attest(ctx context.Context, req *ingestv1.AttestRequest) (
 	if owner == agent {
 		return nil, fault.New(fault.Invalid, "owner and agent must be different keys")
 	}
-	a := Attestation{Community: req.GetCommunity(), Agent: agent, Owner: owner}
+	a := Attestation{Community: req.GetCommunity(), Agent: agent, Owner: owner, Provisional: req.GetProvisional()}
 	if until := req.GetUntil(); until != nil {
 		if err := until.CheckValid(); err != nil {
 			return nil, fault.Wrap(fault.Invalid, "until is not a valid timestamp", err)
@@ -65,6 +65,8 @@ func (s *AgentServer) rpcError(err error) error {
 		return fault.Wrap(fault.Restricted, "a guest cannot own agents", err)
 	case errors.Is(err, ErrOtherOwner):
 		return fault.Wrap(fault.Restricted, "this agent has another owner", err)
+	case errors.Is(err, ErrRevokedAgent):
+		return fault.Wrap(fault.Restricted, "the owner has revoked this agent", err)
 	case errors.Is(err, ErrNestedAgent):
 		return fault.Wrap(fault.Restricted, "an agent cannot own agents", err)
 	case errors.Is(err, ErrTooManyAgents):

@@ -27,6 +27,15 @@ RETURNING xmax = 0`
 	// Index: community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
+	// Index: api_tokens_issuer.
+	sqlDeleteTokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY ($2::bytea[])`
+
+	// Index: agents_pkey.
+	sqlDeleteProvisionalAgent = `DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`
+
+	// Index: agents_owner.
+	sqlDeleteProvisionalAgentsOf = `DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`
+
 	// Returns the owner through whom a non-member agent has access.
 	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
 	sqlAdmittedBy = `
@@ -103,6 +112,11 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 		return false, fmt.Errorf("store member: %w", err)
 	}
 	if added {
+		// The key may not know who claimed it, and must not inherit that user's bans.
+		err := tx.Exec(ctx, "end provisional attestation", sqlDeleteProvisionalAgent, tx.Community, pubkey[:])
+		if err != nil {
+			return false, err
+		}
 		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
 	}
 	if !added && !role.Moderates() {
@@ -132,9 +146,10 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 	return err
 }
 
-// Remove removes a user from the community and its channels and deletes the user's invites. Agents
-// that depend on the user for access leave their channels too. Remove revokes the agents'
-// connections but not the user's, so a user who leaves still receives the response.
+// Remove removes a user from the community and its channels and deletes the user's invites and API
+// tokens. Agents that depend on the user for access lose their channels and tokens too. Remove
+// revokes the agents' connections but not the user's, so a user who leaves still receives the
+// response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
 		return err
@@ -145,6 +160,9 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	}
 	inChannels, err := channel.RemoveFromAll(ctx, tx, append(dependent, pubkey))
 	if err != nil {
+		return err
+	}
+	if err := deleteCredentials(ctx, tx, pubkey, dependent); err != nil {
 		return err
 	}
 	for _, agent := range agents {
@@ -165,6 +183,19 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 		return nil
 	}
 	return tx.BumpACL(ctx)
+}
+
+// deleteCredentials deletes what would become valid again if a removed user were readmitted: the
+// API tokens of the user and the dependent agents, and the user's provisional attestations.
+func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, dependent []nostr.PubKey) error {
+	issuers := [][]byte{user[:]}
+	for _, agent := range dependent {
+		issuers = append(issuers, agent[:])
+	}
+	if err := tx.Exec(ctx, "delete API tokens", sqlDeleteTokens, tx.Community, issuers); err != nil {
+		return err
+	}
+	return tx.Exec(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf, tx.Community, user[:])
 }
 
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an

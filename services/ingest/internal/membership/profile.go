@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -22,7 +23,9 @@ var (
 SELECT EXISTS (SELECT FROM ingest.community_members WHERE community_id = $1 AND ` + access.ModeratorRole("role") + `)`
 
 	// Index: communities_pkey.
-	sqlSetIcon = `UPDATE ingest.communities SET icon = $2 WHERE id = $1`
+	sqlSetProfile = `
+UPDATE ingest.communities SET icon = coalesce($2, icon), outgoing_webhooks = coalesce($3, outgoing_webhooks)
+WHERE id = $1`
 )
 
 const (
@@ -34,12 +37,14 @@ const (
 // replies.
 var NoRepliesInChannel = policy.Restricted("this relay does not show thread replies in channels")
 
-// SetProfile is the payload of kind 9033, which edits the community's profile.
+// SetProfile is the payload of kind 9033, which edits the community's profile and settings.
 type SetProfile struct {
 	// Icon is an http, https or data URL. An empty string clears the icon and nil leaves it unchanged.
 	Icon *string
 	// Display is true if the command has a thread_replies_in_channel tag.
 	Display bool
+	// OutgoingWebhooks allows or forbids workflows to call webhooks. nil leaves it unchanged.
+	OutgoingWebhooks *bool
 }
 
 var setProfileHandler = command.Handler[*SetProfile]{
@@ -49,7 +54,18 @@ var setProfileHandler = command.Handler[*SetProfile]{
 	Precheck: authorizeProfile,
 	Execute:  setProfile,
 	Action:   audit.CommunityUpdated,
-	Object:   func(*txn.Tx, *SetProfile) audit.Object { return audit.Community().With("setting", "profile") },
+	Object:   profileObject,
+}
+
+func profileObject(_ *txn.Tx, p *SetProfile) audit.Object {
+	object := audit.Community()
+	if p.Icon != nil || p.Display {
+		object = object.With("setting", "profile")
+	}
+	if p.OutgoingWebhooks != nil {
+		object = object.With("outgoing_webhooks", strconv.FormatBool(*p.OutgoingWebhooks))
+	}
+	return object
 }
 
 // parseSetProfile parses the command. A command without tags clears the icon, as older clients
@@ -57,9 +73,12 @@ var setProfileHandler = command.Handler[*SetProfile]{
 func parseSetProfile(c *policy.Candidate) (*SetProfile, policy.Verdict) {
 	icon, hasIcon := c.Event.Tags.First("icon")
 	replies, display := c.Event.Tags.First("thread_replies_in_channel")
+	webhooks, hasWebhooks := c.Event.Tags.First("outgoing_webhooks")
 	switch {
-	case !hasIcon && !display && len(c.Event.Tags) > 0:
-		return nil, policy.Invalid("missing icon or thread_replies_in_channel tag")
+	case !hasIcon && !display && !hasWebhooks && len(c.Event.Tags) > 0:
+		return nil, policy.Invalid("missing icon, outgoing_webhooks or thread_replies_in_channel tag")
+	case hasWebhooks && webhooks != "true" && webhooks != "false":
+		return nil, policy.Invalid("outgoing_webhooks must be true or false")
 	case !isIcon(icon):
 		return nil, policy.Invalid("icon must be an http or https URL, or an image as a data URL")
 	}
@@ -73,7 +92,10 @@ func parseSetProfile(c *policy.Candidate) (*SetProfile, policy.Verdict) {
 		}
 	}
 	p := &SetProfile{Display: display}
-	if hasIcon || !display {
+	if hasWebhooks {
+		p.OutgoingWebhooks = new(webhooks == "true")
+	}
+	if hasIcon || len(c.Event.Tags) == 0 {
 		p.Icon = &icon
 	}
 	return p, policy.Verdict{}
@@ -103,7 +125,7 @@ func authorizeProfile(ctx context.Context, r txn.Reader, p *SetProfile) (policy.
 	if err := r.Conn.QueryRow(ctx, sqlHasModerator, r.Community).Scan(&hasModerator); err != nil {
 		return policy.Verdict{}, fmt.Errorf("check for moderators: %w", err)
 	}
-	if hasModerator || p.Display {
+	if hasModerator || p.Display || p.OutgoingWebhooks != nil {
 		return notModerator, nil
 	}
 	return policy.Verdict{}, nil
@@ -111,11 +133,11 @@ func authorizeProfile(ctx context.Context, r txn.Reader, p *SetProfile) (policy.
 
 func setProfile(ctx context.Context, tx *txn.Tx, p *SetProfile) (policy.Verdict, error) {
 	v, err := authorizeProfile(ctx, tx.Reader, p)
-	if err != nil || !v.Accepted() || p.Icon == nil {
+	if err != nil || !v.Accepted() || p.Icon == nil && p.OutgoingWebhooks == nil {
 		return v, err
 	}
-	if _, err := tx.Conn.Exec(ctx, sqlSetIcon, tx.Community, *p.Icon); err != nil {
-		return policy.Verdict{}, fmt.Errorf("set icon: %w", err)
+	if err := tx.Exec(ctx, "update community", sqlSetProfile, tx.Community, p.Icon, p.OutgoingWebhooks); err != nil {
+		return policy.Verdict{}, err
 	}
 	// Only changes by moderators belong in the moderation log.
 	actor, err := tx.Role(ctx, tx.Actor)

@@ -27,7 +27,12 @@ func TestSetProfile_Parse(t *testing.T) {
 		},
 		{"empty icon", []nostrtest.Option{tag(icon, "")}, &membership.SetProfile{Icon: new("")}, ""},
 		{"no tags clears the icon", nil, &membership.SetProfile{Icon: new("")}, ""},
-		{"only unknown tags", []nostrtest.Option{tag("alt", "x")}, nil, "missing icon or thread_replies_in_channel tag"},
+		{
+			"only unknown tags",
+			[]nostrtest.Option{tag("alt", "x")},
+			nil,
+			"missing icon, outgoing_webhooks or thread_replies_in_channel tag",
+		},
 		{"inline replies false", []nostrtest.Option{tag(replies, "false")}, &membership.SetProfile{Display: true}, ""},
 		{"inline replies Off", []nostrtest.Option{tag(replies, "Off")}, &membership.SetProfile{Display: true}, ""},
 		{

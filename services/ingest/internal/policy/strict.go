@@ -27,10 +27,10 @@ func (c *Candidate) CheckStrict(stored bool) Verdict {
 // missing channel counts as private, so that the verdict does not tell the two apart.
 //
 // A signature does not name a community, so anyone could replay an event from another one. That
-// must not confer the author's right to write to a restricted channel or to control an agent.
+// must not let them speak in a channel, where agents and workflows act on the author's word.
 func authorizeStrict(c *Candidate, st *State, community Community) Verdict {
 	ch, exists := st.Channels[c.ChannelKey()]
-	unrestricted := c.Channel == "" || exists && !ch.Private && !ch.Restricted
+	unrestricted := c.Channel == "" || exists && !ch.Private && !ch.Restricted && !c.Forwarded
 	if community.Public && unrestricted && c.Command == nil && c.AgentLink == nil {
 		return Verdict{}
 	}

@@ -24,14 +24,20 @@ import (
 const maxPerChannel = 50
 
 const (
-	// Index: definitions_id.
+	// Finds user $3's own workflow, or else another one that the user can see. A hidden workflow must
+	// look like a missing one, so its ID can be used again. Index: definitions_id.
 	sqlCurrent = `
 SELECT key, owner <> $3 OR channel_id <> $4, encode(version, 'hex'), secret_hash, signing_key
-FROM workflow.live_definitions WHERE community_id = $1 AND id = $2`
+FROM workflow.live_definitions WHERE community_id = $1 AND id = $2
+    AND (owner = $3 OR workflow.channel_role($1, channel_id, $3, false) IS NOT NULL)
+ORDER BY owner <> $3 LIMIT 1`
 
 	// Index: definitions_channel.
 	sqlCountOthers = `
 SELECT count(*) FROM workflow.live_definitions WHERE community_id = $1 AND channel_id = $2`
+
+	// Index: communities_pkey.
+	sqlOutgoingWebhooks = `SELECT outgoing_webhooks FROM ingest.communities WHERE id = $1`
 
 	// An update keeps a scheduled instant that is due but has not fired yet.
 	sqlSave = `
@@ -125,6 +131,15 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	}
 	response := stored.generate(s.definition)
 	response["workflow_id"] = s.id.String()
+	if s.definition.CallsWebhooks() {
+		var allowed bool
+		if err := tx.Conn.QueryRow(ctx, sqlOutgoingWebhooks, tx.Community).Scan(&allowed); err != nil {
+			return policy.Verdict{}, fmt.Errorf("read webhook setting: %w", err)
+		}
+		if !allowed {
+			response["warning"] = workflow.WebhooksDisabled
+		}
+	}
 	var nextFire *time.Time
 	if s.definition.Enabled && s.definition.Schedule != nil {
 		nextFire = new(s.definition.Schedule.Next(time.Unix(tx.Now, 0)))

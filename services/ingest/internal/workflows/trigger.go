@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// Finds a workflow that user $3 can see. Index: definitions_id.
+	// Finds a workflow that user $3 can see, preferring the user's own. Index: definitions_id.
 	sqlVisible = `
-SELECT d.key, d.h, d.enabled, d.needs_admin, CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END,
-    workflow.backlog_full(d.key)
+SELECT d.key, d.h, d.enabled AND NOT d.suspended AS enabled, d.needs_admin,
+    CASE WHEN d.owner = $3 THEN d.owner_role ELSE '' END, workflow.backlog_full(d.key)
 FROM workflow.live_definitions d
-WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL`
+WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
+ORDER BY d.owner <> $3 LIMIT 1`
 
 	sqlInsertRun = `
 INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author)

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// rules serializes a community's workflow commands, which keeps IDs unique and quotas exact.
+// rules serializes a community's workflow commands, which keeps its ID checks and quotas exact.
 var rules = policy.CommandRules{Lock: ":workflow", NeedsKey: true}
 
 // Register adds the workflow commands to r.

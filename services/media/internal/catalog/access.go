@@ -18,7 +18,7 @@ FROM ingest.communities c LEFT JOIN media.communities m USING (id) WHERE c.id = 
 SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
     ` + access.Member("$1", "$2") + ` AS member,
     ` + access.Banned("$1", "$2") + ` AS banned,
-    EXISTS (SELECT FROM ingest.agents WHERE community_id = $1 AND pubkey = $2) AS agent,
+    ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL AS agent,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
 FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
@@ -30,7 +30,7 @@ var errTimedOut = fault.New(fault.Restricted, "you are timed out in this communi
 type Access struct {
 	Member    bool // admitted, as is every key in an open community that is not banned
 	Moderator bool // owner or admin
-	Agent     bool // has a registered owner (NIP-OA)
+	Agent     bool // has signed an attestation by its owner (NIP-OA)
 
 	banned, timedOut bool
 	vanishedUntil    *int64

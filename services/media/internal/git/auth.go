@@ -66,8 +66,7 @@ func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.Pu
 		return nostr.PubKey{}, fault.New(fault.AuthRequired,
 			err.Error()+`; use an API token as the password, or see "apiary git setup --help"`)
 	}
-	// The signature does not cover this header. An attacker could add it to a leaked token and become
-	// the permanent owner of the signer and its repositories.
+	// The signature does not cover this header. Git clients put their attestation in the token.
 	r.Header.Del("X-Auth-Tag")
 	_, err = s.Members.Check(r, token)
 	return token.PubKey, err

@@ -43,8 +43,8 @@ func New(c *catalog.Catalog, agents ingestv1.AgentServiceClient) *Checker {
 // It first records any NIP-OA attestation in the request. If that fails, a member keeps its access,
 // unless the owner is banned.
 //
-// The X-Auth-Tag header counts only for a key that has no access without it. Tokens are reusable,
-// so an attacker could otherwise add it to a member's leaked token and become the permanent owner.
+// The X-Auth-Tag header counts only for a key that has no access without it, and only
+// provisionally. Tokens are reusable, so anyone who has seen one can add the header to it.
 func (c *Checker) Check(r *http.Request, token *nostr.Event) (catalog.Access, error) {
 	ctx := r.Context()
 	user := catalog.User{Community: httpauth.CallerFrom(ctx).Community, PubKey: token.PubKey}
@@ -74,7 +74,9 @@ func (c *Checker) register(ctx context.Context, a *auth.Attestation) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, attestTimeout)
 	defer cancel()
-	req := &ingestv1.AttestRequest{Community: int64(caller.Community), Agent: a.Agent[:], Owner: a.Owner[:]}
+	req := &ingestv1.AttestRequest{
+		Community: int64(caller.Community), Agent: a.Agent[:], Owner: a.Owner[:], Provisional: a.Provisional,
+	}
 	if until := a.Until(); !until.IsZero() {
 		req.Until = timestamppb.New(until)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -21,7 +22,7 @@ const (
 	batchBytes = 512 << 10
 )
 
-const (
+var (
 	// lockIndex serializes the writers of a community's documents. Each reads the events after taking
 	// the lock, so a slow writer cannot bring back text that another has removed. The first key is
 	// "text" in ASCII.
@@ -66,8 +67,7 @@ LEFT JOIN LATERAL (
     ) AS x
     WHERE t.community_id = $1 AND t.name = 'e' AND t.value = ingest.tag_key(q.id) AND t.kind = 40003
         AND t.created_at >= greatest(i.created_at, 0) - 86400 AND x.channel_id = e.channel_id
-        AND (x.pubkey = e.pubkey OR x.pubkey = (
-            SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = e.pubkey))
+        AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("$1", "e.pubkey") + `)
     ORDER BY t.created_at DESC, t.id LIMIT 1
 ) AS edit ON true
 WHERE e.kind = ANY ($3::integer[])

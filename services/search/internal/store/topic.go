@@ -42,7 +42,11 @@ type Expiry struct {
 }
 
 // Agent is a NIP-OA agent key and its owner.
-type Agent struct{ Key, Owner nostr.PubKey }
+type Agent struct {
+	Key, Owner nostr.PubKey
+	// Provisional is true if the agent has not signed the attestation.
+	Provisional bool
+}
 
 // TopicChannel is the access state of one channel.
 type TopicChannel struct {
@@ -132,7 +136,7 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
     ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS members,
     ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
-    ARRAY(SELECT a.pubkey || a.owner FROM ingest.agents a
+    ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional) FROM ingest.agents a
         WHERE $2 = '' AND a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])) AS agents,
     ch.id IS NOT NULL, coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
     ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
@@ -180,8 +184,8 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 			t.Users[k] = access.User{Role: access.Role(roles[i]), Member: members[i], Banned: banned[i]}
 			ch.Members[k] = channelMembers[i]
 		}
-		for _, a := range agents { // 32-byte agent key, 32-byte owner key
-			t.Agents = append(t.Agents, Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:])})
+		for _, a := range agents { // 32-byte agent key, 32-byte owner key, 1-byte provisional flag
+			t.Agents = append(t.Agents, Agent{Key: nostr.PubKey(a[:32]), Owner: nostr.PubKey(a[32:64]), Provisional: a[64] != 0})
 		}
 		for _, e := range expiries { // 32-byte key, 8-byte time
 			t.Expiries = append(t.Expiries, Expiry{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})

@@ -24,6 +24,8 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 		return 0, e.flushStoredOutbox(ctx, r)
 	case r.deleted:
 		r.end(workflow.Canceled, errDeleted)
+	case r.suspended:
+		r.end(workflow.Canceled, errSuspended)
 	case attempt > maxCrashes:
 		r.end(workflow.Failed, errCrashed)
 	case r.status == workflow.Running:
@@ -89,11 +91,15 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 		return err
 	}
 	step := r.step()
-	args, err := step.Render(workflow.NewScope(&r.trigger, r.Trace[:r.Step]))
+	args, err := e.render(ctx, r)
 	now := time.Now()
-	switch {
+	switch f, failed := errors.AsType[*failure](err); {
+	case failed:
+		r.failStep(f)
 	case err != nil:
-		r.failStep(&failure{Code: "invalid_argument", Message: err.Error()})
+		return err
+	case step.Action == workflow.CallWebhook && !r.mayCall:
+		r.failStep(errNoWebhooks)
 	case step.Action == workflow.Delay:
 		r.suspend(workflow.Waiting, r.stepStartedAt.Add(step.Wait))
 	case r.capAtDeadline(now).Before(now):

@@ -140,12 +140,11 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	origin, _ := ev.Tags.First(kind.WorkflowTag)
 	var errs []error
 	for _, w := range listeners {
+		reason := loopReason(w, t, origin, chainRuns)
 		switch {
 		case m.Time.Before(w.CreatedAt): // the event predates the workflow
-		case origin == w.ID.String() || t.Depth >= maxDepth:
-			_ = s.skip(w, t, errLoop)
-		case chainRuns >= maxChainRuns:
-			_ = s.skip(w, t, errChainFull)
+		case reason != nil:
+			_ = s.skip(w, t, reason)
 		default:
 			_, err := s.start(ctx, w, t, w.runID("event:"+ev.ID.String()), nil)
 			errs = append(errs, err)

@@ -90,7 +90,7 @@ func (f *fixture) create(trigger, steps string) Hook {
 	id := uuid.New()
 	version := sha256.Sum256(id[:])
 	return Hook{Workflow: id, Community: column[int64](f, `
-WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id),
+WITH c AS (INSERT INTO ingest.communities (access, outgoing_webhooks) VALUES ('open', true) RETURNING id),
 ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
 m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),
 e AS (INSERT INTO ingest.event_ids SELECT id, $3, 0 FROM c),

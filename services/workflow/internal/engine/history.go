@@ -18,10 +18,14 @@ import (
 const maxPageBytes = 2 << 20
 
 const (
+	// Workflows share an ID if one was hidden from the other's owner. The user's own comes first, and
+	// then the oldest, so that a copy cannot take the place of the original.
 	sqlOpenHistory = `
-SELECT d.key, d.owner = $3, coalesce(workflow.channel_role($1, d.channel_id, $3, true), '')
+SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
+    coalesce(workflow.channel_role($1, d.channel_id, $3, true), '') AS role
 FROM workflow.live_definitions d
-WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL`
+WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
+ORDER BY is_owner DESC, d.created_at LIMIT 1`
 
 	sqlSelectRuns = `
 SELECT id, encode(version, 'hex'), trigger, status, state, created_at,
@@ -44,26 +48,30 @@ FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`
 // ErrNotFound is the response for a workflow that is missing, hidden or in another community.
 var ErrNotFound = fault.New(fault.NotFound, "workflow not found")
 
-// History is one user's access to the runs of one workflow, for the duration of a request.
+// History is one user's access to one workflow and its runs, for the duration of a request.
 type History struct {
 	engine    *Engine
 	key, id   uuid.UUID
 	user      nostr.PubKey
-	mayCancel bool
+	community int64
+	channel   string
+	suspended bool
+	isOwner   bool // of the workflow
+	isAdmin   bool // of its channel, and able to write there
 }
 
 // OpenHistory returns ErrNotFound unless user can read the workflow's channel.
 func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID, user nostr.PubKey) (*History, error) {
-	h := &History{engine: e, id: id, user: user}
-	var isOwner bool
+	h := &History{engine: e, id: id, user: user, community: community}
 	var role string
-	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).Scan(&h.key, &isOwner, &role)
+	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).
+		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNotFound
 	} else if err != nil {
 		return nil, fmt.Errorf("read workflow: %w", err)
 	}
-	h.mayCancel = isOwner || workflow.IsAdmin(role)
+	h.isAdmin = workflow.IsAdmin(role)
 	return h, nil
 }
 
@@ -155,7 +163,7 @@ func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list workflow.Ap
 // Cancel cancels a run and returns it. A step that is in flight may still take effect. Canceling a
 // run twice succeeds, but canceling a completed or failed run is a fault.Exists error.
 func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
-	if !h.mayCancel {
+	if !h.isOwner && !h.isAdmin {
 		return workflow.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
 	}
 	for {

@@ -24,12 +24,16 @@ type run struct {
 
 	community  int64
 	channelID  int64
+	key        uuid.UUID // of the definition
 	workflowID uuid.UUID
+	chain      uuid.UUID
 	definition *workflow.Definition // the version that the run started with
 	owner      []byte
 	ownerRole  string // empty if the owner cannot write to the channel
 	signingKey []byte
 	deleted    bool // the workflow no longer exists
+	suspended  bool // a channel admin has disabled the workflow
+	mayCall    bool // the community allows outgoing webhooks
 
 	// These are inserted together with the transition.
 	approval *workflow.Approval
@@ -67,6 +71,8 @@ var (
 	errDeleted     = &failure{Code: "workflow_deleted", Message: "the workflow was deleted"}
 	errDenied      = &failure{Code: "approval_denied", Message: "the approval was denied"}
 	errExpired     = &failure{Code: "approval_expired", Message: "the approval expired"}
+	errSuspended   = &failure{Code: "workflow_disabled", Message: "a channel admin disabled the workflow"}
+	errNoWebhooks  = &failure{Code: "webhooks_disabled", Message: workflow.WebhooksDisabled}
 	errStepTimeout = &failure{Code: "step_timeout", Message: "the step exceeded timeout_secs"}
 	errOwnerAccess = &failure{
 		Code: "owner_access_lost", Message: "the workflow's owner no longer has the required access to the channel",

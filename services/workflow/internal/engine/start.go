@@ -21,7 +21,7 @@ import (
 
 const (
 	sqlSelectWorkflows = `
-SELECT key, id, community_id, h, version, trigger_type, owner_role, next_fire_at, created_at
+SELECT key, id, community_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended
 FROM workflow.live_definitions WHERE `
 
 	sqlInsertRun = `
@@ -45,6 +45,7 @@ type liveWorkflow struct {
 	OwnerRole  string
 	NextFireAt *time.Time
 	CreatedAt  time.Time
+	Suspended  bool
 }
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
@@ -63,7 +64,7 @@ var (
 	errBacklogFull = &failure{Code: "backlog_full", Message: "too many unfinished runs (maximum 10,000)"}
 	errChainFull   = &failure{Code: "chain_full", Message: "the original trigger has already caused too many runs"}
 	errDisabled    = &failure{Code: "disabled", Message: "the workflow is disabled"}
-	errLoop        = &failure{Code: "loop", Message: "the event came from this workflow or from a chain of 3 runs"}
+	errLoop        = &failure{Code: "loop", Message: "the trigger came from this workflow or from a chain of 3 runs"}
 	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
 	errNoMatch     = &failure{Code: "filter_false", Message: "the event did not match the trigger's filter or emoji"}
 )
@@ -146,7 +147,7 @@ func (e *Engine) insertRun(
 }
 
 func skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *failure {
-	if !d.Enabled {
+	if !d.Enabled || w.Suspended {
 		return errDisabled
 	}
 	if !d.AllowsOwner(w.OwnerRole) {
@@ -185,12 +186,14 @@ type Hook struct {
 	// IdempotencyKey is optional. Requests with the same key share one run for as long as it is
 	// retained.
 	IdempotencyKey string
-	ContentType    string
-	Body           []byte
+	// Chain is the workflow.ChainHeader of a request that a workflow sent, and otherwise empty.
+	Chain       string
+	ContentType string
+	Body        []byte
 }
 
 // StartHook starts a run and returns its ID. It returns ErrNotFound for a wrong secret and for a
-// workflow that is missing or cannot run.
+// workflow that is missing or cannot run, and a fault.Restricted error at a loop limit.
 func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	// Matching the hash in SQL makes a wrong secret take the same path as a missing workflow.
 	secretHash := sha256.Sum256([]byte(hook.Secret))
@@ -215,7 +218,10 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	s := e.newStarter()
 	id := w.runID("hook:" + cmp.Or(hook.IdempotencyKey, uuid.NewString()))
 	t := &workflow.Trigger{Type: workflow.OnWebhook, Channel: w.Channel, Timestamp: time.Now().Unix(), Inputs: inputs}
-	skipped, err := s.start(ctx, w, t, id, payloadHash[:])
+	skipped, err := s.joinCallerChain(ctx, w, t, hook.Chain)
+	if err == nil && skipped == nil {
+		skipped, err = s.start(ctx, w, t, id, payloadHash[:])
+	}
 	if err != nil {
 		return uuid.Nil, err
 	}
@@ -227,8 +233,48 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 		return id, nil
 	case errBacklogFull:
 		return uuid.Nil, fault.New(fault.RateLimited, skipped.Message)
+	case errLoop, errChainFull:
+		return uuid.Nil, fault.New(fault.Restricted, skipped.Message)
 	}
 	return uuid.Nil, ErrNotFound
+}
+
+// joinCallerChain sets t.Chain and t.Depth from a workflow.ChainHeader. At a loop limit, it records
+// and returns the reason. The header needs no signature: the caller knows the hook's secret, and
+// gains nothing that omitting the header would not give.
+func (s *starter) joinCallerChain(
+	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, header string,
+) (skipped *failure, err error) {
+	if header == "" {
+		return skipped, nil
+	}
+	var caller, chainID string
+	_, scanErr := fmt.Sscanf(header, "%s %s %d", &caller, &chainID, &t.Depth)
+	chain, err := uuid.Parse(chainID)
+	if scanErr != nil || err != nil || t.Depth < 1 {
+		return nil, fault.New(fault.Invalid, "the "+workflow.ChainHeader+" header is malformed")
+	}
+	t.Chain = &chain
+	var runs int
+	if err := s.db.QueryRow(ctx, `SELECT count(*) FROM workflow.runs WHERE chain = $1`, chain).Scan(&runs); err != nil {
+		return nil, fmt.Errorf("count chained runs: %w", err)
+	}
+	if skipped = loopReason(w, t, caller, runs); skipped != nil {
+		_ = s.skip(w, t, skipped)
+	}
+	return skipped, nil
+}
+
+// loopReason returns the loop limit that keeps t from starting w, or nil. caller is the ID of the
+// workflow that caused t, if any, and chainRuns is the size of its chain.
+func loopReason(w *liveWorkflow, t *workflow.Trigger, caller string, chainRuns int) *failure {
+	switch {
+	case caller == w.ID.String() || t.Depth >= maxDepth:
+		return errLoop
+	case chainRuns >= maxChainRuns:
+		return errChainFull
+	}
+	return nil
 }
 
 // fireSchedules starts a run for each schedule that is due at now. A run's ID is derived from its

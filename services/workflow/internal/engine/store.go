@@ -19,7 +19,9 @@ const (
 	sqlLoadRun = `
 SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.community_id, r.version,
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
-    (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition)
+    (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
+    d.suspended, coalesce(r.chain, r.id) AS chain,
+    EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call
 FROM workflow.runs r JOIN workflow.definitions d ON d.key = r.definition
 WHERE r.id = $1`
 
@@ -49,13 +51,12 @@ var errStale = errors.New("run changed concurrently")
 func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 	r := &run{id: id}
 	var (
-		key       uuid.UUID
 		version   []byte
 		ownerRole *string
 	)
 	err := e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
 		&r.revision, &r.status, &r.state, &r.trigger, &r.stepStartedAt, &r.outbox, &r.community, &version,
-		&key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole)
+		&r.key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole, &r.suspended, &r.chain, &r.mayCall)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, errStale
 	} else if err != nil {
@@ -66,7 +67,7 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 		r.ownerRole = *ownerRole
 	}
 	r.loadedStatus = r.status
-	r.definition, err = e.definition(ctx, key, version)
+	r.definition, err = e.definition(ctx, r.key, version)
 	return r, err
 }
 

@@ -33,6 +33,9 @@ const (
 
 // callWebhook completes with any HTTP status, as in Buzz, so that later steps can branch on it. If
 // the step has a retry policy, transient statuses fail the attempt instead.
+//
+// If the step uses secrets, only the status of its response is kept. A server can reflect a secret
+// in any encoding, so redaction would not be reliable.
 func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (fields, error) {
 	// Audit before sending. The transition is discarded if the run is canceled during the request.
 	record := r.auditRecord("workflow_run.webhook_called")
@@ -45,18 +48,21 @@ func (e *Engine) callWebhook(ctx context.Context, r *run, args workflow.Args) (f
 		return nil, fmt.Errorf("audit webhook call: %w", err)
 	}
 	status, body, err := e.send(ctx, r, args.Request)
+	confidential := len(r.step().Secrets()) > 0
 	switch {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, webhookFailure(err)
+		return nil, webhookFailure(err, confidential)
+	case confidential:
+		body = nil
 	}
 	output := fields{
 		"status": status, "body": string(body[:min(len(body), maxOutputBytes)]), "truncated": len(body) > maxOutputBytes,
 	}
 	transient := status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 	if transient && r.step().Retry.Attempts > 0 {
-		return output, webhookFailure(fmt.Errorf("the server responded with status %d", status))
+		return output, webhookFailure(fmt.Errorf("the server responded with status %d", status), false)
 	}
 	return output, nil
 }
@@ -78,6 +84,7 @@ func (e *Engine) send(ctx context.Context, r *run, request *workflow.Request) (s
 	req.Header.Set("Webhook-Id", id)
 	req.Header.Set("Webhook-Timestamp", timestamp)
 	req.Header.Set("Webhook-Signature", sign(r.signingKey, id, timestamp, request.Body))
+	req.Header.Set(workflow.ChainHeader, fmt.Sprintf("%s %s %d", r.workflowID, r.chain, r.trigger.Depth+1))
 	maps.Copy(req.Header, request.Header)
 	resp, err := e.webhooks.Do(req)
 	if err != nil {
@@ -96,8 +103,9 @@ func sign(key []byte, id, timestamp, body string) string {
 }
 
 // webhookFailure converts err to a message for the channel's readers. It omits the URL, which may
-// contain private inputs, and socket addresses, which would reveal the internal network.
-func webhookFailure(err error) *failure {
+// contain private inputs, and socket addresses, which would reveal the internal network. For a
+// confidential request it omits the cause too, which can quote the response.
+func webhookFailure(err error, confidential bool) *failure {
 	if errors.Is(err, errStepTimeout) {
 		return errStepTimeout
 	}
@@ -109,6 +117,9 @@ func webhookFailure(err error) *failure {
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return &failure{Code: "webhook_failed", Message: fmt.Sprintf("the response exceeds %d bytes", tooLarge.Limit)}
+	}
+	if confidential {
+		return &failure{Code: "webhook_failed", Message: "the request got no valid response", retryable: true}
 	}
 	if opErr, ok := errors.AsType[*net.OpError](err); ok {
 		err = opErr.Err

@@ -46,10 +46,16 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	for _, tt := range []struct{ pattern, action string }{
 		{"POST /hooks/{id}", "workflow.triggered"},
 		{"POST /workflows/{id}/runs/{run}/cancel", "workflow_run.canceled"},
+		{"POST /workflows/{id}/disable", "workflow.disabled"},
+		{"POST /workflows/{id}/enable", "workflow.enabled"},
+		{"PUT /workflows/{id}/secrets/{name}", "workflow.secret_set"},
+		{"DELETE /workflows/{id}/secrets/{name}", "workflow.secret_deleted"},
 	} {
-		method, path, _ := strings.Cut(strings.NewReplacer("{id}", id, "{run}", run.ID).Replace(tt.pattern), " ")
+		values := strings.NewReplacer("{id}", id, "{run}", run.ID, "{name}", "TOKEN")
+		method, path, _ := strings.Cut(values.Replace(tt.pattern), " ")
+		body := strings.NewReader(`{"origin":"https://a.test","value":"hunter2"}`)
 		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, nil))
+		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, body))
 		require.Equal(t, 2, w.Code/100, "%s: %s", tt.pattern, w.Body)
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &run))
 
@@ -57,6 +63,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		err := db.QueryRow(t.Context(),
 			`SELECT id, audit FROM commitlog.batches WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
 		require.NoError(t, err, "%s wrote no audit record", tt.pattern)
+		require.NotContains(t, string(data)+w.Body.String(), "hunter2", tt.pattern)
 		var batch busv1.AuditBatch
 		require.NoError(t, proto.Unmarshal(data, &batch))
 		require.Equal(t, tt.action, batch.GetRecords()[0].GetAction(), tt.pattern)

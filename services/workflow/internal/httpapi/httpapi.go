@@ -1,5 +1,5 @@
-// Package httpapi serves incoming webhooks and run history. The gateway resolves the community and,
-// except for webhooks, authenticates the caller.
+// Package httpapi serves incoming webhooks, run history and workflow settings. The gateway resolves
+// the community and, except for webhooks, authenticates the caller.
 package httpapi
 
 import (
@@ -56,6 +56,12 @@ func (a *api) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
 		"POST /hooks/{id}":                         a.hook,
 		"POST /workflows/validate":                 a.validate,
+		"GET /workflows/settings":                  a.settings,
+		"GET /workflows/{id}":                      a.stateHandler(nil),
+		"POST /workflows/{id}/disable":             a.stateHandler(suspend(true)),
+		"POST /workflows/{id}/enable":              a.stateHandler(suspend(false)),
+		"PUT /workflows/{id}/secrets/{name}":       a.stateHandler(setSecret),
+		"DELETE /workflows/{id}/secrets/{name}":    a.stateHandler(deleteSecret),
 		"GET /workflows/{id}/runs":                 a.runs,
 		"GET /workflows/{id}/runs/{run}":           runHandler(a, (*engine.History).Run),
 		"GET /workflows/{id}/runs/{run}/approvals": runHandler(a, (*engine.History).Approvals),
@@ -139,6 +145,7 @@ func (a *api) hook(w http.ResponseWriter, r *http.Request) {
 			Secret:         cmp.Or(r.Header.Get("X-Webhook-Secret"), r.URL.Query().Get("secret")),
 			IdempotencyKey: r.Header.Get("Idempotency-Key"),
 			ContentType:    r.Header.Get("Content-Type"),
+			Chain:          r.Header.Get(workflow.ChainHeader),
 			Body:           body,
 		})
 		return map[string]any{"run_id": run, "workflow_id": id, "status": workflow.Pending}, err

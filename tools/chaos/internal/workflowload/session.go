@@ -16,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -41,8 +42,8 @@ func newSession() *session {
 	return &session{effects: map[string]map[string]bool{}, ended: map[string]bool{}}
 }
 
-// open connects and creates the channel and the workflow. The connection lasts until the cluster
-// stops.
+// open connects, allows webhooks, and creates the channel and the workflow. The connection lasts
+// until the cluster stops.
 func (s *session) open(ctx context.Context, cluster *local.Cluster, definition string) (err error) {
 	if s.key, err = nostr.GenerateSecretKey(); err != nil {
 		return err
@@ -51,6 +52,12 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 		return client.Connect(ctx, client.Config{URL: "ws://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key})
 	}, backoff.WithMaxElapsedTime(time.Minute))
 	if err != nil {
+		return err
+	}
+	if err := cluster.AddAdmin(ctx, s.key.PubKey()); err != nil {
+		return err
+	}
+	if err := s.publish(ctx, sdk.AllowWebhooks(true)); err != nil {
 		return err
 	}
 	if err := s.send(ctx, nostr.KindCreateGroup, "", nostr.Tag{"name", channel}); err != nil {
@@ -69,10 +76,14 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	return err
 }
 
-// send publishes an event in the channel and retries temporary rejections.
+// send publishes an event in the channel.
 func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tags ...nostr.Tag) error {
-	ev := &nostr.Event{Kind: kind, Content: content, CreatedAt: time.Now().Unix()}
-	ev.Tags = append(nostr.Tags{{"h", channel}}, tags...)
+	return s.publish(ctx, &nostr.Event{Kind: kind, Content: content, Tags: append(nostr.Tags{{"h", channel}}, tags...)})
+}
+
+// publish signs and publishes an event, and retries temporary rejections.
+func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
+	ev.CreatedAt = time.Now().Unix()
 	if err := ev.Sign(s.key); err != nil {
 		return err
 	}
@@ -84,7 +95,7 @@ func (s *session) send(ctx context.Context, kind nostr.Kind, content string, tag
 		return message, err
 	}, backoff.WithMaxElapsedTime(stallTimeout))
 	if err != nil {
-		return fmt.Errorf("publish kind %d: %w", kind, err)
+		return fmt.Errorf("publish kind %d: %w", ev.Kind, err)
 	}
 	return nil
 }

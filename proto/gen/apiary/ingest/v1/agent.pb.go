@@ -32,7 +32,10 @@ type AttestRequest struct {
 	// owner is the key that signed the attestation, 32 bytes.
 	Owner []byte `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
 	// until is the expiry time, if any.
-	Until         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
+	// provisional is set if the agent did not sign the attestation tag. It is then recorded only for a
+	// non-member of a closed community, and gives the owner no power over the agent.
+	Provisional   bool `protobuf:"varint,5,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,6 +98,13 @@ func (x *AttestRequest) GetUntil() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *AttestRequest) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 // AttestResponse is the response for Attest.
 type AttestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -145,12 +155,13 @@ var File_apiary_ingest_v1_agent_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/ingest/v1/agent.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8b\x01\n" +
+	"\x1capiary/ingest/v1/agent.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xad\x01\n" +
 	"\rAttestRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\fR\x05agent\x12\x14\n" +
 	"\x05owner\x18\x03 \x01(\fR\x05owner\x120\n" +
-	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"1\n" +
+	"\x05until\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12 \n" +
+	"\vprovisional\x18\x05 \x01(\bR\vprovisional\"1\n" +
 	"\x0eAttestResponse\x12\x1f\n" +
 	"\vacl_version\x18\x01 \x01(\x04R\n" +
 	"aclVersion2[\n" +

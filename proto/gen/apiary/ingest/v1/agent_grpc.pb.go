@@ -29,12 +29,12 @@ const (
 // AgentService records the owners of agents (NIP-OA). Gateways call it after verifying an
 // attestation.
 type AgentServiceClient interface {
-	// Attest records or extends an attestation. An agent's first owner is permanent. It is
-	// idempotent.
+	// Attest records or extends an attestation. An agent's first owner is permanent, unless the
+	// attestation was provisional. It is idempotent.
 	//
 	// It returns BLOCKED if either key is banned. It returns RESTRICTED if the owner is not a member
 	// of a closed community, the agent has another owner, a key would be both an owner and an agent,
-	// or the owner's agent limit is reached.
+	// the owner has revoked the agent, or the owner's agent limit is reached.
 	Attest(ctx context.Context, in *AttestRequest, opts ...grpc.CallOption) (*AttestResponse, error)
 }
 
@@ -63,12 +63,12 @@ func (c *agentServiceClient) Attest(ctx context.Context, in *AttestRequest, opts
 // AgentService records the owners of agents (NIP-OA). Gateways call it after verifying an
 // attestation.
 type AgentServiceServer interface {
-	// Attest records or extends an attestation. An agent's first owner is permanent. It is
-	// idempotent.
+	// Attest records or extends an attestation. An agent's first owner is permanent, unless the
+	// attestation was provisional. It is idempotent.
 	//
 	// It returns BLOCKED if either key is banned. It returns RESTRICTED if the owner is not a member
 	// of a closed community, the agent has another owner, a key would be both an owner and an agent,
-	// or the owner's agent limit is reached.
+	// the owner has revoked the agent, or the owner's agent limit is reached.
 	Attest(context.Context, *AttestRequest) (*AttestResponse, error)
 	mustEmbedUnimplementedAgentServiceServer()
 }

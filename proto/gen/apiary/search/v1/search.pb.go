@@ -1566,7 +1566,10 @@ type Agent struct {
 	// pubkey is the agent's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	// owner is the owner's key, 32 bytes.
-	Owner         []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// provisional is set if the agent has not signed the attestation. The owner then has no power
+	// over it.
+	Provisional   bool `protobuf:"varint,3,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1613,6 +1616,13 @@ func (x *Agent) GetOwner() []byte {
 		return x.Owner
 	}
 	return nil
+}
+
+func (x *Agent) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // ListModerationRequest selects a moderation list.
@@ -1897,10 +1907,11 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\"5\n" +
 	"\x05Guest\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05peers\x18\x02 \x03(\fR\x05peers\"5\n" +
+	"\x05peers\x18\x02 \x03(\fR\x05peers\"W\n" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05owner\x18\x02 \x01(\fR\x05owner\"\x81\x01\n" +
+	"\x05owner\x18\x02 \x01(\fR\x05owner\x12 \n" +
+	"\vprovisional\x18\x03 \x01(\bR\vprovisional\"\x81\x01\n" +
 	"\x15ListModerationRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\fR\x05actor\x124\n" +

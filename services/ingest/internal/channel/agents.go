@@ -1,0 +1,172 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// An owner has brought an agent into a channel if the owner or any of the owner's agents added it,
+// or if it joined by itself. Such an agent leaves with its owner and never outranks that owner.
+
+const (
+	// Returns the agents of user $3 that are in the channel. Indexes: agents_owner, channel_members_pkey.
+	sqlAgentsInChannel = `
+SELECT a.pubkey, m.role, m.brought
+FROM ingest.agents a
+CROSS JOIN LATERAL (
+    SELECT m.role, m.added_by IS NOT DISTINCT FROM a.owner AS brought FROM ingest.channel_members m
+    WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = a.pubkey OFFSET 0) AS m
+WHERE a.owner = $3 AND a.community_id = $1
+ORDER BY a.pubkey`
+
+	// Returns the role of the member who brought agent $4, or who would bring it if user $3 added it.
+	// Indexes: agents_pkey, channel_members_pkey.
+	sqlCeiling = `
+SELECT coalesce((
+    SELECT o.role FROM ingest.agents a
+    JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = a.owner
+    LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
+    WHERE a.community_id = $1 AND a.pubkey = $4
+        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + sqlResponsibleUser + ` ELSE m.added_by END), '')`
+
+	// The owner of user $3 if that user is an agent, and otherwise the user. Index: agents_pkey.
+	sqlResponsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
+
+	// Indexes: channel_members_pubkey, channel_members_pkey.
+	sqlDetachChannelOwner = `
+UPDATE ingest.channel_members m SET added_by = NULL
+WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role = 'owner' AND m.added_by = $3
+    AND NOT EXISTS (SELECT FROM ingest.channel_members o
+        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`
+)
+
+// roleOrder lists the roles from lowest to highest. A bot ranks below a member because it cannot
+// grant approvals that require one.
+var roleOrder = []Role{"", RoleGuest, RoleBot, RoleMember, RoleAdmin, RoleOwner}
+
+func (r Role) outranks(other Role) bool {
+	return slices.Index(roleOrder, r) > slices.Index(roleOrder, other)
+}
+
+// agentMember is a row of sqlAgentsInChannel.
+type agentMember struct {
+	PubKey  []byte
+	Role    Role
+	Brought bool
+}
+
+// loadForMember is like Load for a command that changes the target's membership. It also reads the
+// target's agents and role ceiling.
+func loadForMember(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (*Channel, error) {
+	ch, err := Load(ctx, tx, tx.Channel, target)
+	if err != nil || !ch.Exists {
+		return ch, err
+	}
+	b := &pgx.Batch{}
+	b.Queue(sqlAgentsInChannel, tx.Community, ch.ID, target[:]).Query(func(rows pgx.Rows) (err error) {
+		ch.targetAgents, err = pgx.CollectRows(rows, pgx.RowToStructByName[agentMember])
+		return err
+	})
+	b.Queue(sqlCeiling, tx.Community, ch.ID, tx.Actor[:], target[:]).QueryRow(func(row pgx.Row) error {
+		return row.Scan(&ch.targetCeiling)
+	})
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return nil, fmt.Errorf("read member's agents: %w", err)
+	}
+	return ch, nil
+}
+
+// capRole returns role, or the role of the owner who brought the target if that is lower.
+func (ch *Channel) capRole(role Role) Role {
+	if ch.targetCeiling != "" && role.outranks(ch.targetCeiling) {
+		return ch.targetCeiling
+	}
+	return role
+}
+
+// targetIsLastOwner reports whether the channel would have no owner without the target and the
+// agents that the target brought.
+func (ch *Channel) targetIsLastOwner() bool {
+	others := ch.Owners - 1
+	for _, agent := range ch.targetAgents {
+		if agent.Brought && agent.Role == RoleOwner {
+			others--
+		}
+	}
+	return ch.TargetRole == RoleOwner && others == 0
+}
+
+// demoteAgents lowers the agents that the target brought to the target's new role.
+func demoteAgents(ctx context.Context, tx *txn.Tx, ch *Channel, role Role) error {
+	for _, agent := range ch.targetAgents {
+		if !agent.Brought || !agent.Role.outranks(role) {
+			continue
+		}
+		key := nostr.PubKey(agent.PubKey)
+		if err := storeRole(ctx, tx, ch, key, role); err != nil {
+			return err
+		}
+		tx.Audit(audit.ChannelMemberSet, audit.User(key).In(ch.H).With("role", string(role)).With("cause", "owner"))
+	}
+	return nil
+}
+
+// removeAgents removes the agents that the target brought, and announces up to maxNotified of them.
+func removeAgents(ctx context.Context, tx *txn.Tx, ch *Channel) error {
+	removed := 0
+	for _, agent := range ch.targetAgents {
+		if !agent.Brought {
+			continue
+		}
+		key := nostr.PubKey(agent.PubKey)
+		if err := deleteMember(ctx, tx, ch, key); err != nil {
+			return err
+		}
+		tx.Audit(audit.ChannelMemberRemoved, audit.User(key).In(ch.H).With("cause", "owner"))
+		if removed < maxNotified {
+			announceDeparture(tx, ch, key)
+		}
+		removed++
+	}
+	return nil
+}
+
+// removalResponse names up to maxNotified of the target's agents that others added. They stay in
+// the channel, where their owner can still read through them.
+func removalResponse(ch *Channel) policy.Verdict {
+	var remaining []string
+	for _, agent := range ch.targetAgents {
+		if !agent.Brought && len(remaining) < maxNotified {
+			remaining = append(remaining, nostr.PubKey(agent.PubKey).String())
+		}
+	}
+	if len(remaining) == 0 {
+		return policy.Verdict{}
+	}
+	return policy.Response(map[string]any{"remaining_agents": remaining})
+}
+
+// AdoptAgent must be called when a key becomes an agent. Where the key owns a channel and its new
+// owner does not, it stays independent. Otherwise, removing the owner would remove a channel owner,
+// and possibly the last one. It requires the exclusive community lock.
+func AdoptAgent(ctx context.Context, tx *txn.Tx, agent, owner nostr.PubKey) error {
+	return tx.Exec(ctx, "detach channel owner", sqlDetachChannelOwner, tx.Community, agent[:], owner[:])
+}
+
+// removeAgentsOnVanish removes the agents that tx.Actor brought from all channels. Store.SignMemberLists
+// signs the new member lists.
+func removeAgentsOnVanish(ctx context.Context, tx *txn.Tx) error {
+	left, err := leaveChannels(ctx, tx, [][]byte{}, [][]byte{tx.Actor[:]})
+	if err != nil || len(left) == 0 {
+		return err
+	}
+	return tx.BumpACL(ctx)
+}

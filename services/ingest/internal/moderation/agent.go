@@ -1,0 +1,43 @@
+package moderation
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// revokeAgentHandler handles kind 9037, with which an owner revokes a leaked agent key. The payload
+// is that key.
+var revokeAgentHandler = command.Handler[nostr.PubKey]{
+	Kind:  nostr.KindRevokeAgent,
+	Rules: policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse: command.ParseTarget,
+	Precheck: func(ctx context.Context, r txn.Reader, key nostr.PubKey) (policy.Verdict, error) {
+		_, v, err := membership.AuthorizeRevocation(ctx, r, key)
+		return v, err
+	},
+	Execute: revokeAgent,
+	Action:  audit.AgentRevoked,
+	Object:  func(_ *txn.Tx, key nostr.PubKey) audit.Object { return audit.User(key) },
+}
+
+// revokeAgent bans an owned key, because it may have access without the attestation: in an open
+// community, or as a member in its own right.
+func revokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
+	owned, v, err := membership.AuthorizeRevocation(ctx, tx.Reader, key)
+	if err != nil || !v.Accepted() {
+		return v, err
+	}
+	if err := membership.RevokeAgent(ctx, tx, key); err != nil {
+		return policy.Verdict{}, err
+	}
+	if owned {
+		err = ban(ctx, tx, &Sanction{Target: key, Reason: "revoked by its owner"})
+	}
+	return policy.Response(map[string]any{"banned": owned}), err
+}

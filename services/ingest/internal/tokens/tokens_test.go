@@ -1,0 +1,60 @@
+package tokens_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
+)
+
+// issue creates a token and returns a function that verifies it.
+func issue(t *testing.T, f *storetest.Fixture, issuer string, channels ...string) func() (*ingestv1.Token, error) {
+	t.Helper()
+	s := &tokens.Server{DB: f.Events}
+	created, err := s.CreateToken(t.Context(), &ingestv1.CreateTokenRequest{
+		Community: f.Community, Actor: storetest.Key(issuer), Name: "ci",
+		Scopes: []string{"messages:read"}, Channels: channels,
+	})
+	require.NoError(t, err)
+	return func() (*ingestv1.Token, error) {
+		resp, err := s.VerifyToken(t.Context(),
+			&ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.GetSecret())})
+		return resp.GetToken(), err
+	}
+}
+
+func TestToken_DoesNotReturnWithReadmittedIssuer(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	require.NoError(t, f.Attest(f.Community, "bot", "bob", time.Time{}))
+	ofOwner := issue(t, f, "bob")
+	ofAgent := issue(t, f, "bot")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+	f.PutMember(f.Community, "bob", policy.RoleMember)
+	_, err := ofOwner()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
+	_, err = ofAgent()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err))
+}
+
+func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	f.CreateChannel("dev")
+	single := issue(t, f, "owner", "ops")
+	both := issue(t, f, "owner", "ops", "dev")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	_, err := single()
+	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err), "an empty list would cover all channels")
+	token, err := both()
+	require.NoError(t, err)
+	require.Equal(t, []string{"dev"}, token.GetChannels())
+}

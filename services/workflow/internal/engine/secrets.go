@@ -1,0 +1,132 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+const (
+	sqlListSecrets = `
+SELECT name, origin, floor(extract(epoch FROM updated_at))::bigint AS updated_at
+FROM workflow.secrets WHERE definition = $1 ORDER BY name`
+
+	sqlReadSecrets = `SELECT name, origin, value FROM workflow.secrets WHERE definition = $1 AND name = ANY ($2)`
+
+	// Keeps the count in sqlPutSecret exact.
+	sqlLockDefinition = `SELECT FROM workflow.definitions WHERE key = $1 FOR NO KEY UPDATE`
+
+	sqlPutSecret = `
+INSERT INTO workflow.secrets (definition, name, origin, value)
+SELECT $1, $2, $3, $4 WHERE (SELECT count(*) FROM workflow.secrets WHERE definition = $1 AND name <> $2) < $5
+ON CONFLICT (definition, name) DO UPDATE SET origin = excluded.origin, value = excluded.value, updated_at = now()`
+
+	sqlDeleteSecret = `DELETE FROM workflow.secrets WHERE definition = $1 AND name = $2`
+)
+
+var errSecretsOwner = fault.New(fault.Restricted, "only the workflow's owner may change its secrets")
+
+// SetSecret creates or replaces a secret. It requires the workflow's owner, who must be able to
+// call webhooks in the channel.
+func (h *History) SetSecret(ctx context.Context, name string, secret workflow.SecretValue) error {
+	switch {
+	case !h.isOwner:
+		return errSecretsOwner
+	case !h.isAdmin:
+		return fault.New(fault.Restricted, "secrets require the owner or admin role in the channel")
+	case secret.Value == "" || len(secret.Value) > workflow.MaxSecretSize:
+		return fault.New(fault.Invalid, fmt.Sprintf("a secret must have 1 to %d bytes", workflow.MaxSecretSize))
+	}
+	if err := workflow.CheckSecretName(name); err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	origin, err := workflow.Origin(secret.Origin)
+	if err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	// A path would suggest a narrower limit than the one that applies.
+	if _, rest, _ := strings.Cut(secret.Origin, "://"); strings.ContainsAny(strings.TrimSuffix(rest, "/"), "/?#@") {
+		return fault.New(fault.Invalid, "the origin must have only a scheme, a host and a port")
+	}
+	return h.change(ctx, "workflow.secret_set", func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, sqlLockDefinition, h.key); err != nil {
+			return err
+		}
+		tag, err := tx.Exec(ctx, sqlPutSecret, h.key, name, origin, []byte(secret.Value), workflow.MaxSecrets)
+		if err == nil && tag.RowsAffected() == 0 {
+			return fault.New(fault.Restricted, fmt.Sprintf("a workflow can have at most %d secrets", workflow.MaxSecrets))
+		}
+		return err
+	})
+}
+
+// DeleteSecret deletes a secret, or returns a fault.NotFound error. It requires the workflow's owner.
+func (h *History) DeleteSecret(ctx context.Context, name string) error {
+	if !h.isOwner {
+		return errSecretsOwner
+	}
+	if err := workflow.CheckSecretName(name); err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	return h.change(ctx, "workflow.secret_deleted", func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sqlDeleteSecret, h.key, name)
+		if err == nil && tag.RowsAffected() == 0 {
+			return fault.New(fault.NotFound, "secret not found")
+		}
+		return err
+	})
+}
+
+// change runs fn in a transaction that also audits the user's action on the workflow.
+func (h *History) change(ctx context.Context, action string, fn func(pgx.Tx) error) error {
+	return postgres.InTx(ctx, h.engine.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		if err := fn(tx); err != nil {
+			return err
+		}
+		return commitlog.AppendAudit(ctx, tx, h.auditRecord(action))
+	})
+}
+
+// render returns the arguments of the current step, or a *failure. Secrets exist only in the result,
+// and only if the request goes to their origin. Whoever can edit the definition therefore cannot
+// send them to another server.
+func (e *Engine) render(ctx context.Context, r *run) (workflow.Args, error) {
+	scope := workflow.NewScope(&r.trigger, r.Trace[:r.Step])
+	names := r.step().Secrets()
+	origins := map[string]string{}
+	if len(names) > 0 {
+		var name, origin string
+		var value []byte
+		rows, _ := e.db.Query(ctx, sqlReadSecrets, r.key, names)
+		_, err := pgx.ForEachRow(rows, []any{&name, &origin, &value}, func() error {
+			scope.SetSecret(name, string(value))
+			origins[name] = origin
+			return nil
+		})
+		if err != nil {
+			return workflow.Args{}, fmt.Errorf("read secrets: %w", err)
+		}
+	}
+	for _, name := range names {
+		if origins[name] == "" {
+			return workflow.Args{}, &failure{Code: "secret_missing", Message: "the secret " + name + " is not set"}
+		}
+	}
+	args, err := r.step().Render(scope)
+	if err != nil {
+		return workflow.Args{}, &failure{Code: "invalid_argument", Message: err.Error()}
+	}
+	for _, name := range names {
+		if target, _ := workflow.Origin(args.Request.URL); target != origins[name] {
+			return workflow.Args{}, &failure{Code: "secret_origin", Message: "the secret " + name + " is for another origin"}
+		}
+	}
+	return args, nil
+}
