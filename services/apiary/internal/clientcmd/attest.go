@@ -5,6 +5,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -29,4 +30,25 @@ func (c *attestCmd) Run(_ context.Context, env command.Env) error {
 		return command.WithCode(command.Usage, err)
 	}
 	return command.WriteJSON(env.Out, tag)
+}
+
+type revokeCmd struct {
+	sendFlags `embed:""`
+	Agent     command.PubKey `arg:"" help:"Public key of the agent, in hex or as npub."`
+}
+
+func (c *revokeCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		receipt, err := relay.Publish(ctx, sdk.RevokeAgent(c.Agent.Key))
+		if err != nil {
+			return err
+		}
+		var response struct {
+			Banned bool `json:"banned"`
+		}
+		if receipt.Response(&response) && !response.Banned {
+			env.Notef("the key was not banned, because it has not signed in as your agent in this community")
+		}
+		return env.Print(receipt, "revoked %s", c.Agent.Text)
+	})
 }

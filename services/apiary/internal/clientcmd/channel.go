@@ -59,7 +59,20 @@ type channelRemoveCmd struct {
 }
 
 func (c *channelRemoveCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.RemoveMember(c.Channel, c.Pubkey.Key), "removed %s from %s", c.Pubkey.Text, c.Channel)
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		receipt, err := relay.Publish(ctx, sdk.RemoveMember(c.Channel, c.Pubkey.Key))
+		if err != nil {
+			return err
+		}
+		var response struct {
+			Agents []string `json:"remaining_agents"`
+		}
+		receipt.Response(&response)
+		for _, agent := range response.Agents {
+			env.Notef("the user's agent %s is still a member, because someone else added it", agent)
+		}
+		return env.Print(receipt, "removed %s from %s", c.Pubkey.Text, c.Channel)
+	})
 }
 
 type channelJoinCmd struct {

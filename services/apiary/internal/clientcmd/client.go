@@ -48,6 +48,7 @@ type Commands struct {
 	Resolve   resolveCmd       `cmd:"" help:"Resolve a report."`
 	Sign      signCmd          `cmd:"" help:"Print a signed event without publishing it."`
 	Attest    attestCmd        `cmd:"" help:"Print an attestation that another key is your agent (NIP-OA)."`
+	Revoke    revokeCmd        `cmd:"" help:"Permanently revoke the key of one of your agents in this community."`
 	Authorize authorizeCmd     `cmd:"" help:"Print a signed Authorization header for use with curl (NIP-98)."`
 }
 

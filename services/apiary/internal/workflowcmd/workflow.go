@@ -18,13 +18,18 @@ type Commands struct {
 	Test     workflowTestCmd     `cmd:"" help:"Show what a workflow would do for a sample trigger. Works offline."`
 	Apply    workflowApplyCmd    `cmd:"" help:"Create or update a workflow and print its ID and new secrets."`
 	List     workflowListCmd     `cmd:"" help:"List workflows."`
-	Delete   workflowDeleteCmd   `cmd:"" help:"Delete one of your workflows and its runs."`
+	Delete   workflowDeleteCmd   `cmd:"" help:"Delete a workflow and its runs, as its owner or a channel admin."`
 	Trigger  workflowTriggerCmd  `cmd:"" help:"Start one of your workflows and print the run's ID."`
 	Runs     workflowRunsCmd     `cmd:"" help:"List a workflow's runs and skipped triggers."`
 	Show     workflowShowCmd     `cmd:"" help:"Show a run's steps and approvals."`
 	Approve  workflowApproveCmd  `cmd:"" help:"Grant an approval."`
 	Deny     workflowDenyCmd     `cmd:"" help:"Deny an approval."`
 	Cancel   workflowCancelCmd   `cmd:"" help:"Cancel a run."`
+	State    workflowStateCmd    `cmd:"" help:"Show whether an admin has disabled a workflow, and list its secrets."`
+	Disable  workflowDisableCmd  `cmd:"" help:"Stop any workflow in a channel that you administer."`
+	Enable   workflowEnableCmd   `cmd:"" help:"Reverse workflow disable."`
+	Secret   secretCommands      `cmd:"" help:"Manage the secrets that a workflow sends in webhooks."`
+	Webhooks workflowWebhooksCmd `cmd:"" help:"Show or set whether the community allows outgoing webhooks."`
 }
 
 // workflowFlags are shared by the commands that connect to a relay.
@@ -75,6 +80,9 @@ func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
 		applied, err := api.Apply(ctx, c.Channel, source, workflows.ApplyOptions{ID: c.ID, RotateSecrets: c.RotateSecrets})
 		if err != nil {
 			return err
+		}
+		if applied.Warning != "" {
+			env.Notef("%s", applied.Warning)
 		}
 		rows := [][]any{{applied.ID}}
 		if applied.WebhookSecret != "" {

@@ -69,7 +69,8 @@ func TestTrigger_PrefersOwnWorkflowWithSharedID(t *testing.T) {
 	require.True(t, f.Submit(f.save("mallory", "den")).Accepted())
 	f.MustAccept(f.command("alice", nostr.KindPutUser, "ops", storetest.P("mallory")))
 	for _, name := range []string{"bob", "mallory"} {
-		v := f.Submit(f.Command(f.Community, name, nostr.KindTriggerWorkflow, nostrtest.Tag("d", f.id), nostrtest.Content("")))
+		id := nostrtest.Tag("d", f.id)
+		v := f.Submit(f.Command(f.Community, name, nostr.KindTriggerWorkflow, id, nostrtest.Content("")))
 		require.True(t, v.Accepted(), v.Message)
 		require.Equal(t, 1, f.Count(`SELECT count(*) FROM workflow.runs WHERE author = $1`, storetest.Key(name)))
 	}

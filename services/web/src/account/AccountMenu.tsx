@@ -1,9 +1,10 @@
 import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
-import { ChevronsUpDown, KeyRound, LogOut, SunMoon, UserPen } from "lucide-react";
+import { BotOff, ChevronsUpDown, KeyRound, LogOut, SunMoon, UserPen } from "lucide-react";
 import type { PropsWithChildren } from "react";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm } from "../ui/actions";
 import { KeyBackup } from "./KeyBackup";
+import { openRevokeAgent } from "./revokeAgent";
 
 export function confirmSignOut() {
   const { credentials } = useSession.getState();
@@ -38,6 +39,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
         {onEditProfile && (
           <Menu.Item leftSection={<UserPen />} onClick={onEditProfile}>
             Edit profile
+          </Menu.Item>
+        )}
+        {onEditProfile && (
+          <Menu.Item leftSection={<BotOff />} onClick={openRevokeAgent}>
+            Revoke an agent
           </Menu.Item>
         )}
         {credentials?.type === "key" && (

@@ -1,6 +1,8 @@
 import { NativeSelect, Stack, Textarea, TextInput } from "@mantine/core";
 import useSWR from "swr";
+import { Kind } from "../relay/events";
 import { api, get, manage } from "../relay/http";
+import { publish } from "../relay/socket";
 import { useCommunity } from "../state/community";
 import { type Fields, Form, showSuccess } from "../ui/actions";
 import { Heading, Page } from "../ui/layout";
@@ -17,6 +19,11 @@ const attachmentOptions = [
   { value: "any", label: "Files on any server" },
 ];
 
+const webhookOptions = [
+  { value: "false", label: "Off" },
+  { value: "true", label: "On" },
+];
+
 export function Settings() {
   return (
     <Page title="Settings">
@@ -27,6 +34,10 @@ export function Settings() {
       <Stack className="card">
         <Heading>Files</Heading>
         <MediaForm />
+      </Stack>
+      <Stack className="card">
+        <Heading>Workflows</Heading>
+        <WorkflowForm />
       </Stack>
     </Page>
   );
@@ -79,6 +90,31 @@ function MediaForm() {
             label="Attachments"
             data={attachmentOptions}
             defaultValue={attachments}
+            maw={480}
+          />
+        </Form>
+      )}
+    </Async>
+  );
+}
+
+function WorkflowForm() {
+  const result = useSWR("workflows/settings", get<{ outgoing_webhooks: boolean }>);
+  const save = async (field: Fields) => {
+    await publish(Kind.EditCommunity, [["outgoing_webhooks", field("webhooks")]]);
+    await result.mutate();
+    showSuccess("Settings saved.");
+  };
+  return (
+    <Async result={result}>
+      {({ outgoing_webhooks }) => (
+        <Form submit="Save workflow settings" button={{ mr: "auto" }} onSubmit={save}>
+          <NativeSelect
+            name="webhooks"
+            label="Outgoing webhooks"
+            description="Anyone who can create a channel can then make the relay send HTTP requests."
+            data={webhookOptions}
+            defaultValue={String(outgoing_webhooks)}
             maw={480}
           />
         </Form>

@@ -3,9 +3,10 @@ import { UserMinus } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { me } from "../relay/session";
-import { type Channel, changeChannel, channelPath, useChannel } from "../state/channels";
+import { publish } from "../relay/socket";
+import { type Channel, changeChannel, channelPath, refreshChannels, useChannel } from "../state/channels";
 import { isManager } from "../state/people";
-import { IconButton, openDialog, openForm, showError } from "../ui/actions";
+import { IconButton, openDialog, openForm, showError, showWarning } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { PeopleField, Person, peopleTags } from "../ui/people";
 import { Status } from "../ui/states";
@@ -87,11 +88,21 @@ function openAddPeople(channel: Channel) {
 
 export const openChannelMembers = (id: string) => openDialog("Channel members", <ChannelMembers id={id} />);
 
+async function removeMember(channel: string, pubkey: string) {
+  const response = await publish(Kind.RemoveFromChannel, [
+    ["h", channel],
+    ["p", pubkey],
+  ]);
+  await refreshChannels();
+  if (response.remaining_agents) {
+    showWarning("This person still has agents in the channel, because someone else added them.");
+  }
+}
+
 function ChannelMembers({ id }: { id: string }) {
   const channel = useChannel(id);
   if (!channel) return null;
-  const remove = (pubkey: string) =>
-    changeChannel(Kind.RemoveFromChannel, ["h", id], ["p", pubkey]).catch(showError);
+  const remove = (pubkey: string) => removeMember(id, pubkey).catch(showError);
   return (
     <Stack gap="sm">
       {Object.entries(channel.members).map(([pubkey, role]) => (

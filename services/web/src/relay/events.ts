@@ -19,6 +19,8 @@ export const Kind = {
   AddMember: 9030,
   RemoveMember: 9031,
   ChangeRole: 9032,
+  EditCommunity: 9033,
+  RevokeAgent: 9037,
   Ban: 9040,
   Unban: 9041,
   Timeout: 9042,

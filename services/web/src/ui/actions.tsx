@@ -10,6 +10,9 @@ export const showError = (error: unknown) =>
 
 export const showSuccess = (title: string) => void notifications.show({ color: "green", title, message: "" });
 
+export const showWarning = (title: string) =>
+  void notifications.show({ color: "yellow", title, message: "", autoClose: false });
+
 export function IconButton({
   icon: Icon,
   label,

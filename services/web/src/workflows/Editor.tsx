@@ -9,13 +9,15 @@ import { Kind, now } from "../relay/events";
 import { api } from "../relay/http";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { ensureJoined, useChannels } from "../state/channels";
-import { CopyField, type Fields, Form, openDialog, openForm } from "../ui/actions";
+import { ensureJoined, useChannel, useChannels } from "../state/channels";
+import { isManager } from "../state/people";
+import { CopyField, type Fields, Form, openDialog, openForm, showWarning } from "../ui/actions";
 import { describeError, humanize } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Name } from "../ui/people";
 import { Status } from "../ui/states";
 import type { Workflow } from "./model";
+import { Secrets } from "./Secrets";
 import { type Problem, YamlInput } from "./YamlInput";
 
 const template = `name: Deploy approval
@@ -40,9 +42,15 @@ async function validate({ source }: { source: string }) {
 }
 
 export default function Editor({ workflow }: { workflow?: Workflow }) {
+  const isAdmin = isManager(useChannel(workflow?.channel ?? "")?.members[me()]);
+  const remove = workflow && (
+    <Button size="xs" variant="default" onClick={() => confirmDelete(workflow)}>
+      Delete
+    </Button>
+  );
   if (workflow && workflow.event.pubkey !== me()) {
     return (
-      <Page title={workflow.name}>
+      <Page title={workflow.name} actions={isAdmin && remove}>
         <Text c="dimmed">
           Only <Name pubkey={workflow.event.pubkey} /> can edit this workflow.
         </Text>
@@ -50,14 +58,10 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
       </Page>
     );
   }
-  const remove = workflow && (
-    <Button size="xs" variant="default" onClick={() => confirmDelete(workflow)}>
-      Delete
-    </Button>
-  );
   return (
     <Page title={workflow ? `Edit ${workflow.name}` : "New workflow"} actions={remove}>
       <DefinitionForm workflow={workflow} />
+      {workflow && isAdmin && <Secrets id={workflow.id} />}
     </Page>
   );
 }
@@ -79,7 +83,10 @@ function DefinitionForm({ workflow }: { workflow?: Workflow }) {
       ["h", channel],
     ];
     if (revision) tags.push(["expected-revision", revision.id]);
-    showSecrets(await publish(Kind.Workflow, tags, source, Math.max(now(), (revision?.created_at ?? 0) + 1)));
+    const createdAt = Math.max(now(), (revision?.created_at ?? 0) + 1);
+    const response = await publish(Kind.Workflow, tags, source, createdAt);
+    showSecrets(response);
+    if (response.warning) showWarning(`Saved, but ${response.warning}.`);
     await mutate("workflows");
     navigate(`/workflows/${id}/runs`);
   };
@@ -128,14 +135,17 @@ function showSecrets(response: Partial<Record<string, string>>) {
   );
 }
 
-function confirmDelete({ name, event }: Workflow) {
+function confirmDelete({ name, channel, event }: Workflow) {
   openForm({
     title: `Delete ${name}?`,
     body: "Its run history will be deleted too.",
     submit: "Delete workflow",
     destructive: true,
     onSubmit: async () => {
-      await publish(Kind.Deletion, [["e", event.id]]);
+      await publish(event.pubkey === me() ? Kind.Deletion : Kind.RemoveMessage, [
+        ["h", channel],
+        ["e", event.id],
+      ]);
       await mutate("workflows");
       navigate("/workflows");
     },

@@ -4,14 +4,16 @@ import useSWRInfinite from "swr/infinite";
 import { Link } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
-import { get } from "../relay/http";
+import { api, get } from "../relay/http";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { openForm } from "../ui/actions";
+import { useChannel } from "../state/channels";
+import { isManager } from "../state/people";
+import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize, plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
-import { Async, Empty } from "../ui/states";
-import { type Run, runPollMs, type Workflow } from "./model";
+import { Async, Empty, Status } from "../ui/states";
+import { type Run, runPollMs, useWorkflowState, type Workflow } from "./model";
 import { RunStatus, RunView } from "./RunView";
 
 interface RunPage {
@@ -41,6 +43,23 @@ function openTrigger(workflow: Workflow) {
   });
 }
 
+/** Shows whether a channel admin has disabled the workflow, and lets admins change that. */
+function Suspension({ workflow }: { workflow: Workflow }) {
+  const { data, mutate } = useWorkflowState(workflow.id);
+  const isAdmin = isManager(useChannel(workflow.channel)?.members[me()]);
+  if (!data) return null;
+  const toggle = async () => {
+    await api("POST", `workflows/${workflow.id}/${data.suspended ? "enable" : "disable"}`);
+    await mutate();
+  };
+  return (
+    <>
+      {data.suspended && <Status tone="warn">Disabled by an admin</Status>}
+      {isAdmin && <ActionButton action={toggle}>{data.suspended ? "Enable" : "Disable"}</ActionButton>}
+    </>
+  );
+}
+
 /** A workflow's history beside the selected run, which defaults to the latest. */
 export function Runs({ workflow, selected }: { workflow: Workflow; selected?: string }) {
   const path = `workflows/${workflow.id}/runs`;
@@ -54,6 +73,7 @@ export function Runs({ workflow, selected }: { workflow: Workflow; selected?: st
   const mine = workflow.event.pubkey === me();
   const actions = (
     <>
+      <Suspension workflow={workflow} />
       <Button component={Link} to={`/workflows/${workflow.id}/edit`} size="xs" variant="default">
         {mine ? "Edit" : "Definition"}
       </Button>

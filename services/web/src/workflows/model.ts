@@ -1,7 +1,7 @@
 import useSWR from "swr";
 import { parse } from "yaml";
 import { type Event, Kind, tagValue } from "../relay/events";
-import { query } from "../relay/http";
+import { get, query } from "../relay/http";
 
 export const runPollMs = 2000;
 
@@ -62,3 +62,11 @@ async function fetchWorkflows(): Promise<Workflow[]> {
 }
 
 export const useWorkflows = () => useSWR("workflows", fetchWorkflows);
+
+/** What a workflow's definition does not show. Only its owner sees the secrets. */
+export interface WorkflowState {
+  suspended: boolean;
+  secrets: { name: string; origin: string }[];
+}
+
+export const useWorkflowState = (id: string) => useSWR(`workflows/${id}`, get<WorkflowState>);

@@ -31,7 +31,8 @@ func (f *fixture) open(hook Hook, user nostr.PubKey) *History {
 // join adds a user to the workflow's channel.
 func (f *fixture) join(hook Hook, role string) nostr.PubKey {
 	key := nostrtest.PubKey(role)
-	f.exec(`INSERT INTO ingest.channel_members SELECT community_id, id, $2, $3 FROM ingest.channels WHERE community_id = $1`,
+	f.exec(`
+INSERT INTO ingest.channel_members SELECT community_id, id, $2, $3 FROM ingest.channels WHERE community_id = $1`,
 		hook.Community, key[:], role)
 	return key
 }
@@ -52,7 +53,8 @@ func accept(http.ResponseWriter, *http.Request) {}
 // createWithSecret stores a workflow that sends a secret for origin to url.
 func (f *fixture) createWithSecret(url, origin string) Hook {
 	f.Helper()
-	hook := f.create(onWebhook, "{id: a, action: call_webhook, url: '"+url+"', headers: {Authorization: '{{secrets.KEY}}'}}")
+	hook := f.create(onWebhook,
+		"{id: a, action: call_webhook, url: '"+url+"', headers: {Authorization: '{{secrets.KEY}}'}}")
 	secret := workflow.SecretValue{Origin: origin, Value: secretValue}
 	require.NoError(f, f.open(hook, owner).SetSecret(f.Context(), "KEY", secret))
 	return hook
@@ -113,7 +115,8 @@ func TestSetSecret_RejectsBadInput(t *testing.T) {
 	f := newFixture(t)
 	h := f.open(f.create(onWebhook, postStep), owner)
 	for _, tc := range []struct{ name, origin, value string }{
-		{"a b", "https://a.test", "x"}, {"KEY", "a.test", "x"}, {"KEY", "https://a.test/v1", "x"}, {"KEY", "https://a.test", ""},
+		{"a b", "https://a.test", "x"}, {"KEY", "a.test", "x"},
+		{"KEY", "https://a.test/v1", "x"}, {"KEY", "https://a.test", ""},
 	} {
 		err := h.SetSecret(t.Context(), tc.name, workflow.SecretValue{Origin: tc.origin, Value: tc.value})
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), tc)

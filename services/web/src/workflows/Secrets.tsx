@@ -1,0 +1,52 @@
+import { Button, Group, Stack, Text, TextInput } from "@mantine/core";
+import { api } from "../relay/http";
+import { ActionButton, openForm } from "../ui/actions";
+import { Heading } from "../ui/layout";
+import { useWorkflowState } from "./model";
+
+const fields = (
+  <>
+    <TextInput name="name" label="Name" pattern="\w{1,64}" required data-autofocus />
+    <TextInput
+      name="origin"
+      label="Origin"
+      description="The secret is sent only to this server."
+      placeholder="https://api.example.com"
+      required
+    />
+    <TextInput name="value" label="Value" type="password" autoComplete="off" required />
+  </>
+);
+
+/** Lists and changes the secrets of one of the user's workflows. */
+export function Secrets({ id }: { id: string }) {
+  const { data, mutate } = useWorkflowState(id);
+  const change = async (method: string, name: string, secret?: object) => {
+    await api(method, `workflows/${id}/secrets/${name}`, secret);
+    await mutate();
+  };
+  const openSet = () =>
+    openForm({
+      title: "Set a secret",
+      body: fields,
+      submit: "Save secret",
+      onSubmit: (field) => change("PUT", field("name"), { origin: field("origin"), value: field("value") }),
+    });
+  return (
+    <Stack className="card" gap="xs">
+      <Heading>Secrets</Heading>
+      <Text c="dimmed">{"Webhook steps use a secret as {{secrets.NAME}}. Nobody can read it back."}</Text>
+      {data?.secrets.map(({ name, origin }) => (
+        <Group key={name} justify="space-between">
+          <Text>
+            {name} · {origin}
+          </Text>
+          <ActionButton action={() => change("DELETE", name)}>Remove {name}</ActionButton>
+        </Group>
+      ))}
+      <Button size="xs" variant="default" mr="auto" onClick={openSet}>
+        Set a secret
+      </Button>
+    </Stack>
+  );
+}
