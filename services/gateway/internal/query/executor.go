@@ -94,21 +94,42 @@ func (e *Executor) Stored(ctx context.Context, c Caller, filters []nostr.Filter,
 	if err != nil {
 		return err
 	}
-	return e.Run(ctx, c, plan, func(*commonv1.Snapshot) {}, emit)
+	_, err = e.Run(ctx, c, plan, nil, emit)
+	return err
 }
 
-// Run is like Stored for an existing plan. If it queries the database, it calls onSnapshot before
-// emitting the first stored event.
+// Result describes the stored events that Run emitted.
+type Result struct {
+	// Position is where live delivery or the next page of a resume continues. It is nil if the plan
+	// needed no query.
+	Position *commonv1.Position
+	// More is true if a resume has not reached the end of the log.
+	More bool
+}
+
+// Run is like Stored for an existing plan.
+//
+// If after is not nil, Run instead emits the next page, which may be empty, of the stored events that
+// a subscription at that position would have received live. It then ignores limits and emits no
+// presence. It fails with fault.NotFound if the log does not know the position's history.
 func (e *Executor) Run(
-	ctx context.Context, c Caller, plan *Plan, onSnapshot func(*commonv1.Snapshot), emit EmitFunc,
-) error {
-	if plan.graph != nil {
-		return e.emitGraph(ctx, c, plan.graph, emit)
+	ctx context.Context, c Caller, plan *Plan, after *commonv1.Position, emit EmitFunc,
+) (Result, error) {
+	switch {
+	case plan.graph != nil:
+		return Result{}, e.emitGraph(ctx, c, plan.graph, emit)
+	case after != nil:
+		if len(plan.filters) == 0 {
+			return Result{}, nil
+		}
+		first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, After: after}, emit)
+		return Result{Position: first.GetPosition(), More: first.GetTruncated()}, err
 	}
 	if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored {
-		return err
+		return Result{}, err
 	}
-	return e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { onSnapshot(first.GetSnapshot()) }, emit)
+	first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: plan.paging}, emit)
+	return Result{Position: first.GetPosition()}, err
 }
 
 // StoredPage emits one page of the stored events that match f. It reports whether search truncated
@@ -120,20 +141,19 @@ func (e *Executor) StoredPage(
 	if err != nil || !plan.stored {
 		return false, err
 	}
-	plan.paging = []*searchv1.Paging{paging}
-	err = e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { truncated = first.GetTruncated() }, emit)
-	return truncated, err
+	first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: []*searchv1.Paging{paging}}, emit)
+	return first.GetTruncated(), err
 }
 
-// stream runs the Query RPC while holding a slot. onFirst receives the first response before its
-// events are emitted.
+// stream runs the Query RPC while holding a slot. It sets the community and principal of req from c,
+// and returns the first response.
 func (e *Executor) stream(
-	ctx context.Context, c Caller, plan *Plan, onFirst func(*searchv1.QueryResponse), emit EmitFunc,
-) error {
+	ctx context.Context, c Caller, req *searchv1.QueryRequest, emit EmitFunc,
+) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
 	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
-		return err
+		return nil, err
 	}
 	defer e.slots.Release(1)
 	// The watchdog runs only while waiting for search, not while emit waits for the client.
@@ -142,27 +162,27 @@ func (e *Executor) stream(
 	watchdog := time.AfterFunc(e.cfg.RPCTimeout, func() { abort(fault.New(fault.Timeout, "")) })
 	defer watchdog.Stop()
 
-	stream, err := e.Search.Query(ctx, &searchv1.QueryRequest{
-		Community: c.Community, Principal: c.Principal, Filters: plan.filters, Paging: plan.paging,
-	})
+	req.Community = c.Community
+	req.Principal = c.Principal
+	stream, err := e.Search.Query(ctx, req)
 	if err != nil {
-		return rpcError(ctx, err)
+		return nil, rpcError(ctx, err)
 	}
-	for first := true; ; first = false {
+	for {
 		resp, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return nil
+			return first, nil
 		}
 		if err != nil {
-			return rpcError(ctx, err)
+			return nil, rpcError(ctx, err)
 		}
 		watchdog.Stop()
-		if first {
-			onFirst(resp)
+		if first == nil {
+			first = resp
 		}
 		for _, raw := range resp.GetEvents() {
 			if err := emit(raw); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		watchdog.Reset(e.cfg.RPCTimeout)
