@@ -178,7 +178,7 @@ func (i *Instance) addReporter(d Descriptor, h Host) {
 	r.Stats = d.Stats
 	for name, value := range map[string]any{
 		"max-content-size": h.Shared.MaxContentSize, "max-clock-skew": h.Shared.MaxClockSkew,
-		"max-limit": h.Shared.MaxLimit, "partitions": h.Shared.Partitions,
+		"max-limit": h.Shared.MaxLimit,
 	} {
 		r.Settings[name] = fmt.Sprint(value)
 	}

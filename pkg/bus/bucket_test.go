@@ -138,6 +138,27 @@ func TestWatch_RestartsAfterBucketLoss(t *testing.T) {
 	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, entry)
 }
 
+func TestWatch_RestartsWhenBucketIsRecreated(t *testing.T) {
+	t.Parallel()
+	b := bustest.NewBus(t)
+	ensureBucket(t, b, time.Hour)
+	begun, entries := watchBucket(t, b)
+	first := await(t, begun)
+	put(t, b, "a", []byte("old"))
+	await(t, entries)
+	require.NoError(t, b.JetStream().DeleteKeyValue(t.Context(), bucket))
+	ensureBucket(t, b, time.Hour)
+	put(t, b, "a", []byte("new"))
+	require.NotEqual(t, first, await(t, begun))
+	require.Equal(t, bus.Entry{Key: "a", Value: []byte("new"), Revision: 1}, await(t, entries))
+}
+
+func TestBucketState_ReportsMissingBucket(t *testing.T) {
+	t.Parallel()
+	_, err := bustest.NewBus(t).BucketState(t.Context(), bucket, time.Now())
+	require.ErrorIs(t, err, bus.ErrNoBucket)
+}
+
 func TestBucket_EnforcesTTLAndSize(t *testing.T) {
 	t.Parallel()
 	b := bustest.New(t).Connect(t)

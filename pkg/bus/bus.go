@@ -17,7 +17,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -33,11 +32,6 @@ type Config struct {
 	Key          string        `help:"Path to the private key of --nats.cert." type:"path" placeholder:"PATH"`
 	UseAuthKey   bool          `help:"Log in to NATS with an NKey derived from --auth.key. The server must include the nats-users.conf file from 'apiary auth keygen'."`
 	PingInterval time.Duration `help:"Interval between NATS pings. The client reconnects after three missed responses." default:"2s" advanced:""`
-
-	// MaxInFlight is the maximum number of unacknowledged publishes.
-	MaxInFlight int `default:"256" group:"internal"`
-	// AckTimeout is how long a publish waits for its acknowledgment.
-	AckTimeout time.Duration `default:"5s" group:"internal"`
 }
 
 // Validate reports all invalid settings.
@@ -106,32 +100,27 @@ const (
 
 // Bus is a NATS connection that reconnects indefinitely. It is safe for concurrent use.
 type Bus struct {
-	conn    *nats.Conn
-	js      jetstream.JetStream
-	log     *slog.Logger
-	metrics *metrics
-	slots   *semaphore.Weighted
+	conn     *nats.Conn
+	js       jetstream.JetStream
+	log      *slog.Logger
+	connects metric.Int64Counter
 
-	inFlight     sync.WaitGroup // goroutines awaiting acknowledgments
-	closing      sync.RWMutex   // read-locked while sending; write-locked while closing
-	closed       chan struct{}  // closed when Close begins
+	closing      sync.RWMutex  // read-locked while sending; write-locked while closing
+	closed       chan struct{} // closed when Close begins
 	closeOnce    sync.Once
 	clientClosed chan struct{} // closed after the NATS client's last callback
 	// generation is incremented on every successful connect.
 	generation atomic.Uint64
-	// oversized holds the names of the streams that keepCapacity has warned about.
-	oversized sync.Map
 
 	connectFailure recent.Error // cleared by a successful connect
-	publishFailure recent.Error // of the EVENTS stream; cleared by an acknowledgment
 
 	mu      sync.Mutex
 	changed chan struct{}          // closed and replaced on every connect or disconnect
-	states  map[string]*stateCache // by stream
+	states  map[string]*stateCache // by bucket
 }
 
 // Connect returns a Bus without waiting for the server, so it fails only on invalid configuration.
-// Until the server is reachable, publishing returns ErrDisconnected and consumers wait.
+// Until the server is reachable, sending returns ErrDisconnected and listeners wait.
 func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("configure NATS: %w", err)
@@ -146,19 +135,21 @@ func Connect(ctx context.Context, cfg Config, opts Options) (*Bus, error) {
 		opts.Meter = noop.Meter{}
 	}
 	b := &Bus{
-		log: opts.Log, slots: semaphore.NewWeighted(int64(cfg.MaxInFlight)), closed: make(chan struct{}),
+		log: opts.Log, closed: make(chan struct{}),
 		clientClosed: make(chan struct{}),
 		changed:      make(chan struct{}), states: make(map[string]*stateCache),
 	}
 	var err error
-	if b.metrics, err = newMetrics(opts.Meter); err != nil {
+	b.connects, err = opts.Meter.Int64Counter("apiary_bus_connects",
+		metric.WithDescription("Connections established to NATS."))
+	if err != nil {
 		return nil, fmt.Errorf("create bus metrics: %w", err)
 	}
 	if b.conn, err = nats.Connect(cfg.URL.Reveal(), b.natsOptions(ctx, cfg, opts)...); err != nil {
 		return nil, fmt.Errorf("connect to NATS: %w", err)
 	}
 	b.js, err = jetstream.New(b.conn, jetstream.WithDefaultTimeout(apiTimeout),
-		jetstream.WithPublishAsyncTimeout(cfg.AckTimeout))
+		jetstream.WithPublishAsyncTimeout(apiTimeout))
 	if err != nil {
 		b.conn.Close()
 		return nil, fmt.Errorf("open jetstream: %w", err)
@@ -179,7 +170,7 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 		nats.IgnoreAuthErrorAbort(), // credentials may be rotated while we wait
 		nats.ReconnectWait(reconnectWait),
 		nats.ReconnectJitter(reconnectJitter, reconnectJitter),
-		nats.ReconnectBufSize(-1), // fail immediately; the outbox retries
+		nats.ReconnectBufSize(-1), // a late message is of no use, because readers recover from Postgres
 		nats.PingInterval(cfg.PingInterval),
 		nats.MaxPingsOutstanding(pingsOutstanding),
 		nats.ConnectHandler(func(c *nats.Conn) { b.onConnect(ctx, c) }),
@@ -225,7 +216,7 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 func (b *Bus) onConnect(ctx context.Context, conn *nats.Conn) {
 	b.generation.Add(1)
 	b.connectFailure.Set(nil)
-	b.metrics.connects.Add(ctx, 1)
+	b.connects.Add(ctx, 1)
 	b.log.LogAttrs(ctx, slog.LevelInfo, "connected to NATS", slog.String("server", conn.ConnectedServerName()))
 	b.signalChange()
 }
@@ -247,13 +238,12 @@ func (b *Bus) Changed() <-chan struct{} {
 // Connected reports whether the client is currently connected.
 func (b *Bus) Connected() bool { return b.conn.IsConnected() }
 
-// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection. ctx
-// must have a deadline.
+// Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection.
 func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
 	}
-	if err := b.conn.FlushWithContext(ctx); err != nil {
+	if err := b.flush(ctx); err != nil {
 		return fmt.Errorf("ping NATS: %w", err)
 	}
 	return nil
@@ -300,17 +290,16 @@ func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func
 // the first connection.
 func (b *Bus) MaxPayload() int64 { return b.conn.MaxPayload() }
 
-// Close closes the connection and waits for the Bus's goroutines. Unacknowledged publishes fail.
-// Consumers return, but Close does not wait for them.
+// Close closes the connection and waits for the client's callbacks. Unacknowledged writes fail.
+// Watch returns, but Close does not wait for it.
 func (b *Bus) Close() {
 	b.closeOnce.Do(func() {
 		b.closing.Lock()
 		defer b.closing.Unlock()
 		close(b.closed)
 	})
-	// No publish may start from here on: the client's async publisher leaks a goroutine if it starts
+	// No write may start from here on: the client's async publisher leaks a goroutine if it starts
 	// after the connection closes. CleanupPublisher has the same race, so it is not called.
 	b.conn.Close()
-	b.inFlight.Wait()
 	<-b.clientClosed
 }

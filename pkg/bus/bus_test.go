@@ -2,9 +2,7 @@ package bus_test
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -58,27 +56,25 @@ func awaitDisconnected(t *testing.T, b *bus.Bus) {
 	}
 }
 
-// publish stores n messages numbered consecutively, starting at from, and returns their sequences.
-// It retries after a disconnect.
-func publish(t *testing.T, b *bus.Bus, subject string, from, n int) []uint64 {
+func await[T any](t *testing.T, c <-chan T) (value T) {
 	t.Helper()
-	var sequences []uint64
-	for i := from; i < from+n; i++ {
-		id := rand.Text()
-		for {
-			changed := b.Changed()
-			ack, err := b.Publish(t.Context(), subject, id, fmt.Append(nil, i))
-			if err == nil {
-				sequences = append(sequences, ack.Sequence)
-				break
-			}
-			require.True(t, errors.Is(err, bus.ErrDisconnected) || errors.Is(err, bus.ErrUnacknowledged), "%v", err)
-			if !b.Connected() {
-				await(t, changed)
-			}
-		}
+	select {
+	case value = <-c:
+	case <-time.After(waitTimeout):
+		require.FailNow(t, "nothing was received")
 	}
-	return sequences
+	return value
+}
+
+// listen calls handle for the messages on a subject until the test ends. It returns once the
+// subscription is active.
+func listen(t *testing.T, b *bus.Bus, subject string, handle func(context.Context, bus.Msg)) {
+	t.Helper()
+	active := make(chan bool, 10)
+	done := make(chan error, 1)
+	go func() { done <- b.Listen(t.Context(), subject, handle, func(context.Context) { active <- true }) }()
+	t.Cleanup(func() { require.ErrorIs(t, <-done, context.Canceled) })
+	await(t, active)
 }
 
 func TestConnect_DoesNotWaitForServer(t *testing.T) {
@@ -89,13 +85,11 @@ func TestConnect_DoesNotWaitForServer(t *testing.T) {
 	cfg.URL = config.NewSecret(s.URL())
 	b := s.ConnectWith(t, cfg)
 	require.False(t, b.Connected())
-	_, err := b.Publish(t.Context(), subject.Events(1), "", nil)
-	require.ErrorIs(t, err, bus.ErrDisconnected)
-	require.ErrorIs(t, b.EnsureStreams(t.Context(), bus.StreamOptions{}), bus.ErrDisconnected)
+	require.ErrorIs(t, b.Notify(t.Context(), subject.Log(1), nil), bus.ErrDisconnected)
+	require.ErrorIs(t, b.EnsureBucket(t.Context(), bus.BucketOptions{Name: bucket}), bus.ErrDisconnected)
 	s.Restart(t)
 	awaitConnected(t, b)
-	bustest.EnsureStreams(t, b)
-	publish(t, b, subject.Events(1), 0, 1)
+	require.NoError(t, b.Notify(t.Context(), subject.Log(1), nil))
 }
 
 func TestConfig_ValidatesURLs(t *testing.T) {
@@ -131,10 +125,8 @@ func TestConnect_RejectsInvalidConfig(t *testing.T) {
 	t.Parallel()
 	good := bustest.Config()
 	for name, change := range map[string]func(*bus.Config){
-		"in flight": func(c *bus.Config) { c.MaxInFlight = 0 },
-		"ping":      func(c *bus.Config) { c.PingInterval = 0 },
-		"ack":       func(c *bus.Config) { c.AckTimeout = -1 },
-		"url":       func(c *bus.Config) { c.URL = config.NewSecret("nats://bad host:x") },
+		"ping": func(c *bus.Config) { c.PingInterval = 0 },
+		"url":  func(c *bus.Config) { c.URL = config.NewSecret("nats://bad host:x") },
 	} {
 		cfg := good
 		change(&cfg)
@@ -143,120 +135,24 @@ func TestConnect_RejectsInvalidConfig(t *testing.T) {
 	}
 }
 
-func TestPublish_DeduplicatesAndReportsErrors(t *testing.T) {
+func TestNotify_RejectsLargeMessage(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
-	first, err := b.Publish(t.Context(), subject.Events(1), "id-1", []byte("x"))
-	require.NoError(t, err)
-	require.Equal(t, bus.Ack{Stream: subject.StreamEvents, Sequence: 1}, first)
-	again, err := b.Publish(t.Context(), subject.Events(1), "id-1", []byte("x"))
-	require.NoError(t, err)
-	require.Equal(t, bus.Ack{Stream: subject.StreamEvents, Sequence: 1, Duplicate: true}, again)
-	other, err := b.Publish(t.Context(), subject.Ephemeral(63), "id-1", []byte("x"))
-	require.NoError(t, err)
-	require.Equal(t, bus.Ack{Stream: subject.StreamEphemeral, Sequence: 1}, other)
-
-	_, err = b.Publish(t.Context(), "no.such.subject", "", nil)
-	require.ErrorIs(t, err, bus.ErrNoStream)
-	_, err = b.Publish(t.Context(), subject.Events(1), "", make([]byte, b.MaxPayload()+1))
-	require.ErrorIs(t, err, bus.ErrTooLarge)
-	_, err = b.StreamState(t.Context(), "NONE")
-	require.ErrorIs(t, err, bus.ErrNoStream)
+	require.ErrorIs(t, b.Notify(t.Context(), subject.Log(1), make([]byte, b.MaxPayload()+1)), bus.ErrTooLarge)
 }
 
-func TestPublishAsync_PreservesOrder(t *testing.T) {
-	t.Parallel()
-	b := bustest.NewBus(t)
-	var futures []*bus.Future
-	for i := range 1000 {
-		f, err := b.PublishAsync(t.Context(), subject.Events(1), fmt.Sprint("id-", i), fmt.Append(nil, i))
-		require.NoError(t, err)
-		futures = append(futures, f)
-	}
-	for i, f := range futures {
-		ack, err := f.Wait(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, uint64(i+1), ack.Sequence)
-	}
-	state, err := b.StreamState(t.Context(), subject.StreamEvents)
-	require.NoError(t, err)
-	require.Equal(t, uint64(1), state.FirstSeq)
-	require.Equal(t, uint64(1000), state.LastSeq)
-	require.Equal(t, uint64(1000), state.Messages)
-	require.NotZero(t, state.Epoch)
-}
-
-func TestPublish_FailsImmediatelyWhenDisconnected(t *testing.T) {
+func TestNotify_FailsImmediatelyWhenDisconnected(t *testing.T) {
 	t.Parallel()
 	s := bustest.New(t)
 	b := s.Connect(t)
-	bustest.EnsureStreams(t, b)
 	s.Stop(t)
 	awaitDisconnected(t, b)
-	_, err := b.Publish(t.Context(), subject.Events(1), "id", []byte("x"))
-	require.ErrorIs(t, err, bus.ErrDisconnected)
-	require.ErrorIs(t, b.Notify(t.Context(), subject.Control(1), nil), bus.ErrDisconnected)
-	s.Restart(t)
-	awaitConnected(t, b)
-	ack, err := b.Publish(t.Context(), subject.Events(1), "id", []byte("x"))
-	require.NoError(t, err)
-	require.False(t, ack.Duplicate, "the failed publish must not have been buffered")
-}
-
-func TestPublishAsync_LimitsInFlightMessages(t *testing.T) {
-	t.Parallel()
-	s := bustest.New(t, bustest.Listening())
-	proxy := faultproxy.New(t, strings.TrimPrefix(s.URL(), "nats://"))
-	cfg := bustest.Config()
-	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-	cfg.MaxInFlight, cfg.AckTimeout, cfg.PingInterval = 2, waitTimeout, waitTimeout
-	b := s.ConnectWith(t, cfg)
-	awaitConnected(t, b)
-	bustest.EnsureStreams(t, b)
-	proxy.Blackhole()
-	var waiting []*bus.Future
-	for range 2 {
-		f, err := b.PublishAsync(t.Context(), subject.Events(1), "", []byte("x"))
-		require.NoError(t, err)
-		waiting = append(waiting, f)
-	}
-	cause := errors.New("gave up")
-	ctx, cancel := context.WithTimeoutCause(t.Context(), 20*time.Millisecond, cause)
-	defer cancel()
-	_, err := b.PublishAsync(ctx, subject.Events(1), "", []byte("x"))
-	require.ErrorIs(t, err, cause)
-	_, err = waiting[0].Wait(ctx)
-	require.ErrorIs(t, err, cause)
-	proxy.Heal()
-	for _, f := range waiting {
-		_, err := f.Wait(t.Context())
-		require.NoError(t, err)
-	}
-}
-
-func TestPublish_TimesOutWithoutAck(t *testing.T) {
-	t.Parallel()
-	s := bustest.New(t, bustest.Listening())
-	proxy := faultproxy.New(t, strings.TrimPrefix(s.URL(), "nats://"))
-	cfg := bustest.Config()
-	cfg.URL = config.NewSecret("nats://" + proxy.Addr())
-	cfg.AckTimeout, cfg.PingInterval = 50*time.Millisecond, waitTimeout
-	b := s.ConnectWith(t, cfg)
-	awaitConnected(t, b)
-	bustest.EnsureStreams(t, b)
-	proxy.Blackhole()
-	_, err := b.Publish(t.Context(), subject.Events(1), "", []byte("x"))
-	require.ErrorIs(t, err, bus.ErrUnacknowledged)
-	f, err := b.PublishAsync(t.Context(), subject.Events(1), "", []byte("x"))
-	require.NoError(t, err)
-	b.Close()
-	_, err = f.Wait(t.Context())
-	require.Error(t, err)
+	require.ErrorIs(t, b.Notify(t.Context(), subject.Log(1), nil), bus.ErrDisconnected)
 }
 
 // A cluster without a leader does not respond. The call must fail well before the caller's deadline
 // so that it can be retried.
-func TestEnsureStreams_DoesNotWaitForLeader(t *testing.T) {
+func TestEnsureBucket_DoesNotWaitForLeader(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t, bustest.Listening())
 	proxy := faultproxy.New(t, strings.TrimPrefix(server.URL(), "nats://"))
@@ -267,51 +163,23 @@ func TestEnsureStreams_DoesNotWaitForLeader(t *testing.T) {
 	proxy.Blackhole()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	require.ErrorIs(t, b.EnsureStreams(ctx, bus.StreamOptions{}), bus.ErrUnacknowledged)
+	require.ErrorIs(t, b.EnsureBucket(ctx, bus.BucketOptions{Name: bucket}), bus.ErrUnacknowledged)
 	require.NoError(t, ctx.Err())
 	proxy.Heal()
-	require.NoError(t, b.EnsureStreams(ctx, bus.StreamOptions{}))
+	require.NoError(t, b.EnsureBucket(ctx, bus.BucketOptions{Name: bucket}))
 }
 
-func TestEnsureStreams_CreatesAndUpdates(t *testing.T) {
-	t.Parallel()
-	s := bustest.New(t)
-	b := s.Connect(t)
-	failed := make(chan error, 4)
-	for range cap(failed) {
-		go func() { failed <- b.EnsureStreams(t.Context(), bus.StreamOptions{}) }()
-	}
-	for range cap(failed) {
-		require.NoError(t, <-failed)
-	}
-	publish(t, b, subject.Events(1), 0, 1)
-	const larger = 8<<30 + 1
-	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: larger}))
-	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 1 << 20}))
-	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
-	require.NoError(t, err)
-	require.Equal(t, int64(larger), stream.CachedInfo().Config.MaxBytes, "a stream grows but never shrinks")
-	require.Equal(t, uint64(1), stream.CachedInfo().State.Msgs)
-	require.Equal(t, 24*time.Hour, stream.CachedInfo().Config.MaxAge)
-	require.ErrorIs(t, b.EnsureStreams(t.Context(), bus.StreamOptions{Partitions: 32}), bus.ErrPartitions)
-}
-
-func TestPublish_PropagatesTraceContext(t *testing.T) {
+func TestNotify_PropagatesTraceContext(t *testing.T) {
 	t.Parallel()
 	b := bustest.NewBus(t)
 	parent := trace.NewSpanContext(trace.SpanContextConfig{
 		TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}, TraceFlags: trace.FlagsSampled,
 	})
 	ctx := trace.ContextWithSpanContext(t.Context(), parent)
-	_, err := b.Publish(ctx, subject.Events(1), "", nil)
-	require.NoError(t, err)
-	var got trace.SpanContext
-	err = b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(1), 1,
-		func(ctx context.Context, _ bus.Msg) error {
-			got = trace.SpanContextFromContext(ctx)
-			return bus.ErrStop
-		})
-	require.NoError(t, err)
+	received := make(chan trace.SpanContext, 1)
+	listen(t, b, subject.AllLogs, func(ctx context.Context, _ bus.Msg) { received <- trace.SpanContextFromContext(ctx) })
+	require.NoError(t, b.Notify(ctx, subject.Log(1), nil))
+	got := await(t, received)
 	require.Equal(t, parent.TraceID(), got.TraceID())
 	require.Equal(t, parent.SpanID(), got.SpanID())
 	require.True(t, got.IsRemote())

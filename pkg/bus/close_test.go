@@ -3,12 +3,11 @@ package bus_test
 import (
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
@@ -20,10 +19,9 @@ func TestClose_LeaksNoGoroutines(t *testing.T) {
 	s := bustest.New(t)
 	for round := range 20 {
 		b := s.Connect(t)
-		awaitConnected(t, b)
-		bustest.EnsureStreams(t, b)
+		ensureBucket(t, b, time.Hour)
 		if round%2 == 0 { // in odd rounds, Close races with the connection's first publish
-			publish(t, b, subject.Events(1), 0, 1)
+			put(t, b, "a", []byte("x"))
 		}
 		var work sync.WaitGroup
 		publishing := make(chan struct{}, 1)
@@ -35,7 +33,7 @@ func TestClose_LeaksNoGoroutines(t *testing.T) {
 					case publishing <- struct{}{}:
 					default:
 					}
-					f, err := b.PublishAsync(t.Context(), subject.Events(1), "", []byte("x"))
+					f, err := b.PutKey(t.Context(), bucket, "a", []byte("x"))
 					if err == nil {
 						_, err = f.Wait(t.Context())
 					}
@@ -53,7 +51,7 @@ func TestClose_LeaksNoGoroutines(t *testing.T) {
 		b.Close()
 		work.Wait()
 		for range publishers {
-			require.ErrorIs(t, <-errs, bus.ErrDisconnected)
+			require.Error(t, <-errs)
 		}
 		s.Stop(t)
 		require.NoError(t, goleak.Find(others))

@@ -12,12 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 )
 
 // startCluster starts three NATS nodes and connects to the first.
-func startCluster(t *testing.T) *bus.Bus {
+func startCluster(t *testing.T) (*bus.Bus, []*server.Server) {
 	t.Helper()
 	var nodes []*server.Server
 	seed := "127.0.0.1:1" // JetStream requires a route, even on the first node
@@ -38,38 +37,40 @@ func startCluster(t *testing.T) *bus.Bus {
 		bus.Options{InProcess: nodes[0], Log: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	t.Cleanup(b.Close)
-	return b
+	return b, nodes
 }
 
-func TestEnsure_KeepsReplicasAndEpoch(t *testing.T) {
-	t.Parallel()
-	b := startCluster(t)
-	const size = 1 << 20
-	for _, replicas := range []int{3, 1} {
-		require.Eventually(t, func() bool {
-			streams := bus.StreamOptions{Replicas: replicas, EventsMaxBytes: size, EphemeralMaxBytes: size}
-			return b.EnsureStreams(t.Context(), streams) == nil &&
-				b.EnsureBucket(t.Context(), bus.BucketOptions{Name: bucket, MaxBytes: size, Replicas: replicas}) == nil
-		}, time.Minute, 100*time.Millisecond)
-	}
-	for _, name := range []string{subject.StreamEvents, subject.StreamEphemeral, "KV_" + bucket} {
-		stream, err := b.JetStream().Stream(t.Context(), name)
-		require.NoError(t, err)
-		require.Equal(t, 3, stream.CachedInfo().Config.Replicas, name)
-	}
+func ensureReplicated(t *testing.T, b *bus.Bus, replicas int) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		return b.EnsureBucket(t.Context(), bus.BucketOptions{Name: bucket, MaxBytes: 1 << 20, Replicas: replicas}) == nil
+	}, time.Minute, 100*time.Millisecond)
+}
 
-	// Changing the pinned epoch simulates a leader that reports a different creation time.
-	stream, err := b.JetStream().Stream(t.Context(), subject.StreamEvents)
+func TestEnsureBucket_KeepsReplicas(t *testing.T) {
+	t.Parallel()
+	b, _ := startCluster(t)
+	ensureReplicated(t, b, 3)
+	ensureReplicated(t, b, 1)
+	layout, err := b.BucketLayout(t.Context(), bucket)
 	require.NoError(t, err)
-	cfg := stream.CachedInfo().Config
-	require.NotEmpty(t, cfg.Metadata["apiary.epoch"])
-	cfg.Metadata["apiary.epoch"] = "7"
-	_, err = b.JetStream().UpdateStream(t.Context(), cfg)
-	require.NoError(t, err)
-	require.NoError(t, b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 2 * size, EphemeralMaxBytes: size}))
-	state, err := b.StreamState(t.Context(), subject.StreamEvents)
-	require.NoError(t, err)
-	require.EqualValues(t, 7, state.Epoch)
+	require.Equal(t, 3, layout.Replicas)
+	require.True(t, layout.Clustered)
+}
+
+func TestBucketLayout_ReportsLostQuorum(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("waits for the leader to step down")
+	}
+	b, nodes := startCluster(t)
+	ensureReplicated(t, b, 3)
+	nodes[1].Shutdown()
+	nodes[2].Shutdown()
+	require.Eventually(t, func() bool {
+		_, err := b.BucketLayout(t.Context(), bucket)
+		return err != nil
+	}, time.Minute, 100*time.Millisecond)
 }
 
 // frozenNode fails the first three consumer creations as if a frozen node had received them.
@@ -90,20 +91,14 @@ func (f *frozenNode) CreateConsumer(
 	return nil, context.DeadlineExceeded
 }
 
-func TestConsumeOrdered_AbandonsFrozenNodeQuickly(t *testing.T) {
+func TestWatch_AbandonsFrozenNodeQuickly(t *testing.T) {
 	t.Parallel()
-	b := startCluster(t)
-	require.Eventually(t, func() bool {
-		err := b.EnsureStreams(t.Context(), bus.StreamOptions{EventsMaxBytes: 1 << 20, EphemeralMaxBytes: 1 << 20})
-		if err == nil {
-			_, err = b.JetStream().Publish(t.Context(), subject.Events(0), nil)
-		}
-		return err == nil
-	}, time.Minute, 100*time.Millisecond)
+	b, _ := startCluster(t)
+	ensureReplicated(t, b, 1)
 	frozen := &frozenNode{JetStream: b.JetStream()}
 	b.SetJetStream(frozen)
-	require.NoError(t, b.ConsumeOrdered(t.Context(), subject.StreamEvents, subject.Events(0), 1,
-		func(context.Context, bus.Msg) error { return bus.ErrStop }))
+	begun, _ := watchBucket(t, b)
+	await(t, begun)
 	require.Greater(t, frozen.attempts, 3)
 	require.Less(t, frozen.wasted, 2*time.Second)
 }

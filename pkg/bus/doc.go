@@ -1,10 +1,9 @@
-// Package bus is the services' NATS client. It provides acknowledged publishing, ordered
-// consumption with gap detection, best-effort notifications, key-value buckets and the stream
-// definitions. For durable consumers, see package commitlog.
+// Package bus is the services' NATS client. It provides best-effort messages and in-memory key-value
+// buckets. Nothing on the bus is durable: committed events are in Postgres, and packages eventlog
+// and commitlog read them from there.
 //
-// Publishing fails immediately while disconnected; nothing is buffered. A consumer never skips
-// messages silently: it reports gaps and recreated streams. Subjects are defined in package subject
-// and payloads in apiary.bus.v1. Trace context travels in message headers.
+// Sending fails immediately while disconnected; nothing is buffered. Subjects are defined in package
+// subject and payloads in apiary.bus.v1. Trace context travels in message headers.
 //
 // Blocking methods call their handlers serially, on the caller's goroutine.
 package bus

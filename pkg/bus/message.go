@@ -1,104 +1,101 @@
 package bus
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"time"
+
+	"github.com/nats-io/nats.go"
+	"go.opentelemetry.io/otel/propagation"
 )
 
-var (
-	// ErrDisconnected means that there is no connection. The operation can be retried.
-	ErrDisconnected = errors.New("not connected to NATS")
-	// ErrUnacknowledged means that the request timed out. The message may have been stored.
-	ErrUnacknowledged = errors.New("timed out waiting for NATS")
-	// ErrTooLarge means that a message exceeds MaxPayload.
-	ErrTooLarge = errors.New("message exceeds the NATS max_payload")
-	// ErrRevision means that a key does not have the expected revision.
-	ErrRevision = errors.New("key was modified concurrently")
-	// ErrNoStream means that the stream does not exist, has lost its quorum, or no stream matches the
-	// subject.
-	ErrNoStream = errors.New("stream is missing or has no leader")
-	// ErrStop is returned by a handler to end consumption without an error.
-	ErrStop = errors.New("stop consuming")
-)
+// listenBuffer is the number of messages queued for a slow handler. Overflow triggers a resync.
+const listenBuffer = 1024
 
 // Msg is a received message. The receiver owns Data.
 type Msg struct {
 	Subject string
 	Data    []byte
-	// Epoch and Sequence are its position in the stream; both are 0 outside JetStream.
-	Epoch    uint64
-	Sequence uint64
-	// Published is when the stream stored it.
-	Published time.Time
-	// Pending is the number of later messages already stored for this subject.
-	Pending uint64
 }
 
-// Ack confirms that a stream stored a message.
-type Ack struct {
-	Stream   string
-	Sequence uint64
-	// Duplicate is true if the message ID was already seen within the deduplication window.
-	Duplicate bool
+// Notify publishes a core NATS message, which current listeners receive at most once. It does
+// not wait for the server. Errors wrap ErrDisconnected or ErrTooLarge.
+func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error {
+	msg := &nats.Msg{Subject: subject, Data: payload, Header: nats.Header{}}
+	propagator.Inject(ctx, headerCarrier(msg.Header))
+	if err := b.conn.PublishMsg(msg); err != nil {
+		return fmt.Errorf("notify %s: %w", subject, translate(err))
+	}
+	return nil
 }
 
-// State describes a stream's contents.
-type State struct {
-	// Epoch is the stream's creation time in Unix nanoseconds. It changes if the stream is recreated.
-	Epoch uint64
-	// FirstSeq is the sequence of the oldest message; LastSeq + 1 when the stream is empty.
-	FirstSeq uint64
-	// LastSeq is the highest sequence assigned, or 0 if there is none.
-	LastSeq uint64
-	// Messages and Bytes are the current size.
-	Messages uint64
-	Bytes    uint64
-	// Restored is true if the stream has messages older than its epoch, which happens when a NATS
-	// cluster restores a backup.
-	Restored bool
+// Listen calls handle for each Notify message on subject, which may contain wildcards. Delivery is
+// best effort, so resync is called once the subscription is active and again whenever messages may
+// have been lost. Listen blocks until ctx is done and returns its cause.
+func (b *Bus) Listen(
+	ctx context.Context, subject string, handle func(context.Context, Msg), resync func(context.Context),
+) error {
+	messages := make(chan *nats.Msg, listenBuffer)
+	sub, err := b.conn.ChanSubscribe(subject, messages)
+	if err != nil {
+		return fmt.Errorf("listen to %s: %w", subject, translate(err))
+	}
+	defer sub.Unsubscribe() //nolint:errcheck // fails only if the connection is closed
+	var generation uint64
+	var dropped int
+	for {
+		changed := b.Changed()
+		var retry <-chan time.Time
+		if g := b.generation.Load(); g != generation && b.Connected() {
+			// The server must have the subscription before resync reloads the caller's state.
+			if err := b.flush(ctx); err != nil {
+				retry = time.After(maxBackoff)
+			} else {
+				generation = g
+				resync(ctx)
+			}
+		}
+		select {
+		case m := <-messages:
+			handle(propagator.Extract(ctx, headerCarrier(m.Header)), Msg{Subject: m.Subject, Data: m.Data})
+		case <-changed:
+		case <-retry:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if n, err := sub.Dropped(); err == nil && n != dropped {
+			dropped = n
+			resync(ctx)
+		}
+	}
 }
 
-// Gap is a range of sequences that the stream may have discarded before a consumer received them.
-// All subjects share one sequence, so the range may hold no message for the consumer's subject. No
-// further messages from the range are delivered.
-type Gap struct {
-	Stream  string
-	Subject string
-	Epoch   uint64
-	// From and To are inclusive.
-	From uint64
-	To   uint64
+// flush returns when the server has processed everything sent so far.
+func (b *Bus) flush(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
+	defer cancel()
+	return b.conn.FlushWithContext(ctx)
 }
 
-// Recreated reports that a stream was replaced and its sequences restarted. The old stream's
-// messages after Last are lost.
-type Recreated struct {
-	Stream  string
-	Subject string
-	// OldEpoch equals NewEpoch if the server lost only the tail of the stream.
-	OldEpoch uint64
-	NewEpoch uint64
-	// Last is the last sequence handled in the old stream. Next is the first in the new stream.
-	Last uint64
-	Next uint64
+// propagator carries W3C trace context in message headers.
+var propagator propagation.TraceContext
+
+// headerCarrier adapts NATS headers for the propagator, without canonicalizing their names.
+type headerCarrier nats.Header
+
+func (h headerCarrier) Get(key string) string {
+	if values := h[key]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
 }
 
-// GapError is returned for a gap if there is no OnGap callback.
-type GapError struct{ Gap Gap }
+func (h headerCarrier) Set(key, value string) { h[key] = []string{value} }
 
-// Error implements error.
-func (e *GapError) Error() string {
-	return fmt.Sprintf("stream %s discarded sequences %d to %d before they were consumed from %s",
-		e.Gap.Stream, e.Gap.From,
-		e.Gap.To, e.Gap.Subject)
-}
-
-// RecreatedError is returned for a recreated stream by Replay, and by ConsumeOrdered if there is no
-// OnRecreated callback.
-type RecreatedError struct{ Recreated Recreated }
-
-// Error implements error.
-func (e *RecreatedError) Error() string {
-	return fmt.Sprintf("stream %s was recreated while consuming %s", e.Recreated.Stream, e.Recreated.Subject)
+func (h headerCarrier) Keys() []string {
+	keys := make([]string, 0, len(h))
+	for key := range h {
+		keys = append(keys, key)
+	}
+	return keys
 }

@@ -14,12 +14,10 @@ import (
 )
 
 // Permissions lists what a service may do on NATS. Every service may also receive its own replies,
-// call Bus.Check, respond to status requests and listen on subject.Committed, which has no payload.
+// call Bus.Check and respond to status requests.
 type Permissions struct {
 	// Publish and Subscribe hold subjects, with optional wildcards.
 	Publish, Subscribe []string
-	// Consume and Manage hold the names of streams that the service reads, and creates or updates.
-	Consume, Manage []string
 	// Buckets holds the names of buckets that the service creates, reads and writes.
 	Buckets []string
 }
@@ -28,16 +26,11 @@ type Permissions struct {
 func (p Permissions) publishSubjects() []string {
 	const api = "$JS.API."
 	list := append([]string{subject.AllStatusReplies}, p.Publish...)
-	var buckets []string
 	for _, bucket := range p.Buckets {
-		list = append(list, api+"INFO", bucketSubject(bucket, ">"))
-		buckets = append(buckets, "KV_"+bucket)
-	}
-	for _, stream := range slices.Concat(p.Manage, buckets) {
-		list = append(list, api+"STREAM.INFO."+stream, api+"STREAM.CREATE."+stream, api+"STREAM.UPDATE."+stream)
-	}
-	for _, stream := range slices.Concat(p.Consume, buckets) {
-		list = append(list, api+"STREAM.INFO."+stream, api+"CONSUMER.*."+stream+".>", api+"CONSUMER.MSG.NEXT."+stream+".*")
+		stream := bucketStreamPrefix + bucket
+		list = append(list, api+"INFO", bucketSubject(bucket, ">"),
+			api+"STREAM.INFO."+stream, api+"STREAM.CREATE."+stream, api+"STREAM.UPDATE."+stream,
+			api+"CONSUMER.*."+stream+".>", api+"CONSUMER.MSG.NEXT."+stream+".*")
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -57,8 +50,7 @@ func UsersConfig(keys serviceauth.Keyring, services map[string]Permissions) stri
 			continue
 		}
 		_, public := nkey(keys[name])
-		subscribe := append([]string{subject.Inbox(service) + ".>", subject.Committed, subject.AllStatusRequests},
-			p.Subscribe...)
+		subscribe := append([]string{subject.Inbox(service) + ".>", subject.AllStatusRequests}, p.Subscribe...)
 		fmt.Fprintf(&b, "  # %s\n  {\n    nkey: %s\n    permissions: {\n      publish: %s\n      subscribe: %s\n    }\n  }\n",
 			name, public, quote(p.publishSubjects()), quote(subscribe))
 	}

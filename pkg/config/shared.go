@@ -9,7 +9,6 @@ type Shared struct {
 	MaxContentSize int           `help:"Maximum size of an event's content. 0 disables the limit." default:"256KiB" type:"size" min:"0"`
 	MaxClockSkew   time.Duration `help:"Maximum difference between an event's created_at and the current time. Some kinds may be older. 0 disables the check." default:"15m" min:"0"`
 	MaxLimit       int           `help:"Maximum number of stored events returned per filter. A filter without a limit gets at most 500." default:"1000" max:"10000"`
-	Partitions     uint32        `help:"Number of event stream partitions. Cannot be changed after the first start." default:"64" max:"4096" advanced:""`
 }
 
 // DefaultLimit returns the number of stored events returned for a filter that has no limit.

@@ -24,25 +24,21 @@ const (
 	// maxPending limits the bytes buffered for a slow connection.
 	maxPending       = 64 << 20
 	defaultMaxMemory = 512 << 20
-	defaultMaxStore  = 10 << 30
 	startTimeout     = 30 * time.Second
 	readyPoll        = 50 * time.Millisecond
 )
 
 // Config configures a Server.
 type Config struct {
-	// StoreDir is the JetStream directory. It is required and must not be shared.
+	// StoreDir is the JetStream directory. It is required and must not be shared. It stays empty,
+	// because buckets are in memory.
 	StoreDir string
 	// Listen is an optional host:port for TCP clients. Port 0 picks a free port.
 	Listen string
-	// MaxMemory and MaxStore bound JetStream in bytes; 512 MiB and 10 GiB if 0.
+	// MaxMemory bounds the buckets in bytes; 512 MiB if 0.
 	MaxMemory int64
-	MaxStore  int64
 	// MaxPayload bounds one message in bytes; 8 MiB if 0.
 	MaxPayload int32
-	// NoSync disables the fsync before each acknowledgment. A power failure can then lose acknowledged
-	// messages, so use it only in tests.
-	NoSync bool
 	// Extra holds additional settings in the server's configuration syntax.
 	Extra string
 	// Log receives the server's warnings and errors, and its notices at Debug.
@@ -57,7 +53,7 @@ type Server struct {
 	stop   sync.Once
 }
 
-// Start starts a server and waits until it has recovered its streams and accepts connections.
+// Start starts a server and waits until it accepts connections.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.StoreDir == "" {
 		return nil, errors.New("start embedded nats: StoreDir is required")
@@ -65,17 +61,12 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	if cfg.MaxMemory == 0 {
 		cfg.MaxMemory = defaultMaxMemory
 	}
-	if cfg.MaxStore == 0 {
-		cfg.MaxStore = defaultMaxStore
-	}
 	if cfg.MaxPayload == 0 {
 		cfg.MaxPayload = defaultMaxPayload
 	}
 	opts := &server.Options{
 		ServerName: "apiary", DontListen: true, JetStream: true, StoreDir: cfg.StoreDir,
-		JetStreamMaxMemory: cfg.MaxMemory, JetStreamMaxStore: cfg.MaxStore,
-		MaxPayload: cfg.MaxPayload, MaxPending: maxPending, NoSigs: true,
-		SyncAlways: !cfg.NoSync,
+		JetStreamMaxMemory: cfg.MaxMemory, MaxPayload: cfg.MaxPayload, MaxPending: maxPending, NoSigs: true,
 	}
 	if cfg.Extra != "" {
 		if err := opts.ProcessConfigString(cfg.Extra); err != nil {
@@ -98,7 +89,7 @@ func Start(ctx context.Context, cfg Config) (*Server, error) {
 	failed := make(chan string, 1)
 	ns.SetLoggerV2(&logger{log: cfg.Log, ctx: context.WithoutCancel(ctx), failed: failed}, false, false, false)
 	s := &Server{nats: ns, listen: cfg.Listen != ""}
-	ns.Start() // returns when streams are recovered, or after a fatal error
+	ns.Start() // returns when JetStream is running, or after a fatal error
 	if err := s.awaitReady(ctx, failed); err != nil {
 		s.shutdown()
 		return nil, fmt.Errorf("start embedded nats: %w", err)
@@ -154,7 +145,7 @@ func (s *Server) URL() string {
 	return s.nats.ClientURL()
 }
 
-// Stop shuts the server down and waits until its streams are flushed or ctx is done.
+// Stop shuts the server down and waits until it has stopped or ctx is done.
 func (s *Server) Stop(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {

@@ -48,29 +48,15 @@ func connect(t *testing.T, url string, opts ...nats.Option) jetstream.JetStream 
 	return js
 }
 
-func TestServer_KeepsStreamsAcrossRestart(t *testing.T) {
+func TestServer_ServesInProcess(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "new directory")
-	first := start(t, embedded.Config{StoreDir: dir})
-	require.Empty(t, first.URL())
-	js := connect(t, "", nats.InProcessServer(first), nats.NoReconnect())
-	_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "S", Subjects: []string{"s"}})
+	s := start(t, embedded.Config{StoreDir: filepath.Join(t.TempDir(), "new directory")})
+	require.Empty(t, s.URL())
+	js := connect(t, "", nats.InProcessServer(s), nats.NoReconnect())
+	kv, err := js.CreateKeyValue(t.Context(), jetstream.KeyValueConfig{Bucket: "b", Storage: jetstream.MemoryStorage})
 	require.NoError(t, err)
-	_, err = js.Publish(t.Context(), "s", make([]byte, 2<<20)) // above the NATS default of 1 MiB
+	_, err = kv.Put(t.Context(), "k", make([]byte, 2<<20)) // above the NATS default of 1 MiB
 	require.NoError(t, err)
-	stop(t, first)
-	stop(t, first)
-
-	js = connect(t, "", nats.InProcessServer(start(t, embedded.Config{StoreDir: dir})))
-	stream, err := js.Stream(t.Context(), "S")
-	require.NoError(t, err)
-	require.Equal(t, uint64(1), stream.CachedInfo().State.Msgs)
-}
-
-func TestServer_SyncsByDefault(t *testing.T) {
-	t.Parallel()
-	require.True(t, start(t, embedded.Config{StoreDir: t.TempDir()}).SyncsAlways())
-	require.False(t, start(t, embedded.Config{StoreDir: t.TempDir(), NoSync: true}).SyncsAlways())
 }
 
 func TestServer_ListensOnTCP(t *testing.T) {

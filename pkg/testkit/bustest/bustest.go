@@ -1,4 +1,4 @@
-// Package bustest runs an in-process NATS JetStream server for a test. The server and its
+// Package bustest runs an in-process NATS server for a test. The server and its
 // connections are closed when the test ends.
 //
 // Methods that take a testing.TB must be called from the test's goroutine. The others are safe for
@@ -19,10 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/embedded"
 )
 
-const (
-	// stopTimeout is how long the server may take to flush its streams.
-	stopTimeout = 30 * time.Second
-)
+const stopTimeout = 30 * time.Second
 
 // Server is a NATS server that a test can stop and restart.
 type Server struct {
@@ -48,7 +45,7 @@ func MaxPayload(bytes int32) Option { return func(s *Server) { s.maxPayload = by
 // Configured adds settings in the server's configuration syntax.
 func Configured(text string) Option { return func(s *Server) { s.extra = text } }
 
-// New starts a server that has no streams yet.
+// New starts a server.
 func New(tb testing.TB, opts ...Option) *Server {
 	tb.Helper()
 	s := &Server{dir: tb.TempDir()}
@@ -88,7 +85,7 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 
 // Config returns a configuration whose timeouts are shorter than in production.
 func Config() bus.Config {
-	return bus.Config{PingInterval: 500 * time.Millisecond, MaxInFlight: 256, AckTimeout: 2 * time.Second}
+	return bus.Config{PingInterval: 500 * time.Millisecond}
 }
 
 // InProcessConn implements nats.InProcessConnProvider for the currently running server.
@@ -109,7 +106,7 @@ func (s *Server) URL() string {
 	return "nats://" + s.listen
 }
 
-// Stop stops the server and keeps its data. It is idempotent.
+// Stop stops the server, which loses its buckets. It is idempotent.
 func (s *Server) Stop(tb testing.TB) {
 	tb.Helper()
 	s.mu.Lock()
@@ -125,28 +122,15 @@ func (s *Server) Stop(tb testing.TB) {
 	s.current = nil
 }
 
-// Restart stops the server if it is running and starts it with the same data and port.
+// Restart stops the server if it is running and starts it on the same port.
 func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	s.Stop(tb)
-	s.start(tb, s.dir)
-}
-
-// RestartEmpty is like Restart but discards all data, simulating a lost disk.
-func (s *Server) RestartEmpty(tb testing.TB) {
-	tb.Helper()
-	s.Stop(tb)
-	s.dir = tb.TempDir()
-	s.start(tb, s.dir)
-}
-
-func (s *Server) start(tb testing.TB, dir string) {
-	tb.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	server, err := embedded.Start(tb.Context(), embedded.Config{
 		Extra:    s.extra,
-		StoreDir: dir, Listen: s.listen, MaxPayload: s.maxPayload, NoSync: true, Log: slog.New(slog.DiscardHandler),
+		StoreDir: s.dir, Listen: s.listen, MaxPayload: s.maxPayload, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		tb.Fatalf("start nats: %v", err)

@@ -23,8 +23,7 @@ type Config struct {
 
 // NATSConfig configures the embedded NATS server.
 type NATSConfig struct {
-	MaxStore  int64 `help:"Maximum disk usage of the embedded NATS server." default:"10GiB" type:"size"`
-	MaxMemory int64 `help:"Maximum memory for the streams of the embedded NATS server." default:"512MiB" type:"size" advanced:""`
+	MaxMemory int64 `help:"Maximum memory for presence in the embedded NATS server." default:"512MiB" type:"size" advanced:""`
 }
 
 // Validate reports values that are out of range.
