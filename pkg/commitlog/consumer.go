@@ -3,51 +3,39 @@ package commitlog
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 const (
-	// pollInterval is how often an idle consumer checks for work without a NATS notification.
+	// pollInterval is how often a consumer looks for work that NATS has not announced.
 	pollInterval = time.Second
-	// maxBackoff limits the delay after consecutive failures.
-	maxBackoff = 5 * time.Second
-	// queryTimeout limits each bookkeeping transaction.
+	// queryTimeout limits each of the consumer's own statements.
 	queryTimeout = 10 * time.Second
+	// defaultWorkers leaves most of a default pool to the rest of the service.
+	defaultWorkers = 4
 )
 
-const (
-	// sqlBegin starts a bookkeeping transaction. It overrides read-only pools.
-	sqlBegin = `BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`
-
-	// sqlConfigure makes the transaction commit asynchronously, because losing it only causes a
-	// redelivery. It reuses plans, because planning takes longer than the statements do. It forces
-	// index scans because the tables are usually empty when plans are cached, but large after an outage.
-	sqlConfigure = `
-SELECT set_config('synchronous_commit', 'off', true), set_config('plan_cache_mode', 'force_generic_plan', true),
-    set_config('enable_seqscan', 'off', true), set_config('enable_bitmapscan', 'off', true),
-    set_config('jit', 'off', true)`
-)
-
-// Consumer is one replica of a durable consumer. Its three callbacks run on separate goroutines,
-// and each is called serially. Do not change its fields after calling Run.
+// Consumer is one replica of a durable consumer. Do not change its fields after calling Run.
 type Consumer struct {
 	// Name is the consumer's row in commitlog.consumers.
 	Name string
-	// DB is a pool on the primary that uses the role apiary_<Name>.
+	// DB is a pool on the primary that uses the role apiary_<Name>. It may be read-only by default.
 	DB *pgxpool.Pool
 	// Bus wakes the consumer when events are committed. If it is nil, the consumer only polls.
 	Bus *bus.Bus
@@ -55,132 +43,191 @@ type Consumer struct {
 	Log *slog.Logger
 	// Tracer, if set, continues the traces of sampled events.
 	Tracer trace.Tracer
-	// Linger is how long to wait after catching up, to trade latency for larger batches.
+	// Linger is how long a community waits after catching up, to trade latency for larger batches.
 	Linger time.Duration
+	// Workers is the number of concurrent calls to Handle. The default is 4.
+	Workers int
+	// Kinds, if not empty, selects the events to read. The cursor passes the others.
+	Kinds []nostr.Kind
+	// HeadersOnly means that Handle does not use Envelope.Raw, which is then usually nil.
+	HeadersOnly bool
 
-	// Handle processes the messages of up to 32 transactions, oldest first. If it returns nil, each
-	// message is acknowledged unless its Retry or DeadLetter method was called. If it returns an
-	// error, all remaining messages are retried. The lease is extended for as long as Handle runs, so
-	// Handle must set its own timeouts. It is nil for a consumer that only takes purges.
+	// Handle processes a batch. It must move the cursor in the transaction of its effect, using
+	// Batch.Advance or Batch.Move. If it returns nil without having called either, the batch had no
+	// effect, and the consumer moves the cursor. If it returns an error, which must wrap any error of
+	// the move, the community is read again after a delay. Handle must set its own timeouts. It is
+	// called concurrently for different communities, and is nil for a consumer that only takes purges.
 	//
-	// If Handle panics, it is called again with fewer messages, and those that panic on their own are
-	// dead-lettered. Panics in goroutines that Handle starts are not recovered.
-	Handle func(ctx context.Context, messages []*Message) error
+	// If Handle panics, or Postgres rejects its data (SQLSTATE classes 22 and 54), it is called again
+	// with fewer entries, and those that fail on their own become dead letters. No other error causes
+	// one, however long an outage lasts. Panics in goroutines that Handle starts are not recovered.
+	Handle func(ctx context.Context, b *Batch) error
 	// Purge deletes part of the service's data for p and reports whether all of it is gone. Each call
-	// has 20 seconds, and calls repeat until one returns true. A purge starts only after the consumer
-	// has finished all earlier batches. It is required.
+	// has 20 seconds, and calls repeat until one returns true. A purge starts only after the cursor
+	// has passed all earlier entries. It is called serially, and is required.
 	Purge func(ctx context.Context, p Purge) (done bool, err error)
-	// OnGap is called at least once after batches exceeded the log's maximum retention before the
-	// consumer processed them. It is optional.
-	OnGap func(ctx context.Context, droppedBatches int64) error
 
-	leaseTTL time.Duration // overrides defaultLeaseTTL in tests
+	replica int64 // identifies this replica in commitlog.cursors
 }
 
 // Run consumes until ctx is done, and then returns nil. It logs and retries all failures, including
-// panics in Purge and OnGap. It implements lifecycle.Service.
+// panics in Purge. It implements lifecycle.Service.
 func (c *Consumer) Run(ctx context.Context, ready func()) error {
-	var loops sync.WaitGroup
-	if c.Handle != nil {
-		wake := make(chan struct{}, 1)
-		if c.Bus != nil {
-			loops.Go(func() { c.listen(ctx, wake) })
-		}
-		loops.Go(func() { c.poll(ctx, wake, c.deliver) })
+	c.replica = rand.Int64() //nolint:gosec // not a secret
+	d := &dispatcher{
+		Consumer: c,
+		turns:    turns{states: map[tenant.ID]turn{}},
+		woken:    make(chan []int64, 256),
+		finished: make(chan outcome, maxBusy),
+		purges:   make(chan []int64, 1),
+		workers:  make(chan struct{}, cmp.Or(c.Workers, defaultWorkers)),
 	}
-	loops.Go(func() { c.poll(ctx, nil, c.purge) })
-	loops.Go(func() { c.poll(ctx, nil, c.checkGap) })
+	if c.Handle != nil && c.Bus != nil {
+		d.running.Go(func() { d.listen(ctx) })
+	}
+	d.running.Go(func() { c.runPurges(ctx, d.purges) })
 	ready()
-	loops.Wait()
+	d.run(ctx)
+	d.running.Wait()
 	return nil
 }
 
-func (c *Consumer) listen(ctx context.Context, wake chan<- struct{}) {
-	signal := func(context.Context) {
+// dispatcher reads batches and hands each to a goroutine. Only run's goroutine uses turns.
+type dispatcher struct {
+	*Consumer
+	turns    turns
+	woken    chan []int64  // communities that NATS has announced
+	finished chan outcome  // has room for every batch in progress
+	purges   chan []int64  // the purges that a poll found
+	workers  chan struct{} // limits the calls to Handle
+	running  sync.WaitGroup
+}
+
+func (d *dispatcher) listen(ctx context.Context) {
+	wake := func(ctx context.Context, m bus.Msg) {
+		var committed busv1.Committed
+		if proto.Unmarshal(m.Data, &committed) != nil {
+			return
+		}
 		select {
-		case wake <- struct{}{}:
-		default:
+		case d.woken <- committed.GetCommunities():
+		case <-ctx.Done():
 		}
 	}
-	err := c.Bus.Listen(ctx, subject.Committed, func(ctx context.Context, _ bus.Msg) { signal(ctx) }, signal)
+	// The next poll makes up for lost messages.
+	err := d.Bus.Listen(ctx, subject.Committed, wake, func(context.Context) {})
 	if ctx.Err() == nil {
-		c.Log.LogAttrs(ctx, slog.LevelWarn, "commit notifications unavailable, polling only", slog.Any("error", err))
+		d.Log.LogAttrs(ctx, slog.LevelWarn, "commit notifications unavailable, polling only", slog.Any("error", err))
 	}
 }
 
-// poll calls step until ctx is done. It waits between calls unless step reports more work.
-func (c *Consumer) poll(ctx context.Context, wake <-chan struct{}, step func(context.Context) (more bool, err error)) {
-	retry := backoff.NewExponentialBackOff()
-	retry.MaxInterval = maxBackoff
+func (d *dispatcher) run(ctx context.Context) {
+	var nextPoll time.Time
 	for ctx.Err() == nil {
-		var more bool
-		err := panics.Catch(ctx, c.Log, func() (err error) {
-			more, err = step(ctx)
-			return err
-		})
-		if err != nil && ctx.Err() == nil {
-			c.Log.LogAttrs(ctx, slog.LevelWarn, "commit log consumer failed, retrying",
-				slog.String("consumer", c.Name), slog.Any("error", err))
-			lifecycle.Sleep(ctx, retry.NextBackOff())
-			continue
+		now := time.Now()
+		poll := !now.Before(nextPoll)
+		if poll {
+			nextPoll = now.Add(pollInterval)
+			d.turns.forgetIdle(now)
 		}
-		retry.Reset()
-		if !more {
-			select {
-			case <-wake:
-			case <-time.After(pollInterval):
-			case <-ctx.Done():
+		communities, next := d.turns.take(now, nextPoll)
+		if poll || len(communities) > 0 {
+			d.dispatch(ctx, communities, poll)
+			next = now
+		}
+		d.receive(ctx, next)
+	}
+}
+
+// receive applies the wakeups and outcomes that have arrived. It waits for one until the deadline.
+func (d *dispatcher) receive(ctx context.Context, deadline time.Time) {
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	for range max(1, len(d.woken)+len(d.finished)) {
+		expired := timer.C
+		if len(d.woken)+len(d.finished) > 0 {
+			expired = nil
+		}
+		select {
+		case communities := <-d.woken:
+			for _, community := range communities {
+				d.turns.add(tenant.ID(community))
 			}
+		case o := <-d.finished:
+			d.turns.finish(o, time.Now())
+		case <-expired:
+		case <-ctx.Done():
 		}
 	}
 }
 
-// checkGap reports dropped batches to OnGap and then clears the count.
-func (c *Consumer) checkGap(ctx context.Context) (more bool, err error) {
-	var dropped int64
-	err = c.queryRow(ctx, `SELECT dropped_batches FROM commitlog.consumers WHERE name = $1`, []any{c.Name}, &dropped)
+// dispatch reads the batches of communities whose turns have started, and starts to handle them.
+func (d *dispatcher) dispatch(ctx context.Context, communities []tenant.ID, poll bool) {
+	w, err := d.read(ctx, communities, poll)
+	if err != nil {
+		d.logFailure(ctx, err)
+	}
+	for _, community := range w.pending {
+		if !d.turns.states[community].busy { // otherwise, the poll probably saw the batch in progress
+			d.turns.add(community)
+		}
+	}
+	for _, community := range communities {
+		if b := w.batches[community]; b != nil {
+			d.running.Go(func() { d.finished <- d.work(ctx, b) })
+		} else {
+			d.turns.finish(outcome{community: community, failed: err != nil}, time.Now())
+		}
+	}
+	if len(w.purges) > 0 {
+		select {
+		case d.purges <- w.purges:
+		default: // the next poll finds them again
+		}
+	}
+	if postgres.IsUnavailable(err) {
+		lifecycle.Sleep(ctx, pollInterval)
+	}
+}
+
+func (d *dispatcher) work(ctx context.Context, b *Batch) outcome {
+	d.workers <- struct{}{}
+	defer func() { <-d.workers }()
+	o := outcome{community: b.Community}
+	if ctx.Err() != nil {
+		return o
+	}
+	more, err := d.process(ctx, b)
 	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return false, fmt.Errorf("consumer is not in commitlog.consumers, or the role is not apiary_%s", c.Name)
+	case sqlState(err) == codeOutdated: // another replica has the community; the next poll checks
 	case err != nil:
-		return false, fmt.Errorf("check for dropped batches: %w", err)
-	case dropped == 0:
-		return false, nil
+		d.logFailure(tenant.With(ctx, b.Community), err)
+		o.failed = true
+	case more:
+		o.more = true
+	default:
+		o.rest = d.Linger
 	}
-	c.Log.LogAttrs(ctx, slog.LevelError, "batches expired before the consumer processed them",
-		slog.String("consumer", c.Name), slog.Int64("batches", dropped))
-	if c.OnGap != nil {
-		if err := c.OnGap(ctx, dropped); err != nil {
-			return false, fmt.Errorf("handle gap: %w", err)
-		}
-	}
-	// If more batches were dropped in the meantime, the new total is reported next time.
-	b := &pgx.Batch{}
-	b.Queue(`UPDATE commitlog.consumers SET dropped_batches = 0 WHERE name = $1 AND dropped_batches = $2`, c.Name, dropped)
-	return false, c.send(ctx, b)
+	return o
 }
 
-// send runs b in a bookkeeping transaction, in one round trip. If a statement fails, the pool
-// discards the connection, which rolls back the transaction.
-func (c *Consumer) send(ctx context.Context, b *pgx.Batch) error {
+func (c *Consumer) logFailure(ctx context.Context, err error) {
+	if ctx.Err() == nil {
+		c.Log.LogAttrs(ctx, slog.LevelWarn, "commit log consumer failed, retrying",
+			slog.String("consumer", c.Name), slog.Any("error", err))
+	}
+}
+
+// write runs one statement in one round trip, in a transaction that overrides a read-only pool. If
+// the statement fails, the pool discards the connection, which rolls back the transaction.
+func (c *Consumer) write(ctx context.Context, scan func(pgx.Rows) error, sql string, args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	tx := &pgx.Batch{}
-	tx.Queue(sqlBegin)
-	tx.Queue(sqlConfigure)
-	tx.QueuedQueries = append(tx.QueuedQueries, b.QueuedQueries...)
-	tx.Queue(`COMMIT`)
-	return c.DB.SendBatch(ctx, tx).Close()
-}
-
-// queryRow scans one row in a bookkeeping transaction. It returns pgx.ErrNoRows if there is none.
-func (c *Consumer) queryRow(ctx context.Context, sql string, args []any, dest ...any) error {
-	var scanErr error
 	b := &pgx.Batch{}
-	b.Queue(sql, args...).QueryRow(func(row pgx.Row) error {
-		// Failing the batch on ErrNoRows would evict the prepared statement on every idle poll.
-		scanErr = row.Scan(dest...)
-		return nil
-	})
-	return cmp.Or(c.send(ctx, b), scanErr)
+	b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`)
+	if q := b.Queue(sql, args...); scan != nil {
+		q.Query(scan)
+	}
+	b.Queue(`COMMIT`)
+	return c.DB.SendBatch(ctx, b).Close()
 }

@@ -3,92 +3,30 @@ package commitlog
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"slices"
 	"strconv"
-	"sync"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-var errUnavailable = errors.New("unavailable")
-
-// fixture is a log with one consumer, "audit", that reads envelopes and audit records.
-type fixture struct {
-	Consumer
-	t     *testing.T
-	admin *pgxpool.Pool
-}
-
-func newFixture(t *testing.T) *fixture {
-	t.Helper()
-	f := &fixture{t: t, admin: pgtest.New(t)}
-	f.Consumer = Consumer{Name: "audit", DB: pgtest.NewAs(t, "apiary_audit"), Log: slog.New(slog.DiscardHandler)}
-	f.exec(`DELETE FROM commitlog.consumers; INSERT INTO commitlog.consumers VALUES ('audit', true, true)`)
-	return f
-}
-
-func (f *fixture) exec(sql string, args ...any) {
-	f.t.Helper()
-	_, err := f.admin.Exec(f.t.Context(), sql, args...)
-	require.NoError(f.t, err)
-}
-
-func (f *fixture) count(table string) (n int) {
-	f.t.Helper()
-	require.NoError(f.t, f.admin.QueryRow(f.t.Context(), `SELECT count(*) FROM commitlog.`+table).Scan(&n))
-	return n
-}
-
-// commit appends a batch with one audit record per action.
-func (f *fixture) commit(actions ...string) {
-	f.t.Helper()
-	var records []*busv1.AuditRecord
-	for _, action := range actions {
-		records = append(records, &busv1.AuditRecord{Action: action})
-	}
-	require.NoError(f.t, pgx.BeginFunc(f.t.Context(), f.admin, func(tx pgx.Tx) error {
-		return AppendAudit(f.t.Context(), tx, records...)
-	}))
-}
-
-// expireDelays ends all leases and retry delays.
-func (f *fixture) expireDelays() {
-	f.exec(`UPDATE commitlog.deliveries SET available_at = now(); UPDATE commitlog.purges SET available_at = now()`)
-}
-
-// receive runs one delivery on a new replica and returns its messages. handle may be nil.
-func (f *fixture) receive(handle func([]*Message)) (received []*Message) {
-	f.t.Helper()
-	replica := f.Consumer
-	replica.Handle = func(_ context.Context, messages []*Message) error {
-		if received = messages; handle != nil {
-			handle(messages)
-		}
-		return nil
-	}
-	_, err := replica.deliver(f.t.Context())
-	require.NoError(f.t, err)
-	return received
-}
-
-func actions(messages []*Message) (list []string) {
-	for _, m := range messages {
-		list = append(list, m.Audit.GetAction())
+func numbers(n int) (list []string) {
+	for i := range n {
+		list = append(list, strconv.Itoa(i))
 	}
 	return list
 }
@@ -99,237 +37,297 @@ func TestAppendAudit_FollowsTransactionOutcome(t *testing.T) {
 		tx, err := pgtest.NewAs(t, role).Begin(t.Context())
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = tx.Rollback(context.WithoutCancel(t.Context())) })
-		require.NoError(t, AppendAudit(t.Context(), tx, &busv1.AuditRecord{Action: action}))
+		require.NoError(t, AppendAudit(t.Context(), tx, &busv1.AuditRecord{Community: 1, Action: action}))
 		return tx
 	}
 	slow := begin("apiary_media", "slow")
 	require.NoError(t, begin("apiary_workflow", "aborted").Rollback(t.Context()))
 	require.NoError(t, begin("apiary_workflow", "fast").Commit(t.Context()))
-	require.Equal(t, []string{"fast"}, actions(f.receive(nil)))
+	f.commit(1, "event")
+	require.Equal(t, []string{"fast", "event"}, f.receive(1, nil))
 	require.NoError(t, slow.Commit(t.Context()))
-	require.Equal(t, []string{"slow"}, actions(f.receive(nil)), "a late commit with a lower ID must not be skipped")
+	require.Equal(t, []string{"slow"}, f.receive(1, nil), "a late commit with a lower ID must not be skipped")
 }
 
-func TestConsumer_AppliesPerMessageResults(t *testing.T) {
+func TestRead_MergesEventsRemovedEventsAndRecordsInOrder(t *testing.T) {
 	f := newFixture(t)
-	f.commit("ok", "retry", "poison")
-	first := f.receive(func(m []*Message) {
-		m[1].Retry(errUnavailable)
-		m[2].DeadLetter(errors.New("bad input \x00\xff"))
-	})
-	require.NotEqual(t, first[0].Key, first[1].Key)
-	f.expireDelays()
-	second := f.receive(nil)
-	require.Equal(t, []string{"retry"}, actions(second))
-	require.Equal(t, first[1].Key, second[0].Key)
-	require.Zero(t, f.count("deliveries"))
-	require.Equal(t, 1, f.count("dead_letters"))
-
-	f.exec(`SELECT commitlog.requeue_dead_letters('audit')`)
-	require.Equal(t, first[2].Key, f.receive(nil)[2].Key)
-	require.Zero(t, f.count("dead_letters"))
+	f.commit(1, "a", "removed")
+	f.audit(1, "first", "second")
+	f.commit(1, "b")
+	f.commit(2, "elsewhere")
+	f.exec(`DELETE FROM ingest.events WHERE seq = 2`)
+	b := f.next(1)
+	require.Equal(t, []string{"a", "removed", "first", "second", "b"}, names(b))
+	require.False(t, b.Messages[0].Removed)
+	require.True(t, b.Messages[1].Removed)
+	require.NoError(t, f.advance(b))
+	require.Nil(t, f.next(1))
+	require.Equal(t, []tenant.ID{2}, f.poll().pending)
 }
 
-func TestConsumer_DeadLettersOnlyMessagesThatPanic(t *testing.T) {
+func TestRead_PassesWhatTheConsumerDoesNotWant(t *testing.T) {
 	f := newFixture(t)
-	f.commit("a", "poison", "retry")
-	f.commit("b", "poison", "c")
-	var handled []*Message
-	f.receive(func(messages []*Message) {
-		for _, m := range messages {
-			switch m.Audit.GetAction() {
-			case "poison":
-				messages[0].Retry(errUnavailable) // must be discarded
-				panic("bug")
-			case "retry":
-				m.Retry(errUnavailable)
-			}
-		}
-		handled = append(handled, messages...)
-	})
-	require.Equal(t, []string{"a", "retry", "b", "c"}, actions(handled))
-	require.Equal(t, 2, f.count("dead_letters"))
-	require.Equal(t, 2, f.count("dead_letters WHERE item = -2 AND error LIKE '%panicked: bug%'"))
-	f.expireDelays()
-	require.Equal(t, []string{"retry"}, actions(f.receive(nil)))
+	imported := &eventlog.Log{Community: 1, Events: []eventlog.Event{event("imported")}}
+	f.send((&eventlog.Append{Logs: []*eventlog.Log{imported}, Imported: true}).Queue)
+	f.commit(1, "chat")
+	require.Equal(t, []string{"chat"}, names(f.next(1)))
+	f.exec(`UPDATE commitlog.consumers SET wants_imports = true`)
+	require.Equal(t, []string{"imported", "chat"}, names(f.next(1)))
+	f.Kinds = []nostr.Kind{nostr.KindReaction}
+	require.Empty(t, f.receive(1, func(*Batch) error { return errUnavailable }))
+	require.Empty(t, f.poll().pending)
 }
 
-func TestConsumer_OutageNeverDeadLetters(t *testing.T) {
+func TestRead_NamesDeletedChannel(t *testing.T) {
 	f := newFixture(t)
-	f.commit("a", "b")
-	f.exec(`UPDATE commitlog.deliveries SET attempts = 100000`)
-	f.Handle = func(context.Context, []*Message) error { return errUnavailable }
-	_, err := f.deliver(t.Context())
-	require.ErrorIs(t, err, errUnavailable)
-	require.Empty(t, f.receive(nil), "the retry must be delayed")
-	f.expireDelays()
-	require.Equal(t, []string{"a", "b"}, actions(f.receive(nil)))
-	require.Zero(t, f.count("dead_letters"))
+	f.HeadersOnly = true
+	e := event("a")
+	e.ChannelID = 99
+	f.send((&eventlog.Append{Logs: []*eventlog.Log{{Community: 1, Events: []eventlog.Event{e}}}}).Queue)
+	require.Equal(t, "general", f.next(1).Messages[0].Envelope.GetHeader().GetChannel())
 }
 
-func TestConsumer_SkipsLiveCopiesAndCorruptPayloads(t *testing.T) {
+func TestRead_DeliversRecordsWithoutACommunity(t *testing.T) {
 	f := newFixture(t)
-	f.commit("a")
-	data, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{
-		{Header: &commonv1.Header{Partition: 9}},
-		{Header: &commonv1.Header{Partition: 2, DueAt: 1}},
-		{Header: &commonv1.Header{Partition: 2}, Raw: []byte("event")},
-	}})
-	require.NoError(t, err)
-	f.exec(`INSERT INTO commitlog.messages VALUES (1, 1, '\xff'), (1, 2, $1)`, data)
-	got := f.receive(nil)
-	require.Len(t, got, 2)
-	require.Equal(t, "event", string(got[0].Envelope.GetRaw()))
-	require.Equal(t, "a", got[1].Audit.GetAction())
-	require.Equal(t, 1, f.count("dead_letters"))
+	f.audit(0, "relay")
+	f.audit(2, "community.deleted")
+	f.exec(`DELETE FROM ingest.communities WHERE id = 2`)
+	require.Equal(t, []tenant.ID{0, 2}, f.poll().pending)
+	require.Equal(t, []string{"relay"}, f.receive(0, nil))
+	require.Equal(t, []string{"community.deleted"}, f.receive(2, nil))
+	require.Empty(t, f.poll().pending)
 }
 
-func TestConsumer_ExpiredLeaseMovesToAnotherReplica(t *testing.T) {
+func TestRead_LimitsBatchSize(t *testing.T) {
 	f := newFixture(t)
-	f.leaseTTL = time.Hour
-	f.commit("a")
-	f.receive(func(stale []*Message) {
-		f.commit("b")
-		require.Equal(t, []string{"b"}, actions(f.receive(nil)), "a leased batch must be skipped")
-		f.expireDelays()
-		require.Equal(t, []string{"a"}, actions(f.receive(func(m []*Message) { m[0].Retry(errUnavailable) })))
-		stale[0].DeadLetter(errUnavailable)
-	})
-	require.Equal(t, 1, f.count("deliveries"), "the stale replica's result must be ignored")
-	require.Zero(t, f.count("dead_letters"))
+	f.commit(1, numbers(1001)...)
+	f.audit(1, "last")
+	require.Equal(t, numbers(1000), f.receive(1, nil))
+	require.Equal(t, []string{"1000", "last"}, f.receive(1, nil))
+
+	large := strings.Repeat("x", 600<<10)
+	f.commit(2, "a"+large, "b"+large, "c"+large)
+	require.Len(t, f.receive(2, nil), 2)
+	require.Len(t, f.receive(2, nil), 1)
 }
 
-func TestConsumer_ExtendsLeaseWhileHandling(t *testing.T) {
+func TestRead_LeavesBusyCommunityToItsReplica(t *testing.T) {
 	f := newFixture(t)
-	f.leaseTTL = 30 * time.Millisecond
-	f.commit("a")
-	require.Len(t, f.receive(func([]*Message) {
-		f.exec(`UPDATE commitlog.deliveries SET available_at = '-infinity'`)
-		extended := func() bool { return f.count("deliveries WHERE isfinite(available_at)") == 1 }
-		require.Eventually(t, extended, time.Minute, 10*time.Millisecond)
-	}), 1)
+	f.commit(1, "a")
+	f.receive(1, nil)
+	f.commit(1, "b")
+	f.replica++
+	f.exec(`UPDATE commitlog.cursors SET moved_at = now()`)
+	require.Nil(t, f.next(1))
+	f.exec(`UPDATE commitlog.cursors SET moved_at = now() - interval '1 minute'`)
+	require.Equal(t, []string{"b"}, f.receive(1, nil))
 }
 
-func TestConsumer_CatchesUpWhileNATSIsDown(t *testing.T) {
+func TestAdvance_SucceedsOncePerBatch(t *testing.T) {
 	f := newFixture(t)
-	server := bustest.New(t)
-	f.Bus = server.Connect(t)
-	server.Stop(t)
-	var want, got []string
-	for i := range 2*maxBatches + 1 {
-		want = append(want, strconv.Itoa(i))
-		f.commit(want[i])
+	for _, write := range []func(){
+		func() { f.commit(1, "event") },
+		func() { f.audit(1, "record") },
+		func() { f.exec(`INSERT INTO commitlog.gaps VALUES ('audit', 1, 3)`) },
+	} {
+		write()
+		first := f.next(1)
+		second := f.next(1)
+		require.NoError(t, f.advance(first))
+		require.Equal(t, codeOutdated, sqlState(f.advance(second)))
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	f.Handle = func(_ context.Context, messages []*Message) error {
-		if got = append(got, actions(messages)...); len(got) >= len(want) {
-			cancel()
-		}
-		return nil
-	}
-	require.NoError(t, f.Run(ctx, func() {}))
-	require.Equal(t, want, got)
 }
 
-func TestLease_CachedPlanDoesNotScanBacklog(t *testing.T) {
+func TestAdvance_RefusesBatchFromAnotherHistory(t *testing.T) {
 	f := newFixture(t)
-	f.exec(`ANALYZE commitlog.deliveries`)
-	tx, err := f.DB.BeginTx(t.Context(), pgx.TxOptions{BeginQuery: sqlBegin})
+	f.commit(1, "a")
+	b := f.next(1)
+	history, err := postgres.ReadHistory(t.Context(), f.admin)
 	require.NoError(t, err)
-	defer tx.Rollback(context.WithoutCancel(t.Context()))
-	const execute = `EXECUTE lease('audit', '1s', 32)`
-	_, err = tx.Exec(t.Context(), sqlConfigure+`; PREPARE lease AS `+sqlLease+`;`+execute)
-	require.NoError(t, err)
-
-	f.exec(`SELECT commitlog.append_audit('') FROM generate_series(1, 200)`)
-	var plan string
-	require.NoError(t, tx.QueryRow(t.Context(), `EXPLAIN (ANALYZE, FORMAT YAML) `+execute).Scan(&plan))
-	require.Contains(t, plan, "Actual Rows: 32")
-	require.NotRegexp(t, `Rows Removed by Filter: [1-9]`, plan)
+	require.Equal(t, history, b.span.History)
+	f.exec(`VACUUM FULL public.apiary_migrations`) // changes postgres.HistoryID, as a restore does
+	require.Equal(t, codeOutdated, sqlState(f.advance(b)))
+	require.Equal(t, []string{"a"}, f.receive(1, nil))
 }
 
-func TestConsumer_ReportsGapUntilHandled(t *testing.T) {
+func TestConsumer_CannotReadBehindItsCursor(t *testing.T) {
 	f := newFixture(t)
-	f.exec(`UPDATE commitlog.consumers SET dropped_batches = 3`)
-	var reported []int64
-	for _, result := range []error{errUnavailable, nil, nil} {
-		f.OnGap = func(_ context.Context, n int64) error {
-			reported = append(reported, n)
-			return result
-		}
-		_, err := f.checkGap(t.Context())
-		require.ErrorIs(t, err, result)
+	f.commit(1, "a")
+	b := f.next(1)
+	require.NoError(t, f.advance(b))
+	b.span.After = new(int64(1))
+	b.span.Upto = 0
+	require.Equal(t, codeOutdated, sqlState(f.advance(b)))
+
+	b.span.Upto = 1
+	b.Messages[0].DeadLetter(errUnavailable)
+	require.NoError(t, f.advance(b))
+	require.Zero(t, f.count("dead_letters"))
+
+	for _, sql := range []string{
+		`SELECT FROM ingest.events`, `SELECT FROM commitlog.entries`, `UPDATE commitlog.cursors SET seq = 0`,
+		`SELECT commitlog.requeue_dead_letters('audit')`,
+	} {
+		_, err := f.DB.Exec(t.Context(), sql)
+		require.True(t, postgres.IsDenied(err), sql)
 	}
-	require.Equal(t, []int64{3, 3}, reported)
 }
 
 func TestConsumer_CannotTakeAnotherServicesWork(t *testing.T) {
 	f := newFixture(t)
-	f.commit("a")
+	f.commit(1, "a")
+	b := f.next(1)
 	f.DB = pgtest.NewAs(t, "apiary_workflow")
-	require.Empty(t, f.receive(nil))
-	_, err := f.checkGap(t.Context())
+	_, err := f.read(t.Context(), []tenant.ID{1}, true)
 	require.ErrorContains(t, err, "the role is not apiary_audit")
+	require.True(t, postgres.IsDenied(f.advance(b)))
 }
 
-func TestPurge_FollowsEarlierBatchesAndRepeatsUntilDone(t *testing.T) {
+func TestBatch_KeepLeavesTheRestForLater(t *testing.T) {
 	f := newFixture(t)
-	f.exec(`INSERT INTO commitlog.consumers (name) VALUES ('media')`)
-	f.commit("earlier")
-	want := Purge{Community: 7, PubKey: &nostr.PubKey{1}, Until: 99}
-	b := &pgx.Batch{}
-	want.Queue(b)
-	require.NoError(t, pgtest.NewAs(t, "apiary_ingest").SendBatch(t.Context(), b).Close())
+	f.commit(1, "a", "b")
+	f.audit(1, "c")
+	require.Equal(t, []string{"a"}, f.receive(1, func(b *Batch) error {
+		b.Keep(1)
+		return f.advance(b)
+	}))
+	require.Equal(t, []string{"b", "c"}, f.receive(1, nil))
+}
 
-	step := func(done bool, result error) (called bool) {
-		f.Purge = func(_ context.Context, got Purge) (bool, error) {
-			require.Equal(t, want, got)
-			called = true
-			return done, result
+func TestDeadLetter_IsDeliveredAgainOnlyWhenRequeued(t *testing.T) {
+	f := newFixture(t)
+	f.commit(1, "ok", "bad event", "bad and deleted")
+	f.audit(1, "ok", "bad record")
+	reject := func(b *Batch) error {
+		for i, name := range names(b) {
+			if name != "ok" {
+				b.Messages[i].DeadLetter(errors.New("bad input \x00\xff"))
+			}
 		}
-		_, err := f.purge(t.Context())
-		require.ErrorIs(t, err, result)
-		return called
+		return nil
 	}
-	require.False(t, step(true, nil), "the purge must wait for the earlier batch")
-	f.receive(nil)
-	f.commit("later")
-	require.True(t, step(true, errUnavailable))
-	f.expireDelays()
-	require.True(t, step(false, nil))
-	require.True(t, step(true, nil))
-	require.Equal(t, 1, f.count("purges"), "media has not acknowledged yet")
+	f.receive(1, reject)
+	require.Equal(t, 3, f.count("dead_letters"))
+	require.Empty(t, f.poll().pending)
 
-	f.Name, f.DB = "media", pgtest.NewAs(t, "apiary_media")
-	require.True(t, step(true, nil))
-	require.Zero(t, f.count("purges"))
+	f.exec(`DELETE FROM ingest.events WHERE seq = 3`)
+	for _, handle := range []func(*Batch) error{reject, nil} {
+		f.exec(`SELECT commitlog.requeue_dead_letters('audit')`)
+		require.Equal(t, []tenant.ID{1}, f.poll().pending)
+		require.Equal(t, []string{"bad event", "bad record"}, f.receive(1, handle))
+	}
+	require.Zero(t, f.count("dead_letters"))
 }
 
-func TestConsumer_RedeliversAfterHistoryChange(t *testing.T) {
+func TestProcess_SetsAsideOnlyEntriesThatBreakTheHandler(t *testing.T) {
 	f := newFixture(t)
-	f.commit("lost")
-	// Rewriting the table changes postgres.HistoryID, as a restore does.
-	f.receive(func([]*Message) { f.exec(`VACUUM FULL public.apiary_migrations`) })
-	f.expireDelays()
-	require.Equal(t, []string{"lost"}, actions(f.receive(nil)))
-	require.Zero(t, f.count("deliveries"))
+	f.commit(1, "a", "panics", "b")
+	f.audit(1, "c")
+	f.commit(1, "rejected", "d")
+	require.Equal(t, []string{"a", "b", "c", "d"}, f.receive(1, func(b *Batch) error {
+		if slices.Contains(names(b), "panics") {
+			b.Messages[0].DeadLetter(errUnavailable) // must be discarded
+			panic("bug")
+		}
+		if slices.Contains(names(b), "rejected") {
+			_, err := f.DB.Exec(t.Context(), `SELECT 1 / 0`)
+			return err
+		}
+		return f.advance(b)
+	}))
+	require.Equal(t, 2, f.count("dead_letters"))
+	require.Equal(t, 1, f.count("dead_letters WHERE seq = 2 AND error LIKE '%panicked: bug%'"))
+	require.Empty(t, f.poll().pending)
 }
 
-func TestConsumer_RetriesPurgeAndGapAfterPanic(t *testing.T) {
+func TestProcess_SetsAsideCorruptPayloads(t *testing.T) {
 	f := newFixture(t)
-	f.exec(`UPDATE commitlog.consumers SET dropped_batches = 3`)
-	b := &pgx.Batch{}
-	Purge{Community: 7}.Queue(b)
-	require.NoError(t, pgtest.NewAs(t, "apiary_ingest").SendBatch(t.Context(), b).Close())
-	var gaps, purges atomic.Int32
-	f.OnGap = func(context.Context, int64) error { panic(gaps.Add(1)) }
-	f.Purge = func(context.Context, Purge) (bool, error) { panic(purges.Add(1)) }
-	var running sync.WaitGroup
-	t.Cleanup(running.Wait)
-	running.Go(func() { _ = f.Run(t.Context(), func() {}) })
-	require.Eventually(t, func() bool {
-		f.exec(`UPDATE commitlog.purges SET available_at = now()`)
-		return gaps.Load() > 1 && purges.Load() > 1
-	}, time.Minute, 50*time.Millisecond)
+	f.commit(1, "corrupt", "a")
+	f.exec(`UPDATE ingest.events SET body = '\x00' WHERE seq = 1; SELECT commitlog.append_audit(1, '\xff')`)
+	require.Equal(t, []string{"a"}, f.receive(1, nil))
+	require.Equal(t, 2, f.count("dead_letters"))
+}
+
+func TestRun_FailingOrSlowCommunityDelaysOnlyItself(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`INSERT INTO ingest.communities DEFAULT VALUES`)
+	f.commit(1, "fails")
+	f.commit(2, "hangs")
+	f.commit(3, numbers(1001)...)
+	var failures, handled atomic.Int32
+	f.Handle = func(ctx context.Context, b *Batch) error {
+		switch b.Community {
+		case 1:
+			failures.Add(1)
+			return errUnavailable
+		case 2:
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		handled.Add(int32(len(b.Messages)))
+		return nil
+	}
+	f.start()
+	require.Eventually(t, func() bool { return handled.Load() == 1001 && failures.Load() > 1 },
+		time.Minute, 10*time.Millisecond)
+	require.Zero(t, f.count("dead_letters"))
+	require.Zero(t, f.count("cursors WHERE community_id < 3 AND seq > 0"))
+}
+
+func TestRun_ReplicasApplyEachEffectOnce(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`CREATE TABLE commitlog.effects (name text); GRANT INSERT ON commitlog.effects TO apiary_audit`)
+	f.Bus = bustest.NewBus(t)
+	f.Handle = func(ctx context.Context, b *Batch) error {
+		_, err := f.DB.Exec(ctx, `
+WITH inserted AS (INSERT INTO commitlog.effects SELECT unnest($2::text[])) SELECT commitlog.advance($1)`,
+			b.Move(), names(b))
+		return err
+	}
+	for range 3 {
+		f.start()
+	}
+	committed, err := proto.Marshal(&busv1.Committed{Communities: []int64{1, 2}})
+	require.NoError(t, err)
+	for i, name := range numbers(20) {
+		f.commit(int64(1+i%2), name)
+		require.NoError(t, f.Bus.Notify(t.Context(), subject.Committed, committed))
+	}
+	require.Eventually(t, func() bool { return f.count("cursors WHERE seq = 10") == 2 }, time.Minute, 20*time.Millisecond)
+	require.Equal(t, 20, f.count("effects"))
+}
+
+func TestRun_CatchesUpWhileNATSIsDown(t *testing.T) {
+	f := newFixture(t)
+	server := bustest.New(t)
+	f.Bus = server.Connect(t)
+	server.Stop(t)
+	f.commit(1, "a")
+	f.Handle = func(context.Context, *Batch) error { return nil }
+	f.start()
+	require.Eventually(t, func() bool { return f.count("cursors WHERE seq = 1") == 1 }, time.Minute, 20*time.Millisecond)
+}
+
+func TestTurns_BacksOffAndReadsAFailedCommunityAlone(t *testing.T) {
+	now := time.Now()
+	limit := now.Add(time.Hour)
+	q := turns{states: map[tenant.ID]turn{}}
+	take := func(at time.Time) []tenant.ID {
+		taken, _ := q.take(at, limit)
+		return taken
+	}
+	q.add(1)
+	q.add(2)
+	q.add(1)
+	require.Equal(t, []tenant.ID{1, 2}, take(now))
+	q.add(2)
+	require.Empty(t, take(now), "a community has one batch at a time")
+	q.finish(outcome{community: 1, failed: true}, now)
+	_, next := q.take(now, limit)
+	require.Equal(t, now.Add(minBackoff), next)
+	q.finish(outcome{community: 2}, now)
+	require.Equal(t, []tenant.ID{2}, take(next))
+	q.add(3)
+	require.Equal(t, []tenant.ID{1}, take(next))
+	require.Equal(t, []tenant.ID{3}, take(next))
 }

@@ -2,42 +2,39 @@ package commitlog
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// purgeTimeout limits one call to Consumer.Purge. It is also the length of the lease, and therefore
-// the retry delay after a failure.
+// purgeTimeout limits one call to Consumer.Purge. Other replicas leave the purge alone for that
+// long, so it is also the retry delay after a failure.
 const purgeTimeout = 20 * time.Second
 
-// Every statement uses the primary keys of its tables.
 const (
 	sqlRequestPurge = `
+WITH letters AS (DELETE FROM commitlog.dead_letters WHERE community_id = $1 AND $2::bytea IS NULL),
+gaps AS (DELETE FROM commitlog.gaps WHERE community_id = $1 AND $2::bytea IS NULL)
 INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
 SELECT name, $1, $2, $3, coalesce((SELECT seq FROM commitlog.heads WHERE community_id = $1), 0)
 FROM commitlog.consumers`
 
-	// Ordering by available_at makes unfinished purges take turns.
-	sqlLeasePurge = `
-UPDATE commitlog.purges SET available_at = now() + $2::interval
-WHERE consumer = $1 AND id = (
-    SELECT id FROM commitlog.purges p
-    WHERE consumer = $1 AND available_at <= now()
-        AND NOT EXISTS (SELECT FROM commitlog.deliveries d WHERE d.consumer = $1 AND d.batch_id <= p.last_batch_id)
-    ORDER BY available_at LIMIT 1 FOR UPDATE SKIP LOCKED)
-RETURNING id, community_id, pubkey, until, ` + postgres.HistoryID
+	sqlStartPurge = `
+UPDATE commitlog.purges SET available_at = now() + $3::interval
+WHERE consumer = $1 AND id = $2 AND available_at <= now()
+RETURNING community_id, pubkey, until, ` + postgres.HistoryID + ` AS history`
 
-	sqlReleasePurge = `UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`
+	sqlPausePurge = `UPDATE commitlog.purges SET available_at = now() WHERE consumer = $1 AND id = $2`
 
 	// A failover during the purge may have undone it.
-	sqlAckPurge = `DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID
+	sqlFinishPurge = `DELETE FROM commitlog.purges WHERE consumer = $1 AND id = $2 AND $3 = ` + postgres.HistoryID
 )
 
 // Purge tells every service to delete the data of a community, or of a user who asked to vanish
@@ -51,7 +48,8 @@ type Purge struct {
 }
 
 // Queue adds a statement to b that requests the purge. Only ingest may send it, and only while no
-// other transaction can commit events to the community.
+// other transaction can commit events to the community. Send it after appending the last entry that
+// consumers must process first.
 func (p Purge) Queue(b *pgx.Batch) {
 	var pubkey []byte
 	if p.PubKey != nil {
@@ -60,19 +58,51 @@ func (p Purge) Queue(b *pgx.Batch) {
 	b.Queue(sqlRequestPurge, int64(p.Community), pubkey, p.Until)
 }
 
-// purge runs one step of one pending purge.
-func (c *Consumer) purge(ctx context.Context) (more bool, err error) {
-	var (
-		id, history int64
-		p           Purge
-		pubkey      []byte
-	)
-	err = c.queryRow(ctx, sqlLeasePurge, []any{c.Name, purgeTimeout}, &id, &p.Community, &pubkey, &p.Until, &history)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return false, nil
+// runPurges runs the purges whose IDs arrive on found, until ctx is done. They take turns.
+func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
+	var queue []int64
+	for ctx.Err() == nil {
+		if len(queue) == 0 || len(found) > 0 {
+			select {
+			case ids := <-found:
+				queue = append(queue, slices.DeleteFunc(ids, func(id int64) bool { return slices.Contains(queue, id) })...)
+			case <-ctx.Done():
+				return
+			}
+		}
+		id := queue[0]
+		queue = queue[1:]
+		var more bool
+		err := panics.Catch(ctx, c.Log, func() (err error) {
+			more, err = c.purge(ctx, id)
+			return err
+		})
+		if err != nil {
+			c.logFailure(ctx, err)
+		} else if more {
+			queue = append(queue, id)
+		}
 	}
+}
+
+// purge runs one step of a purge, unless another replica is doing so.
+func (c *Consumer) purge(ctx context.Context, id int64) (more bool, err error) {
+	var (
+		p       Purge
+		pubkey  []byte
+		history int64
+		started bool
+	)
+	err = c.write(ctx, func(rows pgx.Rows) error {
+		tag, err := pgx.ForEachRow(rows, []any{&p.Community, &pubkey, &p.Until, &history}, func() error { return nil })
+		started = tag.RowsAffected() > 0
+		return err
+	}, sqlStartPurge, c.Name, id, purgeTimeout)
 	if err != nil {
-		return false, fmt.Errorf("lease purge: %w", err)
+		return false, fmt.Errorf("start purge: %w", err)
+	}
+	if !started {
+		return false, nil
 	}
 	if pubkey != nil {
 		p.PubKey = (*nostr.PubKey)(pubkey)
@@ -83,14 +113,13 @@ func (c *Consumer) purge(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("purge data of community %d: %w", p.Community, err)
 	}
-	b := &pgx.Batch{}
 	if done {
-		b.Queue(sqlAckPurge, c.Name, id, history)
+		err = c.write(ctx, nil, sqlFinishPurge, c.Name, id, history)
 	} else {
-		b.Queue(sqlReleasePurge, c.Name, id)
+		err = c.write(ctx, nil, sqlPausePurge, c.Name, id)
 	}
-	if err := c.send(ctx, b); err != nil {
+	if err != nil {
 		return false, fmt.Errorf("record purge progress: %w", err)
 	}
-	return true, nil
+	return !done, nil
 }

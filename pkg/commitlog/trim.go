@@ -1,0 +1,128 @@
+package commitlog
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+const (
+	// summaryRetention lets fanout repair a gap in live delivery.
+	summaryRetention = 10 * time.Minute
+	// reminderRetention outlasts a resume cursor.
+	reminderRetention = 8 * 24 * time.Hour
+	// historyRetention is how long a position from before a restart or failover can be resolved.
+	historyRetention = 30 * 24 * time.Hour
+
+	// replan plans a statement on every execution. The tables are usually almost empty, but large after
+	// an outage, so a cached plan would be wrong when it matters.
+	replan = pgx.QueryExecModeCacheDescribe
+)
+
+// The tables hold only what is short-lived, so they are scanned instead of having indexes on time.
+const sqlTrim = `
+WITH entries AS (
+    DELETE FROM commitlog.entries WHERE ctid = ANY (ARRAY(
+        SELECT e.ctid FROM commitlog.entries e
+        WHERE CASE e.type
+            WHEN 'summary' THEN e.committed_at < now() - $3::interval
+            WHEN 'reminder' THEN e.committed_at < now() - $4::interval
+            ELSE e.committed_at < now() - $1::interval
+                OR NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq)
+            END
+        LIMIT $2 FOR UPDATE SKIP LOCKED))
+    RETURNING community_id, seq, type
+), records AS (
+    DELETE FROM commitlog.audit_records WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM commitlog.audit_records
+        WHERE created_at < now() - $1::interval OR NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
+        LIMIT $2 FOR UPDATE SKIP LOCKED))
+    RETURNING community_id
+), letters AS (
+    DELETE FROM commitlog.dead_letters WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM commitlog.dead_letters WHERE failed_at < now() - $1::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
+    RETURNING consumer, community_id
+), histories AS (
+    DELETE FROM commitlog.histories WHERE ctid = ANY (ARRAY(
+        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - $5::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
+    RETURNING 1
+), lost AS (
+    SELECT c.consumer, e.community_id FROM entries e
+    JOIN commitlog.cursors c ON c.community_id = e.community_id AND c.seq < e.seq WHERE e.type = 'removed'
+    UNION ALL SELECT c.name, r.community_id FROM records r, commitlog.consumers c WHERE c.wants_audit
+    UNION ALL SELECT consumer, community_id FROM letters
+), reported AS (
+    INSERT INTO commitlog.gaps AS g (consumer, community_id, dropped)
+    SELECT consumer, community_id, count(*) FROM lost GROUP BY consumer, community_id ORDER BY consumer, community_id
+    ON CONFLICT (consumer, community_id) DO UPDATE SET dropped = g.dropped + excluded.dropped
+)
+SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT count(*) FROM letters)
+        + (SELECT count(*) FROM histories) AS trimmed,
+    (SELECT count(*) FROM lost) AS dropped`
+
+// Trim deletes up to limit rows from each of the log's side tables, in one statement, and returns
+// how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.
+//
+// A removed event is kept until every cursor has passed it. Removed events, audit records and dead
+// letters that are older than maxRetention are deleted regardless. dropped counts them once for each
+// consumer that had not processed them, which learns of that through Batch.Gap. Stored events never
+// expire this way.
+func Trim(
+	ctx context.Context, pool *pgxpool.Pool, maxRetention time.Duration, limit int,
+) (trimmed, dropped int, err error) {
+	err = pool.QueryRow(ctx, sqlTrim, replan, maxRetention, limit, summaryRetention, reminderRetention, historyRetention).
+		Scan(&trimmed, &dropped)
+	if err != nil {
+		return 0, 0, fmt.Errorf("trim commit log: %w", err)
+	}
+	return trimmed, dropped, nil
+}
+
+// Stats describes the commit log of the whole cluster.
+type Stats struct {
+	// Bytes is the size on disk of the entries that are not stored events, of audit records and of dead
+	// letters. It includes free space that Postgres will reuse.
+	Bytes int64
+	// Consumers is sorted by name.
+	Consumers []ConsumerStats
+}
+
+// ConsumerStats describes the backlog of a durable consumer.
+type ConsumerStats struct {
+	Name string
+	// Lag is the age of the oldest unprocessed event or audit record, or 0 if there is none.
+	Lag           time.Duration
+	DeadLetters   int64
+	PendingPurges int64
+}
+
+const sqlStats = `
+SELECT pg_total_relation_size('commitlog.entries') + pg_total_relation_size('commitlog.audit_records')
+    + pg_total_relation_size('commitlog.dead_letters') AS bytes,
+ARRAY(
+    SELECT (c.name,
+        greatest(interval '0', now() - least(
+            (SELECT min(least(
+                (SELECT e.committed_at FROM ingest.events e
+                    WHERE e.community_id = k.community_id AND e.seq > k.seq ORDER BY e.seq LIMIT 1),
+                (SELECT e.committed_at FROM commitlog.entries e
+                    WHERE e.community_id = k.community_id AND e.seq > k.seq AND e.type = 'removed' ORDER BY e.seq LIMIT 1)))
+            FROM commitlog.cursors k JOIN commitlog.heads h USING (community_id)
+            WHERE c.wants_envelopes AND k.consumer = c.name AND k.seq < h.seq),
+            (SELECT min(created_at) FROM commitlog.audit_records WHERE c.wants_audit))),
+        (SELECT count(*) FROM commitlog.dead_letters WHERE consumer = c.name),
+        (SELECT count(*) FROM commitlog.purges WHERE consumer = c.name))
+    FROM commitlog.consumers c ORDER BY c.name) AS consumers`
+
+// ReadStats returns the size of the log and each consumer's backlog, using one statement. pool must
+// use ingest's role.
+func ReadStats(ctx context.Context, pool *pgxpool.Pool) (Stats, error) {
+	var stats Stats
+	if err := pool.QueryRow(ctx, sqlStats, replan).Scan(&stats.Bytes, &stats.Consumers); err != nil {
+		return Stats{}, fmt.Errorf("read commit log statistics: %w", err)
+	}
+	return stats, nil
+}
