@@ -40,29 +40,19 @@ type Config struct {
 	JoinPrivacy        string `help:"Privacy policy that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" group:"Invites"`
 	JoinAgeAttestation bool   `help:"Require users to confirm their age to claim an invite. Requires a relay key." group:"Invites"`
 
-	JournalRetention    time.Duration `help:"Time to keep published batches in Postgres, so that subscriptions can resume if NATS loses data." default:"2m" group:"Retention"`
-	CommitLogRetention  time.Duration `help:"Maximum time to keep committed batches in Postgres for a consumer service that has not processed them. The consumer misses older batches." default:"168h" group:"Retention"`
+	CommitLogRetention  time.Duration `help:"Maximum time to keep deleted events and audit records for a consumer service that has not processed them. The consumer misses older ones." default:"168h" group:"Retention"`
 	ModerationRetention time.Duration `help:"Time to keep moderation log entries. The latest 500 per community are always kept. 0 keeps all." default:"8760h" min:"0" group:"Retention"`
 	ExpiryInterval      time.Duration `help:"Interval between purges of expired events (NIP-40). 0 disables purging." default:"30s" min:"0" advanced:"" group:"Retention"`
 	PresenceTTL         time.Duration `help:"Time a user stays online after the last report from their gateway." default:"3m" min:"1s" advanced:"" group:"Retention"`
 
-	StreamReplicas      int   `help:"Number of replicas of each JetStream stream. Use 3 with a NATS cluster." default:"1" max:"5" group:"NATS"`
-	EventStreamSize     int64 `help:"Maximum disk usage of the event stream. The oldest messages are discarded first." default:"8GiB" type:"size" group:"NATS"`
-	EphemeralStreamSize int64 `help:"Maximum memory usage of the ephemeral event stream. The oldest messages are discarded first." default:"256MiB" type:"size" advanced:"" group:"NATS"`
-	PresenceBucketSize  int64 `help:"Maximum memory usage of the presence bucket. Updates are dropped when it is full." default:"64MiB" type:"size" advanced:"" group:"NATS"`
+	PresenceReplicas   int   `help:"Number of replicas of the presence bucket. Use 3 with a NATS cluster." default:"1" max:"5" group:"NATS"`
+	PresenceBucketSize int64 `help:"Maximum memory usage of the presence bucket. Updates are dropped when it is full." default:"64MiB" type:"size" advanced:"" group:"NATS"`
 
 	// StreamWindow is the maximum number of pending submissions per gateway stream.
 	StreamWindow int `default:"4096" group:"internal"`
 	// QueueEvents is the maximum number of verified events queued behind the next batch. A stalled
 	// community can occupy 1,024 per gateway.
 	QueueEvents int `default:"32768" group:"internal"`
-	// OutboxAge is the age at which any replica republishes an outbox row.
-	OutboxAge time.Duration `default:"3s" group:"internal"`
-	// OutboxInterval is the interval between scans for such rows.
-	OutboxInterval time.Duration `default:"1s" group:"internal"`
-	// PartitionMonths is the number of monthly table partitions to create ahead, including the current
-	// month.
-	PartitionMonths int `default:"4" group:"internal"`
 }
 
 // DefaultConfig returns the default settings.

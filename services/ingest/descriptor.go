@@ -54,15 +54,14 @@ func Describe(cfg *Config) boot.Descriptor {
 		},
 		NATS: bus.Permissions{
 			Publish: []string{
-				subject.AllEvents, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
+				subject.AllLogs, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
 			},
-			Subscribe: []string{subject.AllStatusReplies, subject.RolledBack},
-			Manage:    []string{subject.StreamEvents, subject.StreamEphemeral},
+			Subscribe: []string{subject.AllStatusReplies},
 			Buckets:   []string{subject.BucketPresence},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed: "apiary_ingest_events_total",
-			clusterstatus.Backlog:   "apiary_ingest_outbox_pending_rows",
+			clusterstatus.Backlog:   "apiary_ingest_unannounced_commits",
 		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
@@ -74,7 +73,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				return nil, err
 			}
 			env.Checks["relay-key"] = s.relayKeys.Check
-			env.Status.Probes = diagnose.Probes(database.Pool(env), env.Bus, cfg.Partitions, cfg.StreamReplicas)
+			env.Status.Probes = diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas)
 			env.Status.Consumers = s.metrics.consumers
 			return s, nil
 		},

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -29,7 +28,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
@@ -39,10 +37,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
-
-// maxTopics limits the advisory locks of one transaction. By default, Postgres has about 6,400 lock
-// table entries for all replicas combined.
-const maxTopics = 256
 
 // maxErasures limits the stored events that one transaction reads in order to replace or delete
 // them.
@@ -101,9 +95,7 @@ type Service struct {
 	commits     *commit.Queue
 	ephemerals  *commit.Queue
 	presence    *presence.Service
-	outbox      *outbox.Store
-	eventStream *outbox.Stream
-	publisher   *outbox.Publisher
+	publisher   *commit.Publisher
 	register    func(grpc.ServiceRegistrar)
 	group       *lifecycle.Group
 
@@ -151,6 +143,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
+	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key)
 	limits := wire.DefaultLimits()
 	limits.Frame = cfg.BatchSize
@@ -160,7 +153,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Policy:  policy.Limits{Content: cfg.MaxContentSize, Skew: cfg.MaxClockSkew, Commands: commands},
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
-	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL, Partitions: cfg.Partitions}, presence.Deps{
+	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL}, presence.Deps{
 		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog,
 	})
 	s.buildQueues(deps)
@@ -182,40 +175,28 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterRetentionServiceServer(r, s.retention)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
-	sweeper := outbox.NewSweeper(outbox.SweeperConfig{Age: cfg.OutboxAge, Interval: cfg.OutboxInterval}, s.outbox,
-		s.eventStream, s.sampledLog)
-	if err := x.observeOutbox(deps.Meter, s.publisher, sweeper); err != nil {
+	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	s.assemble(sweeper)
+	s.assemble()
 	return s, nil
 }
 
 func (s *Service) buildQueues(deps Deps) {
-	s.outbox = outbox.NewStore(deps.DB)
-	s.eventStream = outbox.NewStream(deps.Bus, s.outbox)
-	s.publisher = outbox.NewPublisher(s.eventStream, s.outbox, s.sampledLog,
-		func(ctx context.Context, took time.Duration, ok bool) {
-			if ok {
-				s.metrics.publish.Record(ctx, took.Seconds())
-			} else {
-				s.metrics.deferred.Add(ctx, 1)
-			}
-		})
 	limits := func() commit.Limits {
 		return commit.Limits{
 			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.maxMessageBytes()), Erasures: maxErasures,
-			Topics: maxTopics,
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, Publish: s.publisher.Publish, OnPurgePending: s.vanished.fire,
+		Store: s.store, OnPurgePending: s.vanished.fire,
 		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.recordCommit, Tracer: deps.Tracer, Log: s.sampledLog,
+		ObserveCached: func(ctx context.Context, events int) { s.metrics.cached.Add(ctx, int64(events)) },
 	}
 	s.commits = commit.NewQueue(s.cfg.QueueEvents, limits, committer.Flush)
 	s.commits.Isolate(int(deps.DB.Config().MaxConns)*lanePoolPercent/100, committer.TryFlush)
 	ephemeral := &commit.Ephemeral{
-		Store: s.store, Bus: deps.Bus, Partitions: s.cfg.Partitions, Timeout: s.cfg.CommitTimeout,
+		Store: s.store, Bus: deps.Bus, Timeout: s.cfg.CommitTimeout,
 		Presence: s.presence, Log: s.sampledLog,
 		Frames: commit.NewFrameLimiter(s.cfg.AgentFramesPerSecond, s.now),
 	}
@@ -224,18 +205,16 @@ func (s *Service) buildQueues(deps Deps) {
 
 // assemble adds the components in start order. They stop in reverse, so the Publish streams finish
 // before the queues that they depend on.
-func (s *Service) assemble(sweeper *outbox.Sweeper) {
+func (s *Service) assemble() {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
 		Log: s.log,
 		// A stream ends only after its last batch commits or times out.
 		StopTimeout: s.cfg.CommitTimeout + stopMargin,
 	})
-	s.group.Add("epochs", lifecycle.Func(s.bus.ServeEpochs))
-	s.group.Add("sweeper", sweeper)
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")
 	s.group.Add("presence", s.presence)
-	s.group.Add("maintenance", lifecycle.Func(s.runJobs), "presence")
+	s.group.Add("maintenance", lifecycle.Func(s.runJobs), "presence", "publisher")
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")
@@ -244,9 +223,8 @@ func (s *Service) assemble(sweeper *outbox.Sweeper) {
 // messageHeadroom is reserved for a NATS message's headers and framing.
 const messageHeadroom = 1 << 10
 
-// maxMessageBytes returns the maximum size of the envelopes in one NATS message. A larger message
-// must not be committed, because it could never be published. There is no limit until the first
-// connection to NATS.
+// maxMessageBytes returns the maximum size of the envelopes in one NATS message. There is no
+// limit until the first connection to NATS.
 func (s *Service) maxMessageBytes() int {
 	maxPayload := s.bus.MaxPayload()
 	if maxPayload == 0 {
@@ -255,28 +233,16 @@ func (s *Service) maxMessageBytes() int {
 	return int(maxPayload) - messageHeadroom
 }
 
-// maxEventBytes returns the maximum size of an event's JSON. It leaves space for the thread summary
-// that is published with a reply.
+// maxEventBytes returns the maximum size of an event's JSON. An event must fit in a batch, and an
+// ephemeral one can reach subscribers only through NATS.
 func (s *Service) maxEventBytes() int {
 	return min(s.cfg.BatchSize, s.maxMessageBytes()) - policy.SummaryBytes - 2*policy.EnvelopeOverhead
-}
-
-// checkMessageSize rejects an event that might not fit in one NATS message together with its
-// relay-signed follow-up events.
-func (s *Service) checkMessageSize(c *policy.Candidate) policy.Verdict {
-	if !s.cfg.RelayKey.IsSet() || c.Size() <= s.maxMessageBytes() {
-		return policy.Verdict{}
-	}
-	return policy.Verdict{
-		Reason:  fault.Invalid,
-		Message: "event and its relay-signed follow-ups could exceed the relay's NATS max_payload",
-	}
 }
 
 // Run runs the service until ctx is done. Readiness does not depend on Postgres or NATS.
 func (s *Service) Run(ctx context.Context, ready func()) error { return s.group.Run(ctx, ready) }
 
-// Drain waits until committed events are published or ctx is done.
+// Drain waits until the components have finished their current work or ctx is done.
 func (s *Service) Drain(ctx context.Context) error { return s.group.Drain(ctx) }
 
 // Register adds the service to a gRPC server, which must drain and stop before the service does.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
@@ -19,7 +20,6 @@ import (
 // Page sizes of maintenance jobs. The small ones limit how long a community stays locked.
 const (
 	rowPage      = 1000
-	logPage      = 256 // batches of up to about 1 MiB
 	expiryPage   = 200
 	channelPage  = 100
 	reminderPage = 100
@@ -40,11 +40,9 @@ const (
 
 func (s *Service) jobs() []job {
 	return []job{
-		// Nothing is delivered live until the streams exist, so retry quickly.
-		{name: "streams", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureStreams},
+		{name: "presence-bucket", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureBucket},
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
-		{name: "partitions", interval: time.Hour, step: s.ensurePartitions},
 		{name: "retention", interval: time.Minute, timeout: retention.Lease, step: s.applyRetention},
 		{name: "age-metrics", interval: time.Minute, step: sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
@@ -86,9 +84,7 @@ func (s *Service) jobs() []job {
 			whileFull(rowPage, s.moderation.ExpireBans),
 		)},
 		{name: "commit-log", interval: 5 * time.Second, step: sequence(
-			whileFull(rowPage, s.trimJournal),
-			whileFull(rowPage, s.expireDeliveries),
-			whileFull(logPage, s.outbox.TrimLog),
+			whileFull(rowPage, s.trimLog),
 			s.updateLogMetrics,
 		)},
 	}
@@ -116,27 +112,15 @@ func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Tim
 	}
 }
 
-// ensureStreams creates the streams and the presence bucket, which NATS may have lost.
-func (s *Service) ensureStreams(ctx context.Context) (more bool, err error) {
+// ensureBucket creates the presence bucket, which NATS may have lost.
+func (s *Service) ensureBucket(ctx context.Context) (more bool, err error) {
 	if !s.bus.Connected() {
 		return false, nil
 	}
-	err = s.bus.EnsureStreams(ctx, bus.StreamOptions{
-		Replicas: s.cfg.StreamReplicas, Partitions: s.cfg.Partitions,
-		EventsMaxBytes: s.cfg.EventStreamSize, EphemeralMaxBytes: s.cfg.EphemeralStreamSize,
-	})
-	if err != nil {
-		return false, err
-	}
-	err = s.bus.EnsureBucket(ctx, bus.BucketOptions{
+	return false, s.bus.EnsureBucket(ctx, bus.BucketOptions{
 		Name: subject.BucketPresence, Description: "Online users, with one key per user and gateway.",
-		TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceBucketSize, Replicas: s.cfg.StreamReplicas,
+		TTL: s.cfg.PresenceTTL, MaxBytes: s.cfg.PresenceBucketSize, Replicas: s.cfg.PresenceReplicas,
 	})
-	if err != nil {
-		return false, err
-	}
-	_, err = s.eventStream.Sync(ctx) // subscriptions cannot resume until the journal has the new epoch
-	return false, err
 }
 
 // checkDurability warns about unsafe Postgres settings. They are not an error, because test servers
@@ -147,22 +131,6 @@ func (s *Service) checkDurability(ctx context.Context) (more bool, err error) {
 		s.log.LogAttrs(ctx, slog.LevelWarn,
 			"unsafe Postgres settings: a host crash may lose acknowledged events and corrupt the database",
 			slog.Any("settings_off", unsafe))
-	}
-	return false, err
-}
-
-// ensurePartitions creates the monthly table partitions. It includes the previous month, for events
-// signed just before midnight.
-func (s *Service) ensurePartitions(ctx context.Context) (more bool, err error) {
-	// A new partition would wait for a backup's table locks, and all queries would wait behind it.
-	if running, err := s.store.BackupRunning(ctx); err != nil || running {
-		return false, err
-	}
-	year, month, _ := s.now().UTC().Date()
-	from := time.Date(year, month-1, 1, 0, 0, 0, 0, time.UTC)
-	created, err := s.store.EnsurePartitions(ctx, from, s.cfg.PartitionMonths+1)
-	if created > 0 {
-		s.log.LogAttrs(ctx, slog.LevelInfo, "created event partitions", slog.Int("tables", created))
 	}
 	return false, err
 }
@@ -232,26 +200,18 @@ func (s *Service) purgeCommunity(ctx context.Context) (more bool, err error) {
 	return true, err
 }
 
-// trimJournal does nothing while NATS is unavailable, because it may come back empty.
-func (s *Service) trimJournal(ctx context.Context, limit int) (int, error) {
-	if _, err := s.eventStream.Sync(ctx); err != nil {
-		return 0, nil //nolint:nilerr // the outbox sweeper logs this error
-	}
-	return s.outbox.TrimJournal(ctx, s.cfg.JournalRetention, limit)
-}
-
-func (s *Service) expireDeliveries(ctx context.Context, limit int) (int, error) {
-	dropped, err := s.outbox.ExpireDeliveries(ctx, s.cfg.CommitLogRetention, limit)
+func (s *Service) trimLog(ctx context.Context, limit int) (int, error) {
+	trimmed, dropped, err := commitlog.Trim(ctx, s.store.Pool, s.cfg.CommitLogRetention, limit)
 	s.metrics.dropped.Add(ctx, int64(dropped))
 	if dropped > 0 {
 		s.sampledLog.LogAttrs(ctx, slog.LevelError,
-			"dropped unprocessed batches; fix the lagging consumer or raise commit-log-retention", slog.Int("batches", dropped))
+			"dropped unprocessed entries; fix the lagging consumer or raise commit-log-retention", slog.Int("entries", dropped))
 	}
-	return dropped, err
+	return trimmed + dropped, err
 }
 
 func (s *Service) updateLogMetrics(ctx context.Context) (more bool, err error) {
-	stats, err := s.outbox.LogStats(ctx)
+	stats, err := commitlog.ReadStats(ctx, s.store.Pool)
 	if err == nil {
 		s.metrics.logStats.Store(&stats)
 	}

@@ -9,11 +9,12 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -55,25 +56,25 @@ func classOfKind(k nostr.Kind) int {
 
 // metrics holds the instruments, with precomputed attribute sets for the hot path.
 type metrics struct {
-	events    metric.Int64Counter
-	submit    metric.Float64Histogram
-	verify    metric.Float64Histogram
-	commit    metric.Float64Histogram
-	batch     metric.Int64Histogram
-	publish   metric.Float64Histogram
-	deferred  metric.Int64Counter
-	imported  metric.Int64Counter
-	expired   metric.Int64Counter
-	reminders metric.Int64Counter
-	purged    metric.Int64Counter
-	oldEvents metric.Int64Counter
-	oldFiles  metric.Int64Counter
-	dropped   metric.Int64Counter
-	backupAge metric.Float64Gauge
-	sweepLag  metric.Float64Gauge
-	streams   metric.Int64UpDownCounter
+	events      metric.Int64Counter
+	submit      metric.Float64Histogram
+	verify      metric.Float64Histogram
+	commit      metric.Float64Histogram
+	batch       metric.Int64Histogram
+	cached      metric.Int64Counter
+	unpublished metric.Int64Counter
+	imported    metric.Int64Counter
+	expired     metric.Int64Counter
+	reminders   metric.Int64Counter
+	purged      metric.Int64Counter
+	oldEvents   metric.Int64Counter
+	oldFiles    metric.Int64Counter
+	dropped     metric.Int64Counter
+	backupAge   metric.Float64Gauge
+	sweepLag    metric.Float64Gauge
+	streams     metric.Int64UpDownCounter
 
-	logStats atomic.Pointer[outbox.LogStats] // nil until they are first read
+	logStats atomic.Pointer[commitlog.Stats] // nil until they are first read
 
 	verdicts [][classes]metric.MeasurementOption // by reason
 	outcomes [2]metric.MeasurementOption         // ok, failed
@@ -98,21 +99,21 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return g
 	}
 	x := &metrics{
-		events:    counter("events", "Submitted events, by verdict reason and kind class."),
-		submit:    seconds("submission_duration", "Time from receiving a submission to its verdict."),
-		verify:    seconds("verify_duration", "Time to decode and verify one event."),
-		commit:    seconds("commit_duration", "Duration of batch transactions, by outcome."),
-		publish:   seconds("publish_duration", "Time from a commit until JetStream acknowledges its last message."),
-		deferred:  counter("outbox_deferred_rows", "Outbox rows that could not be published immediately."),
-		imported:  counter("imported_events", "Events submitted by an import, by outcome."),
-		expired:   counter("expired_events", "Events deleted because they expired (NIP-40)."),
-		reminders: counter("reminders", "Due reminders that were published (NIP-ER)."),
-		purged:    counter("purged_rows", "Rows purged from deleted communities."),
-		oldEvents: counter("retention_events", "Events deleted by retention policies."),
-		oldFiles:  counter("retention_files", "Files deleted by retention policies."),
-		dropped:   counter("log_dropped_batches", "Commit log batches that expired before a consumer processed them."),
-		backupAge: age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
-		sweepLag:  age("retention_lag", "Age of the oldest unfinished retention sweep."),
+		events:      counter("events", "Submitted events, by verdict reason and kind class."),
+		submit:      seconds("submission_duration", "Time from receiving a submission to its verdict."),
+		verify:      seconds("verify_duration", "Time to decode and verify one event."),
+		commit:      seconds("commit_duration", "Duration of batch transactions, by outcome."),
+		cached:      counter("cached_events", "Events that were authorized from the cache and stored with one statement."),
+		unpublished: counter("unpublished_batches", "Commits that were not announced on NATS, and are read from the log instead."),
+		imported:    counter("imported_events", "Events submitted by an import, by outcome."),
+		expired:     counter("expired_events", "Events deleted because they expired (NIP-40)."),
+		reminders:   counter("reminders", "Due reminders that were published (NIP-ER)."),
+		purged:      counter("purged_rows", "Rows purged from deleted communities."),
+		oldEvents:   counter("retention_events", "Events deleted by retention policies."),
+		oldFiles:    counter("retention_files", "Files deleted by retention policies."),
+		dropped:     counter("log_dropped_entries", "Deleted events and audit records that expired before a consumer processed them."),
+		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
+		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
@@ -136,30 +137,14 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	return x, errors.Join(errs...)
 }
 
-// observeOutbox registers the outbox gauges.
-func (x *metrics) observeOutbox(m metric.Meter, publisher *outbox.Publisher, sweeper *outbox.Sweeper) error {
-	var errs []error
-	gauge := func(name, help, unit string, read func() int64) {
-		_, err := m.Int64ObservableGauge("apiary_ingest_"+name, metric.WithDescription(help), metric.WithUnit(unit),
-			metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
-				o.Observe(read())
-				return nil
-			}))
-		errs = append(errs, err)
-	}
-	gauge("outbox_pending_rows", "Outbox rows that this replica is publishing.", "", func() int64 {
-		return int64(publisher.Pending())
-	})
-	gauge("outbox_backlog_rows", "Unpublished outbox rows in the cluster, capped at 10,000.", "", func() int64 {
-		rows, _ := sweeper.Backlog()
-		return rows
-	})
-	gauge("outbox_stuck_rows", "Outbox rows that failed to publish in this replica's last sweep.", "", sweeper.Stuck)
-	gauge("outbox_oldest_age", "Age of the oldest outbox row.", "s", func() int64 {
-		_, oldest := sweeper.Backlog()
-		return int64(oldest / time.Second)
-	})
-	return errors.Join(errs...)
+func (x *metrics) observePublisher(m metric.Meter, publisher *commit.Publisher) error {
+	_, err := m.Int64ObservableGauge("apiary_ingest_unannounced_commits",
+		metric.WithDescription("Commits that are waiting to be announced on NATS."),
+		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
+			o.Observe(int64(publisher.Pending()))
+			return nil
+		}))
+	return err
 }
 
 // observeLog registers the commit log gauges. Ingest exports them so that they remain available
@@ -171,8 +156,8 @@ func (x *metrics) observeLog(m metric.Meter) error {
 		errs = append(errs, err)
 		return g
 	}
-	size := gauge("size", "Size of the commit log on disk.", "By")
-	lag := gauge("consumer_lag", "Age of the oldest unprocessed batch, by consumer.", "s")
+	size := gauge("size", "Size on disk of the log's short-lived entries.", "By")
+	lag := gauge("consumer_lag", "Age of the oldest unprocessed entry, by consumer.", "s")
 	dead := gauge("dead_letters", "Messages that could not be processed, by consumer.", "")
 	purges := gauge("pending_purges", "Unacknowledged community deletions and vanish requests, by consumer.", "")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {

@@ -97,5 +97,5 @@ func (r *relayServer) prepare(it *relayItem, community int64, draft *ingestv1.Re
 	if len(sub.Raw) > r.service.maxEventBytes() {
 		return policy.Invalid(fmt.Sprintf("event is too large (maximum %d bytes)", r.service.maxEventBytes()))
 	}
-	return r.service.checkMessageSize(it.candidate)
+	return policy.Verdict{}
 }

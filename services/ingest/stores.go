@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
@@ -25,12 +24,10 @@ import (
 func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.Registry {
 	commands := &command.Registry{}
 	s.store = events.New(db, events.Config{
-		Partitions:      s.cfg.Partitions,
-		Commands:        commands,
-		Key:             key,
-		MaxMessageBytes: s.maxMessageBytes,
-		Publish:         func(ctx context.Context, row *outbox.Row) { s.publisher.Publish(ctx, row) },
-		OnRevoke:        func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
+		Commands: commands,
+		Key:      key,
+		Publish:  s.publisher.Publish,
+		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 	})
 	s.channels = channel.New(s.store, channel.Config{
 		Channels:      channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity},

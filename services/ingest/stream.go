@@ -261,10 +261,6 @@ func (st *stream) enqueue(sub *submission) {
 		sub.Complete(sub.job.Verdict)
 		return
 	}
-	if v := st.svc.checkMessageSize(sub.job.Candidate); !v.Accepted() {
-		sub.Complete(v)
-		return
-	}
 	queue := st.svc.commits
 	if sub.job.Candidate.IsEphemeral() {
 		queue = st.svc.ephemerals

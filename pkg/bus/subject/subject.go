@@ -77,6 +77,15 @@ func PresenceKey(community int64, pubkey [32]byte, gateway string) string {
 	return strconv.FormatInt(community, 10) + "." + hex.EncodeToString(pubkey[:]) + "." + gateway
 }
 
+// DeparturePrefix starts every DepartureKey.
+const DeparturePrefix = "departed."
+
+// DepartureKey returns the BucketPresence key with which a replica claims the announcement of the
+// departure that the given entry caused.
+func DepartureKey(epoch, revision uint64) string {
+	return fmt.Sprintf("%s%d.%d", DeparturePrefix, epoch, revision)
+}
+
 // ParsePresenceKey is the inverse of PresenceKey.
 func ParsePresenceKey(s string) (community int64, pubkey [32]byte, gateway string, err error) {
 	number, rest, _ := strings.Cut(s, ".")

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -20,12 +21,10 @@ const (
 SELECT q.n FROM unnest($1::bigint[]) WITH ORDINALITY AS q (id, n)
 WHERE EXISTS (SELECT FROM media.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`
 
-	// Indexes: event_ids_pkey, events_time.
+	// Indexes: events_id.
 	sqlEditedMessages = `
-SELECT q.n, e.raw FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n),
-LATERAL (SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0) i,
-LATERAL (SELECT e.raw FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0) e`
+SELECT q.n, e.body FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n),
+LATERAL (SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) e`
 )
 
 // reader is NULL for an anonymous reader. Index: blobs_pkey.
@@ -112,7 +111,7 @@ func (q *query) queueEditedAttachments(b *pgx.Batch, st *policy.State) {
 	st.EditedAttachments = map[policy.EventKey][]nostr.Tag{}
 	genericplan.Queue(b, sqlEditedMessages, communities, ids).Query(func(rows pgx.Rows) error {
 		var n int64
-		var raw []byte
+		var raw eventlog.JSON
 		_, err := pgx.ForEachRow(rows, []any{&n, &raw}, func() error {
 			message, err := wire.DecodeEvent(raw, wire.Limits{})
 			if err != nil {

@@ -9,16 +9,19 @@ import (
 
 // Finds the ID prefixes that match an event in their channel, ignoring kinds $5. Checks only
 // channels that require previous tags. IDs are uniformly distributed, so each range holds few rows.
-// Indexes: channels_h_key, event_ids_pkey, events_time.
+// Indexes: channels_h_key, events_id.
 const sqlReferenced = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::bytea[]) WITH ORDINALITY AS q (community_id, h, low, high, n)
-JOIN ingest.channels c ON c.community_id = q.community_id AND c.h = q.h AND c.previous_required
+CROSS JOIN LATERAL (
+    SELECT c.id FROM ingest.channels c WHERE c.community_id = q.community_id AND c.h = q.h AND c.previous_required OFFSET 0
+) AS c
 WHERE EXISTS (
-    SELECT FROM ingest.event_ids i
-    JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
-    WHERE i.community_id = q.community_id AND i.id BETWEEN q.low AND q.high AND e.channel_id = c.id
-        AND e.kind <> ALL ($5::integer[]))`
+    SELECT FROM (
+        SELECT e.channel_id, e.kind FROM ingest.events e
+        WHERE e.community_id = q.community_id AND e.id BETWEEN q.low AND q.high OFFSET 0
+    ) AS e
+    WHERE e.channel_id = c.id AND e.kind <> ALL ($5::integer[]) OFFSET 0)`
 
 // restrictedKinds are the kinds that not every reader of a channel can see.
 var restrictedKinds = kind.List(func(r kind.Rules) bool { return r.Readers != kind.Public })

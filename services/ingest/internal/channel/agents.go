@@ -156,7 +156,7 @@ func removalResponse(ch *Channel) policy.Verdict {
 
 // AdoptAgent must be called when a key becomes an agent. Where the key owns a channel and its new
 // owner does not, it stays independent. Otherwise, removing the owner would remove a channel owner,
-// and possibly the last one. It requires the exclusive community lock.
+// and possibly the last one. It requires the community lock.
 func AdoptAgent(ctx context.Context, tx *txn.Tx, agent, owner nostr.PubKey) error {
 	return tx.Exec(ctx, "detach channel owner", sqlDetachChannelOwner, tx.Community, agent[:], owner[:])
 }

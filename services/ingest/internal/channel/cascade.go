@@ -97,7 +97,7 @@ const (
 
 // RemoveFromAll removes users who are leaving the community from all of its channels, together with
 // the agents that they brought, and reports whether they were in any. Conversations keep their
-// participants. It requires the exclusive community lock and an emit budget of policy.MaxEmitBytes.
+// participants. It requires the community lock and an emit budget of policy.MaxEmitBytes.
 //
 // A channel that loses its last owner passes to a remaining admin or member, or else to a community
 // owner. An empty private channel is deleted, because it would be unreadable and still occupy its

@@ -23,7 +23,7 @@ const (
 	// Index: channels_participants.
 	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
 
-	// Inserts a conversation and its participants. conversationLock rules out a conflict.
+	// Inserts a conversation and its participants. conversationScope rules out a conflict.
 	// Index: channels_participants.
 	sqlCreateConversation = `
 WITH created AS (
@@ -38,13 +38,13 @@ SELECT id, acl_version FROM created`
 )
 
 const (
-	// conversationLock guards all of a community's conversations and their hidden flags.
-	conversationLock = ":dm"
+	// conversationScope guards all of a community's conversations and their hidden flags.
+	conversationScope = ":dm"
 	// maxParticipants includes the author.
 	maxParticipants = 9
 )
 
-var conversationRules = policy.CommandRules{Lock: conversationLock, EmitBytes: policy.ConversationEmitBytes}
+var conversationRules = policy.CommandRules{Scope: conversationScope, EmitBytes: policy.ConversationEmitBytes}
 
 var (
 	// NotInConversation rejects a command on a missing conversation or on one that the author is not

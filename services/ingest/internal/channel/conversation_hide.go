@@ -55,7 +55,7 @@ type HideConversation struct{ H string }
 var hideConversationHandler = command.Handler[*HideConversation]{
 	Kind: nostr.KindHideConversation,
 	// Clients learn what is hidden only from a relay-signed event.
-	Rules:   policy.CommandRules{Lock: conversationLock, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
+	Rules:   policy.CommandRules{Scope: conversationScope, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
 	Parse:   parseHideConversation,
 	Execute: hideConversation,
 	Action:  audit.ConversationHidden,

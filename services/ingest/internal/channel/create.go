@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Inserts the channel and its owner. The exclusive channel lock rules out a conflict.
+// Inserts the channel and its owner. The community lock rules out a conflict.
 // Index: channels_h_key.
 const sqlCreateChannel = `
 WITH created AS (
@@ -41,7 +41,7 @@ type Create struct {
 func (s *Store) createHandler() command.Handler[*Create] {
 	return command.Handler[*Create]{
 		Kind:    nostr.KindCreateGroup,
-		Rules:   policy.CommandRules{DenyGuests: true, QuotaLock: ":new", EmitBytes: policy.MaxEmitBytes},
+		Rules:   policy.CommandRules{DenyGuests: true, EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseCreate,
 		Execute: s.create,
 		Replay:  replayCreate,

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -19,12 +20,11 @@ import (
 
 var (
 	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
-	// Indexes: event_ids_pkey, events_time, agents_pkey, vanished_pkey.
+	// Indexes: events_id, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
-SELECT e.raw, ` + access.Owns("$1", "$4", "e.pubkey") + ` AS owns_author
-FROM ingest.event_ids i
-JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
-WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
+SELECT e.body, ` + access.Owns("$1", "$4", "e.pubkey") + ` AS owns_author
+FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2 AND e.channel_id = $3
     AND ` + access.Live("$1", "e", access.DatabaseTime)
 
 	// Keeps an existing ban unchanged. Index: banned_events_pkey.
@@ -137,7 +137,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 
 // AnnounceRemoval tells the readers of channel h that a community moderator deleted ev, without
 // naming the moderator. It announces only content that all of them could read. It requires the
-// exclusive community lock.
+// community lock.
 func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event) error {
 	rules := kind.Of(ev.Kind)
 	if rules.Readers != kind.Public || rules.Sender == kind.Relay || rules.Sender == kind.Command {
@@ -152,7 +152,7 @@ func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event)
 
 // readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
 func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
-	var raw []byte
+	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, false, nil

@@ -100,7 +100,7 @@ func Origin(source nostr.PubKey) []byte {
 
 // Import creates the channel unless it exists, and returns its database key. It returns a
 // *txn.RejectedError if an existing channel has readers that the source did not have, or is private
-// only here. It requires the exclusive community lock.
+// only here. It requires the community lock.
 func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
 	keys := [][]byte{}
 	roles := []string{}

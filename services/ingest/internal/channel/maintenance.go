@@ -46,9 +46,12 @@ WHERE archived_at IS NULL AND ttl_deadline <= $1 ORDER BY ttl_deadline LIMIT $2`
 	// of those occur in a row, so the scan is short.
 	// Index: events_channel.
 	sqlLastActivity = `
-SELECT created_at FROM ingest.events
-WHERE community_id = $1 AND channel_id = $2 AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
-ORDER BY created_at DESC LIMIT 1`
+SELECT coalesce(max(e.created_at), 0) FROM (VALUES (false), (true)) AS part (in_thread), LATERAL (
+    SELECT created_at FROM ingest.events
+    WHERE community_id = $1 AND channel_id = $2 AND in_thread = part.in_thread
+        AND kind <> 40099 AND kind NOT BETWEEN 39000 AND 39009
+    ORDER BY ord DESC LIMIT 1
+) AS e`
 
 	// Index: channels_pkey.
 	sqlExtendDeadline = `UPDATE ingest.channels SET ttl_deadline = $3 WHERE community_id = $1 AND id = $2`
@@ -62,19 +65,16 @@ SELECT community_id, channel_id FROM ingest.deleted_channels WHERE deleted_at < 
 
 	// Index: events_channel.
 	sqlChannelEvents = `
-SELECT 1::bigint, community_id, raw FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`
+SELECT 1::bigint, community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`
 
 	// Index: deleted_channels_pkey.
 	sqlFinishSweep = `DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`
 )
 
-// modify runs fn under the exclusive channel lock. It does nothing if the channel no longer exists
+// modify runs fn under the community lock. It does nothing if the channel no longer exists
 // or its community is being deleted.
 func (s *Store) modify(ctx context.Context, key policy.ChannelKey, fn func(tx *txn.Tx, ch *Channel) error) error {
-	locks := txn.Locks{}
-	locks.Shared(txn.CommunityLock(key.Community))
-	locks.Exclusive(txn.ChannelLock(key))
-	return s.db.Transact(ctx, locks, func(tx *txn.Tx) error {
+	return s.db.Transact(ctx, func(tx *txn.Tx) error {
 		switch err := tx.Enter(ctx, key.Community); {
 		case errors.Is(err, txn.ErrNoCommunity):
 			return nil
@@ -148,7 +148,7 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 	}
 	var last int64
 	err := tx.Conn.QueryRow(ctx, sqlLastActivity, tx.Community, ch.ID).Scan(&last)
-	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
+	if err != nil {
 		return fmt.Errorf("read last channel activity: %w", err)
 	}
 	if next := time.Unix(min(last, now.Unix()), 0).Add(time.Duration(ch.TTL) * time.Second); next.After(now) {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -35,11 +36,11 @@ ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.rol
 	// Returns whether a user has access to the community, the user's owner if it is an agent, and its
 	// agent profile (kind 10100).
 	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
-	// addresses_pkey, events_time.
+	// addresses_pkey, events_id.
 	sqlInvitee = `
 SELECT ` + access.Admits("c", "$2") + `, ` + access.OwnerOf("c.id", "$2") + `,
-    (SELECT e.raw FROM ingest.addresses a
-        JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
+    (SELECT e.body FROM ingest.addresses a
+        JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
         WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')
 FROM ingest.communities c WHERE c.id = $1`
 )
@@ -172,7 +173,8 @@ func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error
 // actor add it to a channel.
 func authorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
 	var hasAccess bool
-	var owner, raw []byte
+	var owner []byte
+	var raw eventlog.JSON
 	if err := tx.Conn.QueryRow(ctx, sqlInvitee, tx.Community, key[:]).Scan(&hasAccess, &owner, &raw); err != nil {
 		return policy.Verdict{}, fmt.Errorf("read add policy: %w", err)
 	}

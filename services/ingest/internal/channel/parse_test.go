@@ -141,7 +141,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 			}
 			require.Equal(t, policy.Verdict{}, v)
 			require.Equal(t, c.want, got.Command.Payload)
-			require.False(t, got.LocksCommunity(), "a channel command locks only its channel")
+			require.False(t, got.AffectsCommunity(), "a channel command locks only its channel")
 		})
 	}
 }
@@ -203,8 +203,8 @@ func TestParse_ConversationCommands(t *testing.T) {
 		}
 		require.Equal(t, c.want, got.Command.Payload, c.name)
 		require.Empty(t, got.Channel, c.name)
-		require.False(t, got.LocksCommunity(), c.name)
-		key, ok := got.ExclusiveLock()
+		require.False(t, got.AffectsCommunity(), c.name)
+		key, ok := got.Scope()
 		require.True(t, ok, c.name)
 		require.Equal(t, int64(1), key.Community)
 		require.False(t, nostr.ValidChannelID(key.H), "the lock name must not collide with a channel")

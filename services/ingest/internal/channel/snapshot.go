@@ -99,7 +99,7 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 		tx.Emit(ch.metadata(nil))
 		return nil
 	}
-	list, err := listMembers(ctx, tx, ch, tx.ListLimit(maxMembersListed))
+	list, err := listMembers(ctx, tx, ch, maxMembersListed)
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -27,15 +25,11 @@ import (
 // if the transaction is retried, so they must have no effects outside it.
 type Handler[P any] struct {
 	Kind nostr.Kind
-	// Rules selects the command's locks, its size budget and its exemptions.
+	// Rules selects the command's scope, its size budget and its exemptions.
 	Rules policy.CommandRules
 
 	// Parse validates the event without database access. It must not modify c. Required.
 	Parse func(c *policy.Candidate) (P, policy.Verdict)
-	// Precheck runs before any lock is taken. A command that it rejects takes no exclusive lock and is
-	// not executed, so unauthorized senders cannot stall the community. Its view can be stale, so
-	// Execute must repeat the check. Required if the command can lock the whole community.
-	Precheck func(ctx context.Context, r txn.Reader, p P) (policy.Verdict, error)
 	// Execute authorizes and applies the command. It must finish all checks before it writes, because
 	// a rejection does not roll back the shared transaction. An accepting verdict can carry an OK
 	// message; see policy.Response. Required.
@@ -61,7 +55,6 @@ type Registry struct {
 // handler is a Handler of any payload type.
 type handler interface {
 	parse(c *policy.Candidate) (*policy.Command, policy.Verdict)
-	precheck(ctx context.Context, r txn.Reader, payload any) (policy.Verdict, error)
 	execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
 	replay(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error)
 }
@@ -88,10 +81,8 @@ func (h Handler[P]) validate(r *Registry) error {
 		return errors.New("missing Parse or Execute")
 	case h.Action == "" || h.Object == nil:
 		return errors.New("missing audit Action or Object")
-	case h.Precheck == nil && h.Rules.Lock == "" && rules.Scope != kind.Channel:
-		return errors.New("a command that can lock the whole community needs a Precheck")
-	case nostr.ValidChannelID(h.Rules.Lock) || nostr.ValidChannelID(h.Rules.QuotaLock):
-		return errors.New("lock names must not be valid channel IDs; start them with a colon")
+	case nostr.ValidChannelID(h.Rules.Scope):
+		return errors.New("a scope must not be a valid channel ID; start it with a colon")
 	}
 	return nil
 }
@@ -99,13 +90,6 @@ func (h Handler[P]) validate(r *Registry) error {
 func (h Handler[P]) parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
 	payload, v := h.Parse(c)
 	return &policy.Command{CommandRules: h.Rules, Payload: payload}, v
-}
-
-func (h Handler[P]) precheck(ctx context.Context, r txn.Reader, payload any) (policy.Verdict, error) {
-	if h.Precheck == nil {
-		return policy.Verdict{}, nil
-	}
-	return h.Precheck(ctx, r, payload.(P))
 }
 
 func (h Handler[P]) execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error) {
@@ -131,12 +115,6 @@ func (r *Registry) Parse(c *policy.Candidate) (*policy.Command, policy.Verdict) 
 	return r.handlers[c.Event.Kind].parse(c)
 }
 
-// Precheck runs the pre-lock check of a parsed command.
-func (r *Registry) Precheck(ctx context.Context, conn *pgx.Conn, c *policy.Candidate) (policy.Verdict, error) {
-	reader := txn.Reader{Conn: conn, Community: c.Community, Actor: c.Actor()}
-	return r.handlers[c.Event.Kind].precheck(ctx, reader, c.Command.Payload)
-}
-
 // Execute executes a parsed command and audits it if it is accepted.
 func (r *Registry) Execute(ctx context.Context, tx *txn.Tx, c *policy.Candidate) (policy.Verdict, error) {
 	return r.handlers[c.Event.Kind].execute(ctx, tx, c.Command.Payload)
@@ -148,7 +126,7 @@ func (r *Registry) Replay(ctx context.Context, tx *txn.Tx, c *policy.Candidate) 
 }
 
 // OnVanish registers fn to remove a feature's per-user state when tx.Actor requests to vanish
-// (NIP-62). It runs under the exclusive community lock and must be idempotent.
+// (NIP-62). It runs under the community lock and must be idempotent.
 func (r *Registry) OnVanish(fn func(ctx context.Context, tx *txn.Tx) error) {
 	r.onVanish = append(r.onVanish, fn)
 }
@@ -171,7 +149,7 @@ type Address struct {
 }
 
 // DeleteFunc removes the state behind the events that tx.Actor is deleting (NIP-09), or rejects the
-// request without writing. It runs under the exclusive community lock, and must not use tx.Effects.
+// request without writing. It runs under the community lock, and must not use tx.Effects.
 type DeleteFunc func(ctx context.Context, tx *txn.Tx, targets []Address) (policy.Verdict, error)
 
 // OnDelete registers fn. It panics if called twice, because a second function could reject a

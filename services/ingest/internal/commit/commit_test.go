@@ -56,7 +56,7 @@ func makeItem(n int, client, author byte, ev nostr.Event) *item {
 	case nostr.KindPutUser, nostr.KindCreateGroup, nostr.KindRelayAddMember:
 		c.Command = &policy.Command{CommandRules: policy.CommandRules{EmitBytes: policy.MaxEmitBytes}}
 	case nostr.KindOpenConversation:
-		c.Command = &policy.Command{CommandRules: policy.CommandRules{Lock: ":dm"}}
+		c.Command = &policy.Command{CommandRules: policy.CommandRules{Scope: ":dm"}}
 	case nostr.KindReaction:
 		if r, ok := policy.ReactionOf(&ev); ok {
 			c.Reaction = &r

@@ -13,13 +13,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Store commits a batch in one transaction.
+// Store commits a batch in one transaction. *events.Store implements it.
 type Store interface {
+	CommitCached(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 	Commit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 	TryCommit(ctx context.Context, batch []*policy.Candidate) (events.Result, error)
 }
@@ -30,8 +30,6 @@ type commitFunc func(context.Context, []*policy.Candidate) (events.Result, error
 // Committer flushes batches of events that are stored in Postgres. It is safe for concurrent use.
 type Committer struct {
 	Store Store
-	// Publish receives the outbox row of each commit. It must not block.
-	Publish func(ctx context.Context, row *outbox.Row)
 	// OnPurgePending, if set, is called when a vanish request needs background cleanup. It must not
 	// block.
 	OnPurgePending func()
@@ -39,6 +37,8 @@ type Committer struct {
 	Timeout time.Duration
 	// Observe, if set, is called after each transaction.
 	Observe func(ctx context.Context, events int, took time.Duration, failed bool)
+	// ObserveCached is called after Observe for events that were authorized from the cache.
+	ObserveCached func(ctx context.Context, events int)
 	// Tracer creates a span for each batch with sampled events, linked to their spans.
 	Tracer trace.Tracer
 	// Log should be sampled, because an outage fails every batch.
@@ -54,7 +54,7 @@ func (c *Committer) Flush(ctx context.Context, batch []Item) {
 	c.flushTraced(ctx, batch, c.Store.Commit)
 }
 
-// TryFlush is like Flush but does not wait for advisory locks. It returns the items of communities
+// TryFlush is like Flush but does not wait for locks. It returns the items of communities
 // whose locks were unavailable, in order and without a verdict.
 func (c *Committer) TryFlush(ctx context.Context, batch []Item) (deferred []Item) {
 	return c.flushTraced(ctx, batch, c.Store.TryCommit)
@@ -75,39 +75,64 @@ func (c *Committer) flushTraced(ctx context.Context, batch []Item, commit commit
 			trace.WithAttributes(attribute.Int("events", len(batch))))
 		defer span.End()
 	}
+	if batch = c.flushCached(ctx, batch); len(batch) == 0 {
+		return nil
+	}
 	return c.flush(ctx, batch, commit)
 }
 
-func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) (deferred []Item) {
+// flushCached commits the items that need no read, and returns the others in order.
+func (c *Committer) flushCached(ctx context.Context, batch []Item) (rest []Item) {
+	start := time.Now()
+	result, err := c.call(ctx, batch, c.Store.CommitCached)
+	if err != nil {
+		return batch // the full path meets the same error, and retries or reports it
+	}
+	rest = complete(batch, result)
+	if n := len(batch) - len(rest); n > 0 && c.Observe != nil {
+		c.Observe(ctx, n, time.Since(start), false)
+		c.ObserveCached(ctx, n)
+	}
+	return rest
+}
+
+func (c *Committer) call(ctx context.Context, batch []Item, commit commitFunc) (result events.Result, err error) {
 	candidates := make([]*policy.Candidate, len(batch))
 	for i, it := range batch {
 		candidates[i] = it.Candidate()
 	}
-	start := time.Now()
-	var result events.Result
-	err := panics.Catch(ctx, c.Log, func() (err error) {
+	err = panics.Catch(ctx, c.Log, func() (err error) {
 		result, err = commit(ctx, candidates)
 		return err
 	})
+	return result, err
+}
+
+// complete gives the items their verdicts, and returns those that were skipped.
+func complete(batch []Item, result events.Result) (skipped []Item) {
+	for i, it := range batch {
+		if result.Skipped[it.Candidate().Community] {
+			skipped = append(skipped, it)
+		} else {
+			it.Complete(result.Verdicts[i])
+		}
+	}
+	return skipped
+}
+
+func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) (deferred []Item) {
+	start := time.Now()
+	result, err := c.call(ctx, batch, commit)
 	if c.Observe != nil {
 		c.Observe(ctx, len(batch), time.Since(start), err != nil)
 	}
 	var rejected *txn.RejectedError
 	switch {
 	case err == nil:
-		if result.Row != nil {
-			c.Publish(ctx, result.Row)
-		}
 		if result.CleanupPending && c.OnPurgePending != nil {
 			c.OnPurgePending()
 		}
-		for i, it := range batch {
-			if result.Skipped[candidates[i].Community] {
-				deferred = append(deferred, it)
-			} else {
-				it.Complete(result.Verdicts[i])
-			}
-		}
+		deferred = complete(batch, result)
 	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
 	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))

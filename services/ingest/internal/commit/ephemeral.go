@@ -2,18 +2,17 @@ package commit
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/bus"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/panics"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -24,7 +23,7 @@ type StateReader interface {
 
 // Bus is the subset of *bus.Bus that this package uses.
 type Bus interface {
-	PublishAsync(ctx context.Context, subject, msgID string, payload []byte) (*bus.Future, error)
+	Notify(ctx context.Context, subject string, payload []byte) error
 }
 
 // Presence tracks online users. *presence.Service implements it.
@@ -35,12 +34,10 @@ type Presence interface {
 }
 
 // Ephemeral flushes batches of events that are never stored. It authorizes them with one read and
-// publishes them to the in-memory stream. An event is accepted once JetStream acknowledges it.
+// publishes them. An event is accepted once the NATS client has taken it; delivery is best effort.
 type Ephemeral struct {
 	Store StateReader
 	Bus   Bus
-	// Partitions is the cluster's number of partitions.
-	Partitions uint32
 	// Timeout limits the processing of one batch.
 	Timeout  time.Duration
 	Presence Presence
@@ -48,14 +45,10 @@ type Ephemeral struct {
 	Frames *FrameLimiter
 	// Log should be sampled, because an outage fails every batch.
 	Log *slog.Logger
-
-	// Components of the message ID, owned by the queue's goroutine.
-	batches  uint64
-	instance string
 }
 
 // ephemeralInterval caps the Postgres reads for typing and presence at 50 per second, unless there
-// is a backlog. Unlike a cache, it keeps revocation immediate.
+// is a backlog.
 const ephemeralInterval = 20 * time.Millisecond
 
 // NewQueue returns a queue whose batches go to e. The arguments are those of [NewQueue].
@@ -63,13 +56,6 @@ func (e *Ephemeral) NewQueue(size int, limits func() Limits) *Queue {
 	q := NewQueue(size, limits, e.flush)
 	q.interval = ephemeralInterval
 	return q
-}
-
-// pendingMessage is a message awaiting acknowledgment.
-type pendingMessage struct {
-	items  []Item
-	future *bus.Future
-	err    error
 }
 
 // flush authorizes and publishes a batch, and gives each item its verdict.
@@ -97,8 +83,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 		completeAll(batch, policy.Overloaded)
 		return
 	}
-	authorized := make(map[uint32][]Item)
-	envelopes := &outbox.Entry{}
+	authorized := make(map[int64][]Item)
 	for i, it := range batch {
 		v := verdicts[i]
 		if v.Accepted() {
@@ -108,58 +93,32 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 			it.Complete(v)
 			continue
 		}
-		header := e.header(it.Candidate(), state)
-		p := header.GetPartition()
-		envelopes.AddEnvelope(p, &commonv1.Envelope{Header: header, Raw: it.Candidate().Raw})
-		authorized[p] = append(authorized[p], it)
+		authorized[candidates[i].Community] = append(authorized[candidates[i].Community], it)
 	}
-	e.publish(ctx, authorized, envelopes)
-}
-
-func (e *Ephemeral) header(c *policy.Candidate, state *policy.State) *commonv1.Header {
-	h := events.NewHeader(c, e.Partitions)
-	h.HistoryId = state.History
-	h.CommunityAclVersion = state.Communities[c.Community].ACLVersion
-	h.ChannelAclVersion = state.Channels[c.ChannelKey()].ACLVersion
-	h.AuthorizedAt = state.ReadAt
-	return h
-}
-
-// publish sends all messages before waiting for any acknowledgment.
-func (e *Ephemeral) publish(ctx context.Context, authorized map[uint32][]Item, envelopes *outbox.Entry) {
-	messages, err := envelopes.Messages()
-	if err != nil {
-		internal := fault.Internal(err)
-		e.Log.LogAttrs(ctx, slog.LevelError, "failed to encode ephemeral batch", slog.Any("error", internal))
-		for _, items := range authorized {
-			completeAll(items, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
-		}
-		return
-	}
-	if e.instance == "" {
-		e.instance = rand.Text()
-	}
-	e.batches++
-	list := make([]pendingMessage, 0, len(authorized))
-	for _, p := range messages {
-		s := pendingMessage{items: authorized[p.Partition]}
-		// Batches are never republished. The ID only deduplicates the NATS client's own retries.
-		id := fmt.Sprintf("%s.%d.%d", e.instance, e.batches, p.Partition)
-		s.future, s.err = e.Bus.PublishAsync(ctx, subject.Ephemeral(p.Partition), id, p.Data)
-		list = append(list, s)
-	}
-	for _, s := range list {
-		if s.err == nil {
-			_, s.err = s.future.Wait(ctx)
-		}
-		if s.err != nil {
-			e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to publish ephemeral batch", slog.Int("events", len(s.items)),
-				slog.Any("error", s.err))
-			completeAll(s.items, policy.Undelivered)
+	for community, items := range authorized {
+		if err := e.publish(ctx, community, items, state); err != nil {
+			e.Log.LogAttrs(ctx, slog.LevelWarn, "failed to publish ephemeral batch", slog.Int("events", len(items)),
+				slog.Any("error", err))
+			completeAll(items, policy.Undelivered)
 			continue
 		}
-		e.accept(ctx, s.items)
+		e.accept(ctx, items)
 	}
+}
+
+// publish sends one community's events in one message.
+func (e *Ephemeral) publish(ctx context.Context, community int64, items []Item, state *policy.State) error {
+	batch := &busv1.EnvelopeBatch{}
+	for _, it := range items {
+		c := it.Candidate()
+		header := events.NewHeader(c, state, state.Channels[c.ChannelKey()])
+		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: c.Raw})
+	}
+	payload, err := proto.Marshal(batch)
+	if err != nil {
+		return fmt.Errorf("encode envelopes: %w", err)
+	}
+	return e.Bus.Notify(ctx, subject.Ephemeral(community), payload)
 }
 
 // accept completes items whose events were published.

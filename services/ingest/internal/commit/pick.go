@@ -11,15 +11,11 @@ import (
 type Limits struct {
 	// Events is the maximum number of events.
 	Events int
-	// Bytes limits the total envelope size, so that the batch fits in one NATS message even if it is
-	// all in one partition.
+	// Bytes limits the total envelope size, so that the batch fits in one NATS message.
 	Bytes int
 	// Erasures limits the stored events that the batch may have to read in order to replace or delete
 	// them. 0 means no limit.
 	Erasures int
-	// Topics limits the distinct communities and channels. Each takes an entry in Postgres's shared
-	// lock table.
-	Topics int
 }
 
 // address identifies a replaceable or addressable event.
@@ -30,22 +26,21 @@ type address struct {
 
 // picker forms one batch.
 type picker struct {
-	limits            Limits
-	bytes             int
-	erasures          int
-	ids               map[policy.EventKey]bool
-	addresses         map[address]bool
-	lockedChannels    map[policy.ChannelKey]bool // channels reserved for a command
-	authors           map[policy.Client]bool     // authors with an event in the batch
-	deleters          map[policy.Client]bool     // authors whose deletion is in the batch
-	deletions         map[int64]bool             // communities with a deletion in the batch
-	dependents        map[int64]bool             // communities with an event that dependsOnDeletions
-	topics            map[policy.ChannelKey]bool
-	inheritedFrom     map[policy.EventKey]bool // targets whose unknown channel counts as a topic
-	inheritors        map[int64]bool           // communities with an event that inherits its channel
-	channelCommands   map[int64]bool           // communities with a channel command
-	lockedCommunities map[int64]bool           // communities reserved for a single event
-	blocked           map[policy.Client]bool   // clients whose later events must wait
+	limits              Limits
+	bytes               int
+	erasures            int
+	ids                 map[policy.EventKey]bool
+	addresses           map[address]bool
+	reservedScopes      map[policy.ChannelKey]bool // scopes reserved for a command
+	authors             map[policy.Client]bool     // authors with an event in the batch
+	deleters            map[policy.Client]bool     // authors whose deletion is in the batch
+	deletions           map[int64]bool             // communities with a deletion in the batch
+	dependents          map[int64]bool             // communities with an event that dependsOnDeletions
+	topics              map[policy.ChannelKey]bool
+	inheritors          map[int64]bool         // communities with an event that inherits its channel
+	channelCommands     map[int64]bool         // communities with a channel command
+	reservedCommunities map[int64]bool         // communities reserved for a single event
+	blocked             map[policy.Client]bool // clients whose later events must wait
 }
 
 // pick splits waiting into the next batch and the remainder, preserving order in both.
@@ -56,22 +51,22 @@ type picker struct {
 //   - two events with the same ID or address
 //   - an event and an earlier event that it targets
 //   - a deletion and another event by its author, or one in its community that dependsOnDeletions
-//   - an event that locks a channel or community exclusively, and another event there
+//   - an event that changes a scope or a whole community, and another event there
 //   - an event that inherits its target's channel, and a channel command in its community
 //
 // Each client's events take effect in the order sent. Once a client's event is deferred, or its
 // deletion or command is picked, its later events wait. Other clients are unaffected.
 //
 // An event that exceeds the limits is skipped so that smaller ones can fill the batch, but it still
-// reserves the channel or community that it would lock. No event starves, because the oldest is
+// reserves the scope or community that it would change. No event starves, because the oldest is
 // always picked.
 func pick(waiting []Item, limits Limits) (batch, rest []Item) {
 	p := &picker{
 		limits: limits, ids: map[policy.EventKey]bool{}, addresses: map[address]bool{},
-		lockedChannels: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
+		reservedScopes: map[policy.ChannelKey]bool{}, authors: map[policy.Client]bool{}, deleters: map[policy.Client]bool{},
 		deletions: map[int64]bool{}, dependents: map[int64]bool{},
-		topics: map[policy.ChannelKey]bool{}, inheritedFrom: map[policy.EventKey]bool{}, inheritors: map[int64]bool{},
-		channelCommands: map[int64]bool{}, lockedCommunities: map[int64]bool{}, blocked: map[policy.Client]bool{},
+		topics: map[policy.ChannelKey]bool{}, inheritors: map[int64]bool{},
+		channelCommands: map[int64]bool{}, reservedCommunities: map[int64]bool{}, blocked: map[policy.Client]bool{},
 	}
 	for i, it := range waiting {
 		c := it.Candidate()
@@ -107,16 +102,7 @@ func (p *picker) fits(c *policy.Candidate, n int) bool {
 	if n == 0 {
 		return true
 	}
-	newTopics := 0
-	if c.InheritsChannel() && !p.inheritedFrom[targets(c)[0]] {
-		newTopics++
-	}
-	for _, t := range topics(c) {
-		if !p.topics[t] {
-			newTopics++
-		}
-	}
-	return p.bytes+c.Size() <= p.limits.Bytes && len(p.topics)+len(p.inheritedFrom)+newTopics <= p.limits.Topics &&
+	return p.bytes+c.Size() <= p.limits.Bytes &&
 		(p.limits.Erasures == 0 || p.erasures+erasures(c) <= p.limits.Erasures)
 }
 
@@ -131,18 +117,15 @@ func erasures(c *policy.Candidate) int {
 	return 0
 }
 
-// topics returns the keys that the candidate locks, in shared or exclusive mode.
+// topics returns the community and the scopes that the candidate reads or changes.
 func topics(c *policy.Candidate) []policy.ChannelKey {
 	list := make([]policy.ChannelKey, 1, 4)
 	list[0].Community = c.Community
 	if c.Channel != "" {
 		list = append(list, c.ChannelKey())
 	}
-	if key, ok := c.ExclusiveLock(); ok && !slices.Contains(list, key) {
+	if key, ok := c.Scope(); ok && !slices.Contains(list, key) {
 		list = append(list, key)
-	}
-	if quota, ok := c.QuotaLock(); ok {
-		list = append(list, quota)
 	}
 	return list
 }
@@ -173,16 +156,16 @@ func (p *picker) conflicts(c *policy.Candidate) bool {
 	if p.ids[c.Key()] || p.deleters[author(c)] || (c.Deletion != nil && p.authors[author(c)]) {
 		return true
 	}
-	if p.lockedCommunities[c.Community] || (c.LocksCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
+	if p.reservedCommunities[c.Community] || (c.AffectsCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
 		return true
 	}
 	if (c.InheritsChannel() && p.channelCommands[c.Community]) || (changesChannel(c) && p.inheritors[c.Community]) {
 		return true
 	}
-	if c.Channel != "" && p.lockedChannels[c.ChannelKey()] {
+	if c.Channel != "" && p.reservedScopes[c.ChannelKey()] {
 		return true
 	}
-	if key, ok := c.ExclusiveLock(); ok && (p.lockedChannels[key] || p.topics[key]) {
+	if key, ok := c.Scope(); ok && (p.reservedScopes[key] || p.topics[key]) {
 		return true
 	}
 	if (c.Deletion != nil && p.dependents[c.Community]) || (p.deletions[c.Community] && dependsOnDeletions(c)) {
@@ -219,7 +202,6 @@ func (p *picker) add(c *policy.Candidate) {
 		p.deletions[c.Community] = true
 	}
 	if c.InheritsChannel() {
-		p.inheritedFrom[targets(c)[0]] = true
 		p.inheritors[c.Community] = true
 	}
 	p.reserve(c)
@@ -228,12 +210,12 @@ func (p *picker) add(c *policy.Candidate) {
 	}
 }
 
-// reserve keeps later events out of the community or channel that c locks exclusively.
+// reserve keeps later events out of the community or scope that c changes.
 func (p *picker) reserve(c *policy.Candidate) {
-	if c.LocksCommunity() {
-		p.lockedCommunities[c.Community] = true
+	if c.AffectsCommunity() {
+		p.reservedCommunities[c.Community] = true
 	}
-	if key, ok := c.ExclusiveLock(); ok {
-		p.lockedChannels[key] = true
+	if key, ok := c.Scope(); ok {
+		p.reservedScopes[key] = true
 	}
 }

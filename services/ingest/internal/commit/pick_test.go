@@ -224,7 +224,7 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 					require.NotContains(t, c.Targets(), o.Event.ID)
 					require.False(t, (changesChannel(o) && c.InheritsChannel()) || (changesChannel(c) && o.InheritsChannel()))
 					require.False(t, o.Event.PubKey == c.Event.PubKey && (o.Deletion != nil || c.Deletion != nil))
-					require.False(t, o.LocksCommunity() || c.LocksCommunity())
+					require.False(t, o.AffectsCommunity() || c.AffectsCommunity())
 					requireNoLockConflict(t, o, c)
 					requireNoLockConflict(t, c, o)
 					require.False(t, o.Client() == c.Client() && (o.Deletion != nil || o.Command != nil))
@@ -243,7 +243,7 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 
 // requireNoLockConflict checks that b does not use the key that a locks exclusively.
 func requireNoLockConflict(t *rapid.T, a, b *policy.Candidate) {
-	if key, ok := a.ExclusiveLock(); ok {
+	if key, ok := a.Scope(); ok {
 		require.NotContains(t, topics(b), key)
 	}
 }

@@ -61,7 +61,7 @@ func NewQueue(size int, limits func() Limits, flush func(ctx context.Context, ba
 // Isolate keeps slow work out of the shared batches. It must be called before Run.
 //
 // Shared batches then go to tryFlush, which returns the items that would have to wait for a lock. A
-// community with such an item, or with one that takes exclusive locks, gets its next batch to
+// community with such an item, or with a command, deletion or vanish request, gets its next batch to
 // itself. Up to lanes of those batches run alongside the shared one. A community is never in two
 // batches at a time, which preserves the order of its events.
 func (q *Queue) Isolate(lanes int, tryFlush func(ctx context.Context, batch []Item) (deferred []Item)) {

@@ -112,13 +112,8 @@ func (s *Store) CreateCommunity(ctx context.Context, c Spec) (CreateResult, erro
 	}
 }
 
-// insertCommunity needs no community lock, because the community is invisible until the commit.
 func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id int64, err error) {
-	locks := txn.Locks{}
-	if c.Owner != nil {
-		locks.Exclusive(txn.OwnerLock(*c.Owner))
-	}
-	err = s.db.Transact(ctx, locks, func(tx *txn.Tx) error {
+	err = s.db.Transact(ctx, func(tx *txn.Tx) error {
 		if c.Owner != nil {
 			if err := s.checkOwnerQuota(ctx, tx, *c.Owner); err != nil {
 				return err

@@ -177,7 +177,7 @@ func (s *Store) RemoveHost(ctx context.Context, community int64, host string) er
 // ReleaseHost makes a retired host available again and reports whether it was retired. It returns a
 // *HostError if the host's community still exists.
 func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, err error) {
-	err = s.db.Transact(ctx, nil, func(tx *txn.Tx) error {
+	err = s.db.Transact(ctx, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlReleaseHost, host)
 		released = tag.RowsAffected() > 0
 		if released {

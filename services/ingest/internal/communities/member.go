@@ -14,10 +14,6 @@ import (
 // PutMember adds a member or changes a member's role, and returns the resulting ACL version. It can
 // return membership.ErrBanned and an *OwnerQuotaError.
 func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.PubKey, role policy.Role) (uint64, error) {
-	var extraLocks []int64
-	if role == policy.RoleOwner {
-		extraLocks = append(extraLocks, txn.OwnerLock(pubkey))
-	}
 	return s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
 		before, err := tx.Role(ctx, pubkey)
 		if err != nil {
@@ -41,7 +37,7 @@ func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.Pub
 			tx.Audit(audit.MemberRoleChanged, object)
 		}
 		return membership.Put(ctx, tx, pubkey, role)
-	}, extraLocks...)
+	})
 }
 
 // InviteOwner returns a single-use invite code that makes its claimant an owner.

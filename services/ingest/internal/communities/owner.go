@@ -101,7 +101,7 @@ func (s *Store) transfer(
 		result = Transfer{Changed: true, Previous: from}
 		tx.Audit(audit.CommunityTransferred, object)
 		return nil
-	}, txn.OwnerLock(newOwner))
+	})
 	return result, err
 }
 
@@ -126,11 +126,13 @@ func previousOwner(ctx context.Context, tx *txn.Tx, expected *nostr.PubKey) (*no
 	return expected, err
 }
 
-// checkOwnerQuota returns an *OwnerQuotaError if owner cannot own another community. It requires
-// txn.OwnerLock.
+// checkOwnerQuota returns an *OwnerQuotaError if owner cannot own another community.
 func (s *Store) checkOwnerQuota(ctx context.Context, tx *txn.Tx, owner nostr.PubKey) error {
 	if s.maxOwned == 0 {
 		return nil
+	}
+	if err := tx.LockOwner(ctx, owner); err != nil {
+		return err
 	}
 	var owned int
 	if err := tx.Conn.QueryRow(ctx, sqlCountOwned, owner[:]).Scan(&owned); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const (
@@ -31,17 +30,10 @@ RETURNING d.request_id, d.community_id`
 	sqlAddRemoved = `
 UPDATE ingest.community_deletions SET removed = removed + $2 WHERE request_id = $1`
 
-	// Index: events_time.
-	sqlPurgeEvents = `
-DELETE FROM ingest.events e
-USING (SELECT created_at, id FROM ingest.events WHERE community_id = $1 LIMIT $2) AS q
-WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id`
-
-	// Index: event_tags_value.
-	sqlPurgeEventTags = `
-DELETE FROM ingest.event_tags t
-USING (SELECT name, value, created_at, id FROM ingest.event_tags WHERE community_id = $1 LIMIT $2) AS q
-WHERE t.community_id = $1 AND t.name = q.name AND t.value = q.value AND t.created_at = q.created_at AND t.id = q.id`
+	// Index: entries_pkey.
+	sqlPurgeEntries = `
+DELETE FROM commitlog.entries WHERE community_id = $1
+    AND seq = ANY (ARRAY(SELECT seq FROM commitlog.entries WHERE community_id = $1 LIMIT $2))`
 
 	// Statistics are unreliable while a table is being emptied. Other plans would rescan deleted rows
 	// or read other communities' rows.
@@ -62,7 +54,8 @@ RETURNING community_id`
 // purgeStatements each delete up to $2 rows of community $1. Referencing rows go before referenced
 // ones, to avoid unbounded cascades.
 var purgeStatements = []string{
-	purgeTable("event_ids"), sqlPurgeEvents, sqlPurgeEventTags, purgeTable("addresses"),
+	sqlPurgeEntries,
+	purgeTable("events"), purgeTable("addresses"),
 	purgeTable("tombstones"), purgeTable("address_tombstones"),
 	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),
 	purgeTable("attachments"), purgeTable("channel_files"),
@@ -75,7 +68,7 @@ var purgeStatements = []string{
 	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
 }
 
-// purgeTable returns the purge statement for an unpartitioned table with an index that starts with
+// purgeTable returns the purge statement for a table with an index that starts with
 // community_id. The rows are no longer updated, so their ctids are stable.
 func purgeTable(table string) string {
 	return `DELETE FROM ingest.` + table + ` WHERE community_id = $1
@@ -99,7 +92,7 @@ type PurgeStep struct {
 func (s *Store) PurgeCommunity(
 	ctx context.Context, replica string, lease time.Duration, limit int,
 ) (step PurgeStep, err error) {
-	err = s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {
+	err = s.db.InTx(ctx, func(conn *pgx.Conn) error {
 		step = PurgeStep{}
 		switch err := conn.QueryRow(ctx, sqlLease, replica, lease.Seconds()).Scan(&step.RequestID, &step.Community); {
 		case errors.Is(err, pgx.ErrNoRows):
@@ -141,7 +134,7 @@ func purgeRows(ctx context.Context, conn *pgx.Conn, community int64, limit int) 
 // services to purge their data. It returns false if another replica has taken over the lease.
 func (s *Store) FinishDeletion(ctx context.Context, requestID, replica string) (bool, error) {
 	finished := false
-	err := s.db.InTx(ctx, txn.Locks{}, func(conn *pgx.Conn) error {
+	err := s.db.InTx(ctx, func(conn *pgx.Conn) error {
 		finished = false
 		var community int64
 		switch err := conn.QueryRow(ctx, sqlFinishDeletion, requestID, replica).Scan(&community); {

@@ -2,7 +2,6 @@ package events
 
 import (
 	"bytes"
-	"cmp"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -24,15 +23,6 @@ func addressOf(community int64, ev *nostr.Event) address {
 
 func addressAt(community int64, author nostr.PubKey, at policy.Coordinate) address {
 	return address{community, at.Kind, author, string(postgres.TagKey(at.D))}
-}
-
-func compareAddresses(a, b address) int {
-	return cmp.Or(
-		cmp.Compare(a.community, b.community),
-		cmp.Compare(a.kind, b.kind),
-		bytes.Compare(a.pubkey[:], b.pubkey[:]),
-		cmp.Compare(a.d, b.d),
-	)
 }
 
 // addressColumns holds addresses as array parameters.

@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// The community's icon stays public, because no event shares it. The order keeps two batches
-	// that confine the same files from deadlocking.
+	// The community's icon stays public, because no event shares it.
 	// Indexes: attachments_pkey, channel_files_pkey, communities_pkey.
 	sqlInsertAttachments = `
 WITH q AS (
@@ -21,7 +20,7 @@ WITH q AS (
     SELECT community_id, sha256 FROM q
     WHERE confines AND NOT EXISTS (SELECT FROM ingest.communities c
         WHERE c.id = q.community_id AND strpos(c.icon, encode(q.sha256, 'hex')) > 0 OFFSET 0)
-    ORDER BY community_id, sha256 ON CONFLICT DO NOTHING
+    ON CONFLICT DO NOTHING
 )
 INSERT INTO ingest.attachments
     (community_id, sha256, event_id, edited_id, channel_id, pubkey, kind, created_at, expires_at)

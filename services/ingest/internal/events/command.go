@@ -27,19 +27,6 @@ USING (
 WHERE c.community_id = q.community_id AND c.id = q.id`
 )
 
-// precheck runs the commands' pre-lock checks.
-func (t *transaction) precheck(ctx context.Context, conn *pgx.Conn) (err error) {
-	for _, e := range t.entries {
-		if e.Command == nil {
-			continue
-		}
-		if e.precheck, err = t.cfg.Commands.Precheck(ctx, conn, e.Candidate); err != nil {
-			return fmt.Errorf("precheck kind %d: %w", e.Event.Kind, err)
-		}
-	}
-	return nil
-}
-
 // execute runs the batch's commands and vanish hooks in order.
 func (t *transaction) execute(ctx context.Context, conn *pgx.Conn) error {
 	for _, e := range t.entries { // does not visit the emitted events that the loop appends
@@ -73,13 +60,6 @@ func (t *transaction) executeEntry(ctx context.Context, tx *txn.Tx, e *entry) (e
 	case e.Command.NeedsKey && tx.Key == nil:
 		e.verdict = policy.NoKey
 		return nil
-	case !e.precheck.Accepted():
-		// The first result may be stale, so recheck under the shared lock. If the command now passes, the
-		// retry takes its exclusive locks.
-		if e.verdict, err = t.cfg.Commands.Precheck(ctx, tx.Conn, e.Candidate); err == nil && e.verdict.Accepted() {
-			return txn.ErrConflict
-		}
-		return err
 	}
 	if e.verdict, err = t.cfg.Commands.Execute(ctx, tx, e.Candidate); err != nil || !e.verdict.Accepted() {
 		return err

@@ -16,35 +16,26 @@ import (
 var (
 	// Returns the targets that the author may delete: events by the author or the author's agents, and
 	// gift wraps addressed to the author (NIP-59). Deletions, vanish requests and NIP-29 commands are
-	// permanent. raw is NULL once the running total exceeds $4 bytes. Indexes: event_ids_pkey,
-	// events_time, event_tags_value, agents_pkey.
+	// permanent. body is NULL once the running total exceeds $4 bytes. Indexes: events_id,
+	// agents_pkey.
 	sqlDeletionTargets = `
 SELECT q.n, e.community_id,
-    CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.raw END
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $4 THEN e.body END
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[]) WITH ORDINALITY AS q (community_id, id, pubkey, n)
-CROSS JOIN LATERAL (
-    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
-) AS i
-CROSS JOIN LATERAL (
-    SELECT e.* FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
-) AS e
-WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey OR (e.kind = 1059 AND EXISTS (
-    SELECT FROM ingest.event_tags p
-    WHERE p.community_id = e.community_id AND p.name = 'p' AND p.value = ingest.tag_key(q.pubkey)
-        AND p.created_at = e.created_at AND p.id = e.id))
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0) AS e
+WHERE e.kind NOT IN (5, 62) AND e.kind NOT BETWEEN 9000 AND 9022 AND (e.pubkey = q.pubkey
+    OR e.kind = 1059 AND q.pubkey = ANY (e.audience)
     OR ` + access.Owns("e.community_id", "q.pubkey", "e.pubkey") + `)`
 
 	// Returns the events among $3 whose channel user $2 can read, and whether $2 wrote them. If $4 is
 	// true, the user has not authenticated and only public access counts.
-	// Indexes: event_ids_pkey, events_time, vanished_pkey, channels_pkey, channel_members_pkey.
+	// Indexes: events_id, vanished_pkey, channels_pkey, channel_members_pkey.
 	sqlVisibleTargets = `
 SELECT q.id, e.kind, e.pubkey = $2 AND NOT $4
 FROM unnest($3::bytea[]) AS q (id)
-CROSS JOIN LATERAL (SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0) AS i
 CROSS JOIN LATERAL (
     SELECT e.kind, e.pubkey, e.channel_id, e.created_at, e.expires_at FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+    WHERE e.community_id = $1 AND e.id = q.id OFFSET 0
 ) AS e
 WHERE ` + access.Live("$1", "e", access.DatabaseTime) + `
     AND (e.channel_id IS NULL AND (e.pubkey = $2 OR NOT ` + access.Guest("$1", "$2") + `)
@@ -59,42 +50,37 @@ SELECT 1 FROM unnest($3::bytea[]) AS q (pubkey)
 WHERE q.pubkey <> $2 AND NOT ` + access.Owns("$1", "$2", "q.pubkey") + `
 LIMIT 1`
 
-	// Returns the targeted addresses' versions created up to $6. raw is NULL once the running total
+	// Returns the targeted addresses' versions created up to $6. body is NULL once the running total
 	// exceeds $5 bytes.
-	// Indexes: addresses_pkey, events_time.
+	// Indexes: addresses_pkey, events_id.
 	sqlDeletionTargetVersions = `
 SELECT q.n, e.community_id,
-    CASE WHEN sum(octet_length(e.raw)) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $5 THEN e.raw END
+    CASE WHEN sum(e.size) OVER (ORDER BY q.n ROWS UNBOUNDED PRECEDING) <= $5 THEN e.body END
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 JOIN ingest.addresses a
     ON a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d
-JOIN ingest.events e
-    ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = a.community_id AND e.id = a.id OFFSET 0) AS e
 WHERE a.created_at <= $6`
 
 	// Returns the channel of the first target that is stored and has a channel.
 	// Targets given by ID come first. OFFSET 0 forces index lookups.
-	// Indexes: event_ids_pkey, addresses_pkey, events_time, channels_pkey.
+	// Indexes: events_id, addresses_pkey, channels_pkey.
 	sqlDeletionChannel = `
 SELECT c.h, c.id, c.visibility = 'private', c.archived_at IS NOT NULL, c.acl_version
 FROM (
-    SELECT false AS by_address, q.n, q.id, i.created_at
-    FROM unnest($3::bytea[]) WITH ORDINALITY AS q (id, n)
-    CROSS JOIN LATERAL (
-        SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0
-    ) AS i
+    SELECT false AS by_address, q.n, q.id FROM unnest($3::bytea[]) WITH ORDINALITY AS q (id, n)
     UNION ALL
-    SELECT true, q.n, a.id, a.created_at
+    SELECT true, q.n, a.id
     FROM unnest($4::integer[], $2::bytea[], $5::bytea[]) WITH ORDINALITY AS q (kind, pubkey, d, n)
     CROSS JOIN LATERAL (
-        SELECT a.id, a.created_at FROM ingest.addresses a
+        SELECT a.id FROM ingest.addresses a
         WHERE a.community_id = $1 AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
     ) AS a
 ) AS t
 CROSS JOIN LATERAL (
     SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = t.created_at AND e.id = t.id OFFSET 0
+    WHERE e.community_id = $1 AND e.id = t.id OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
     SELECT c.* FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
@@ -118,7 +104,7 @@ WHERE address_tombstones.until < excluded.until`
 )
 
 // queueDeletionTargets reads the events that each deletion (NIP-09) will erase. It rejects a
-// deletion whose targets exceed limit bytes, counted separately by ID and by address. The exclusive
+// deletion whose targets exceed limit bytes, counted separately by ID and by address. The
 // community lock keeps the result valid.
 //
 // Some clients hide whatever a delivered deletion names, so one is stored and published only if its
@@ -195,7 +181,7 @@ func deletionAddresses(e *entry) *addressColumns {
 }
 
 // queueDeletionChannel assigns a deletion without an h tag to its target's channel, so that the
-// target's readers receive it. The author need not still be a member. The exclusive community lock
+// target's readers receive it. The author need not still be a member. The community lock
 // covers the channel.
 func queueDeletionChannel(b *pgx.Batch, e *entry) {
 	if e.Channel != "" {

@@ -3,12 +3,11 @@ package events
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -17,42 +16,28 @@ import (
 )
 
 const (
-	// The time range lets the planner skip other partitions. Index: events_time.
+	// A trigger deletes the tags. Index: events_id.
 	sqlEraseEvents = `
-DELETE FROM ingest.events e
-USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, created_at, id)
-WHERE e.community_id = q.community_id AND e.created_at = q.created_at AND e.id = q.id
-    AND e.created_at BETWEEN $4 AND $5`
-
-	// Index: event_ids_pkey.
-	sqlEraseIDs = `
-DELETE FROM ingest.event_ids i
-USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
-WHERE i.community_id = q.community_id AND i.id = q.id`
-
-	// The caller recomputes the tags from the event, because an index on id would slow down every
-	// insert.
-	// Index: event_tags_value.
-	sqlEraseTags = `
-DELETE FROM ingest.event_tags t
-USING unnest($1::bigint[], $2::text[], $3::bytea[], $4::bigint[], $5::bytea[])
-    AS q (community_id, name, value, created_at, id)
-WHERE t.community_id = q.community_id AND t.name = q.name AND t.value = q.value
-    AND t.created_at = q.created_at AND t.id = q.id AND t.created_at BETWEEN $6 AND $7`
+DELETE FROM ingest.events WHERE ctid = ANY (ARRAY(
+    SELECT e.ctid FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
+    CROSS JOIN LATERAL (
+        SELECT e.ctid FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
+    ) AS e))`
 
 	// Expires the events of kinds $3 that refer to the given events. That hides them immediately, and
 	// SweepExpired erases them in pages, however many there are. The whole key comes from d, or the
 	// planner could join q first and scan all of the community's events.
-	// Indexes: event_tags_value, events_time.
+	// Indexes: event_tags_key, events_pkey.
 	sqlExpireDependents = `
 UPDATE ingest.events e SET expires_at = 1
 FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, value)
 CROSS JOIN LATERAL (
-    SELECT t.community_id, t.created_at, t.id FROM ingest.event_tags t
-    WHERE t.community_id = q.community_id AND t.name = 'e' AND t.value = q.value AND t.kind = ANY ($3::integer[])
+    SELECT t.community_id, t.seq FROM ingest.event_tags t
+    WHERE t.key = ingest.index_key(q.community_id, 'e', q.value) AND t.community_id = q.community_id
+        AND t.kind = ANY ($3::integer[])
     OFFSET 0
 ) AS d
-WHERE e.community_id = d.community_id AND e.created_at = d.created_at AND e.id = d.id`
+WHERE e.community_id = d.community_id AND e.seq = d.seq`
 
 	// Keeps addresses that now point to another version. Index: addresses_pkey.
 	sqlEraseAddresses = `
@@ -69,9 +54,8 @@ type storedEvent struct {
 	createdAt int64
 	id        nostr.ID
 	pubkey    nostr.PubKey
-	channel   string   // the h tag, if it assigns the event to a channel
-	address   *address // nil unless the event is replaceable or addressable
-	tags      []tagRow
+	channel   string       // the h tag, if it assigns the event to a channel
+	address   *address     // nil unless the event is replaceable or addressable
 	reaction  *reactionRow // nil unless the event is a reaction with a target
 	message   bool         // the event can be part of a thread
 	dueAt     int64        // a reminder's due time, or 0
@@ -81,7 +65,7 @@ type storedEvent struct {
 
 func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	st := storedEvent{
-		community: community, createdAt: ev.CreatedAt, id: ev.ID, tags: tagRows(ev), message: policy.IsMessage(ev.Kind),
+		community: community, createdAt: ev.CreatedAt, id: ev.ID, message: policy.IsMessage(ev.Kind),
 		pubkey: ev.PubKey, mentionsFiles: len(policy.MentionedFiles(ev)) > 0,
 	}
 	if h, ok := ev.Channel(); ok && kind.Of(ev.Kind).Scope != kind.Global {
@@ -101,17 +85,17 @@ func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	return st
 }
 
-// collectStored scans (ordinal, community_id, raw) rows and calls found with each 0-based index and
+// collectStored scans (ordinal, community_id, body) rows and calls found with each 0-based index and
 // event.
 func collectStored(found func(i int, st storedEvent)) func(pgx.Rows) error {
 	return collectWithinLimit(found, func() {})
 }
 
-// collectWithinLimit is like collectStored but calls skipped for rows whose raw is NULL.
+// collectWithinLimit is like collectStored but calls skipped for rows whose body is NULL.
 func collectWithinLimit(found func(i int, st storedEvent), skipped func()) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
 		var n, community int64
-		var raw pgtype.DriverBytes // valid until the next row
+		var raw eventlog.JSON
 		_, err := pgx.ForEachRow(rows, []any{&n, &community, &raw}, func() error {
 			if raw == nil {
 				skipped()
@@ -143,20 +127,14 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 		return
 	}
 	communities := make([]int64, len(list))
-	created := make([]int64, len(list))
 	ids := make([][]byte, len(list))
-	tags := newTagColumns(4 * len(list))
 	a := newAddressColumns(0)
 	var referable [][]byte // e tag keys of the events in channels
 	var referableIn []int64
 	var addressed [][]byte
 	for i, st := range list {
 		communities[i] = st.community
-		created[i] = st.createdAt
 		ids[i] = bytesOf(st.id)
-		for _, r := range st.tags {
-			tags.add(st.community, r, st.createdAt, ids[i], 0) // sqlEraseTags does not use the kind
-		}
 		if st.channel != "" && withAddresses {
 			referable = append(referable, postgres.TagKey(st.id.String()))
 			referableIn = append(referableIn, st.community)
@@ -176,81 +154,5 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	queueEraseReplies(b, list)
 	queueEraseAttachments(b, list)
 	queueCancel(b, list)
-	b.Queue(sqlEraseIDs, communities, ids)
-	oldest := slices.Min(created)
-	newest := slices.Max(created)
-	b.Queue(sqlEraseEvents, communities, created, ids, oldest, newest)
-	if len(tags.names) > 0 {
-		b.Queue(sqlEraseTags, tags.communities, tags.names, tags.values, tags.created, tags.ids, oldest, newest)
-	}
-}
-
-// tagColumns holds ingest.event_tags rows as array parameters.
-type tagColumns struct {
-	communities []int64
-	names       []string
-	values      [][]byte
-	created     []int64
-	ids         [][]byte
-	kinds       []int32
-}
-
-func newTagColumns(n int) *tagColumns {
-	return &tagColumns{
-		make([]int64, 0, n), make([]string, 0, n), make([][]byte, 0, n),
-		make([]int64, 0, n), make([][]byte, 0, n), make([]int32, 0, n),
-	}
-}
-
-func (c *tagColumns) add(community int64, r tagRow, createdAt int64, id []byte, k nostr.Kind) {
-	c.communities = append(c.communities, community)
-	c.names = append(c.names, r.name)
-	c.values = append(c.values, r.key)
-	c.created = append(c.created, createdAt)
-	c.ids = append(c.ids, id)
-	c.kinds = append(c.kinds, int32(k))
-}
-
-func (c *tagColumns) addEvent(community int64, ev *nostr.Event) {
-	for _, r := range tagRows(ev) {
-		c.add(community, r, ev.CreatedAt, ev.ID[:], ev.Kind)
-	}
-}
-
-// tagRow is an indexed tag. name is a single letter or kind.MarkName, and key is the
-// postgres.TagKey of the tag's first value.
-type tagRow struct {
-	name string
-	key  []byte
-}
-
-// tagRows returns a row for each distinct single-letter tag that has a value, and one for the
-// event's audience mark. It omits h tags, because queries match the channel_id column. The rows
-// share no memory with ev.
-func tagRows(ev *nostr.Event) []tagRow {
-	type seenRow struct {
-		letter byte
-		key    string
-	}
-	var seen map[seenRow]struct{}
-	var rows []tagRow
-	for _, t := range ev.Tags {
-		if len(t) < 2 || !nostr.IsIndexed(t[0]) || t[0] == "h" {
-			continue
-		}
-		r := tagRow{string([]byte{t[0][0]}), postgres.TagKey(t[1])}
-		if seen == nil {
-			seen = make(map[seenRow]struct{}, len(ev.Tags))
-		}
-		s := seenRow{t[0][0], string(r.key)}
-		if _, ok := seen[s]; ok {
-			continue
-		}
-		seen[s] = struct{}{}
-		rows = append(rows, r)
-	}
-	if mark, ok := kind.Mark(ev); ok {
-		rows = append(rows, tagRow{kind.MarkName, postgres.TagKey(mark)})
-	}
-	return rows
+	b.Queue(sqlEraseEvents, communities, ids)
 }

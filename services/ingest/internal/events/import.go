@@ -1,6 +1,7 @@
 package events
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -26,10 +27,11 @@ func (t *transaction) auditImport(stored []*entry) {
 		return
 	}
 	digest := sha256.New()
-	for _, e := range slices.SortedFunc(slices.Values(stored), compareIDs) {
+	byID := func(a, b *entry) int { return bytes.Compare(a.Event.ID[:], b.Event.ID[:]) }
+	for _, e := range slices.SortedFunc(slices.Values(stored), byID) {
 		digest.Write(e.Event.ID[:])
 	}
 	object := audit.Community().With("events", strconv.Itoa(len(stored))).With("digest",
 		hex.EncodeToString(digest.Sum(nil)))
-	t.log.AddAudit(audit.NewRecord(stored[0].Community, nostr.PubKey{}, nil, audit.HistoryImported, object))
+	t.records = append(t.records, audit.NewRecord(stored[0].Community, nostr.PubKey{}, nil, audit.HistoryImported, object))
 }

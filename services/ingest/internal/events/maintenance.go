@@ -14,8 +14,6 @@ import (
 const (
 	sqlNow = `SELECT clock_timestamp()`
 
-	sqlEnsurePartitions = `SELECT ingest.ensure_event_partitions($1, $2)`
-
 	// Index: events_expiry.
 	sqlExpiredCommunities = `
 SELECT DISTINCT community_id
@@ -23,36 +21,29 @@ FROM (SELECT community_id FROM ingest.events WHERE expires_at <= $1 ORDER BY exp
 
 	// Index: events_expiry.
 	sqlExpired = `
-SELECT 1::bigint, community_id, raw FROM ingest.events
+SELECT 1::bigint, community_id, body FROM ingest.events
 WHERE expires_at <= $1 AND community_id = $2
 ORDER BY expires_at LIMIT $3`
 )
 
-// Now returns the database's time, which gives all replicas the same view of what is due.
+// clockInterval is how long a reading of the database's clock is extrapolated.
+const clockInterval = 30 * time.Second
+
+// clockReading pairs the database's time with a later time by this process's monotonic clock.
+type clockReading struct{ database, local time.Time }
+
+// Now returns the database's time, which gives all replicas the same view of what is due. It can be
+// behind by one round trip.
 func (s *Store) Now(ctx context.Context) (time.Time, error) {
+	if last := s.clock.Load(); last != nil && time.Since(last.local) < clockInterval {
+		return last.database.Add(time.Since(last.local)), nil
+	}
 	var now time.Time
 	if err := s.Pool.QueryRow(ctx, sqlNow).Scan(&now); err != nil {
 		return time.Time{}, fmt.Errorf("read database clock: %w", err)
 	}
+	s.clock.Store(&clockReading{database: now, local: time.Now()})
 	return now, nil
-}
-
-// EnsurePartitions creates the monthly partitions for the given number of months, starting with the
-// month of from. It returns the number of tables created. Replicas can call it concurrently.
-func (s *Store) EnsurePartitions(ctx context.Context, from time.Time, months int) (int, error) {
-	var created int
-	if err := s.Pool.QueryRow(ctx, sqlEnsurePartitions, from, months).Scan(&created); err != nil {
-		return 0, fmt.Errorf("ensure event partitions: %w", err)
-	}
-	return created, nil
-}
-
-// BackupRunning reports whether a backup or restore is in progress.
-func (s *Store) BackupRunning(ctx context.Context) (running bool, err error) {
-	if err := s.Pool.QueryRow(ctx, `SELECT ingest.backup_running()`).Scan(&running); err != nil {
-		return false, fmt.Errorf("check for a running backup: %w", err)
-	}
-	return running, nil
 }
 
 // BackupAge returns the age of the latest backup of all communities, or of the installation if
@@ -87,27 +78,31 @@ func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int
 	return removed, nil
 }
 
-// EraseSelected erases the events that query returns as (ordinal, community_id, raw) rows, and
-// returns their number. It holds the exclusive community lock, so that no address disappears while
-// a batch is resolving it. query should therefore have a small LIMIT.
+// EraseSelected erases the events that query returns as (ordinal, community_id, body) rows, and
+// returns their number. It holds the community lock, so query should have a small LIMIT.
 func (s *Store) EraseSelected(ctx context.Context, community int64, query string, args ...any) (int, error) {
-	locks := txn.Locks{}
-	locks.Exclusive(txn.CommunityLock(community))
-	removed := 0
-	err := s.InTx(ctx, locks, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, query, args...)
-		if err != nil {
+	return s.eraseLocked(ctx, community, func(b *pgx.Batch, found func(storedEvent)) {
+		b.Queue(query, args...).Query(collectStored(func(_ int, st storedEvent) { found(st) }))
+	})
+}
+
+// eraseLocked takes the community lock, and erases the events that the queries of find report.
+func (s *Store) eraseLocked(
+	ctx context.Context, community int64, find func(b *pgx.Batch, found func(storedEvent)),
+) (int, error) {
+	var list []storedEvent
+	err := s.InTx(ctx, func(conn *pgx.Conn) error {
+		list = nil
+		b := &pgx.Batch{}
+		txn.QueueLock(b, community)
+		find(b, func(st storedEvent) { list = append(list, st) })
+		if err := conn.SendBatch(ctx, b).Close(); err != nil {
 			return err
 		}
-		var list []storedEvent
-		if err := collectStored(func(_ int, st storedEvent) { list = append(list, st) })(rows); err != nil {
-			return err
-		}
-		removed = len(list)
 		return erase(ctx, conn, list)
 	})
 	if err != nil {
 		return 0, fmt.Errorf("erase events: %w", err)
 	}
-	return removed, nil
+	return len(list), nil
 }

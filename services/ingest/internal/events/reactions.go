@@ -1,10 +1,6 @@
 package events
 
 import (
-	"bytes"
-	"cmp"
-	"slices"
-
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -12,7 +8,7 @@ import (
 )
 
 const (
-	// Returns the reactions that were new. The input must be sorted by key. Index: reactions_pkey.
+	// Returns the reactions that were new. Index: reactions_pkey.
 	sqlReserveReactions = `
 INSERT INTO ingest.reactions (community_id, target_id, pubkey, emoji, id)
 SELECT * FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[])
@@ -34,15 +30,6 @@ type reactionRow struct {
 	community int64
 	pubkey    nostr.PubKey
 	id        nostr.ID
-}
-
-func compareReactions(a, b reactionRow) int {
-	return cmp.Or(
-		cmp.Compare(a.community, b.community),
-		bytes.Compare(a.Target[:], b.Target[:]),
-		bytes.Compare(a.pubkey[:], b.pubkey[:]),
-		cmp.Compare(a.Emoji, b.Emoji),
-	)
 }
 
 func reactionColumns(list []reactionRow) []any {
@@ -76,7 +63,6 @@ func (c *reactionReservations) queue(b *pgx.Batch) {
 	for i, e := range c.entries {
 		list[i] = reactionRow{*e.Reaction, e.Community, e.Event.PubKey, e.Event.ID}
 	}
-	slices.SortFunc(list, compareReactions)
 	c.inserted = make(map[policy.EventKey]bool, len(list))
 	b.Queue(sqlReserveReactions, reactionColumns(list)...).Query(func(rows pgx.Rows) error {
 		var community int64
@@ -89,7 +75,7 @@ func (c *reactionReservations) queue(b *pgx.Batch) {
 	})
 }
 
-// resolve rejects repeated reactions. A resubmitted event keeps its Duplicate verdict.
+// resolve rejects repeated reactions.
 func (c *reactionReservations) resolve() {
 	for _, e := range c.entries {
 		if e.verdict.Accepted() && !c.inserted[e.Key()] {

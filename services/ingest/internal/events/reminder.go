@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -18,8 +19,8 @@ import (
 var (
 	// A conflict is a row left behind by an earlier copy of the event. Index: reminders_pkey.
 	sqlScheduleReminders = `
-INSERT INTO ingest.reminders (community_id, due_at, id, created_at)
-SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[], $4::bigint[]) ON CONFLICT DO NOTHING`
+INSERT INTO ingest.reminders (community_id, due_at, id)
+SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bytea[]) ON CONFLICT DO NOTHING`
 
 	// Index: reminders_pkey.
 	sqlCancelReminders = `
@@ -38,22 +39,22 @@ SELECT community_id FROM (
     ORDER BY r.due_at LIMIT $2) AS due
 GROUP BY community_id ORDER BY min(due_at)`
 
-	// Locks and returns due reminders, skipping those locked by another transaction. size includes $5
-	// bytes of envelope overhead, and is 0 if the event is deleted, expired or vanished. raw is NULL
-	// in that case, and also once the running total exceeds $4, except for the first event.
-	// Indexes: reminders_pkey, events_time.
+	// Returns due reminders. size includes $5 bytes of envelope overhead, and is 0 if the event is
+	// deleted, expired or vanished. body is NULL in that case, and also once the running total exceeds
+	// $4, except for the first event. Indexes: reminders_pkey, events_id.
 	sqlDueReminders = `
 WITH due AS MATERIALIZED (
-    SELECT community_id, due_at, id, created_at FROM ingest.reminders
-    WHERE community_id = $1 AND due_at <= $2 ORDER BY due_at, id LIMIT $3 FOR UPDATE SKIP LOCKED
+    SELECT due_at, id FROM ingest.reminders WHERE community_id = $1 AND due_at <= $2 ORDER BY due_at, id LIMIT $3
 ), found AS (
-    SELECT d.due_at, d.id, e.raw, coalesce(octet_length(e.raw) + $5, 0) AS size,
-        sum(coalesce(octet_length(e.raw) + $5, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
+    SELECT d.due_at, d.id, e.body, coalesce(e.size + $5, 0) AS size,
+        sum(coalesce(e.size + $5, 0)) OVER (ORDER BY d.due_at, d.id ROWS UNBOUNDED PRECEDING) AS total
     FROM due d
-    LEFT JOIN ingest.events e ON e.community_id = d.community_id AND e.created_at = d.created_at AND e.id = d.id
-        AND ` + access.Live("$1", "e", "$2") + `
+    LEFT JOIN LATERAL (
+        SELECT e.size, e.body FROM ingest.events e
+        WHERE e.community_id = $1 AND e.id = d.id AND ` + access.Live("$1", "e", "$2") + ` OFFSET 0
+    ) AS e ON true
 )
-SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN raw END FROM found ORDER BY due_at, id`
+SELECT due_at, id, size, CASE WHEN total <= $4 OR total = size THEN body END FROM found ORDER BY due_at, id`
 )
 
 // reminderColumns holds ingest.reminders rows as array parameters.
@@ -72,15 +73,13 @@ func (c *reminderColumns) add(community, dueAt int64, id []byte) {
 // published only once, like any new event.
 func (t *transaction) queueReminders(b *pgx.Batch, accepted []*entry) {
 	var c reminderColumns
-	var created []int64
 	for _, e := range accepted {
 		if e.DueAt > t.begunAt/1e6 {
 			c.add(e.Community, e.DueAt, e.Event.ID[:])
-			created = append(created, e.Event.CreatedAt)
 		}
 	}
 	if len(c.ids) > 0 {
-		b.Queue(sqlScheduleReminders, c.communities, c.dueAt, c.ids, created)
+		b.Queue(sqlScheduleReminders, c.communities, c.dueAt, c.ids)
 	}
 }
 
@@ -118,14 +117,11 @@ func (s *Store) Remind(ctx context.Context, now time.Time, limit int) (published
 	return published, found, nil
 }
 
-// remind publishes one bus message of a community's reminders. The shared lock keeps the envelopes'
-// ACL version current until the commit.
+// remind publishes one batch of a community's reminders.
 func (s *Store) remind(
 	ctx context.Context, community int64, now time.Time, limit int,
 ) (published, found int, err error) {
-	locks := txn.Locks{}
-	locks.Shared(txn.CommunityLock(community))
-	err = s.transact(ctx, locks, func(t *transaction, tx *txn.Tx) error {
+	err = s.transact(ctx, func(t *transaction, tx *txn.Tx) error {
 		published = 0
 		found = 0
 		switch err := tx.Enter(ctx, community); {
@@ -135,21 +131,22 @@ func (s *Store) remind(
 			return err
 		}
 		var done reminderColumns
-		budget := min(policy.MaxEmitBytes, tx.MaxMessageBytes)
-		rows, err := tx.Conn.Query(ctx, sqlDueReminders, community, now.Unix(), limit, budget, policy.EnvelopeOverhead)
+		rows, err := tx.Conn.Query(ctx, sqlDueReminders,
+			community, now.Unix(), limit, policy.MaxEmitBytes, policy.EnvelopeOverhead)
 		if err != nil {
 			return err
 		}
 		var dueAt, size int64
-		var id, raw []byte
+		var id []byte
+		var raw eventlog.JSON
 		if _, err := pgx.ForEachRow(rows, []any{&dueAt, &id, &size, &raw}, func() error {
 			found++
 			if raw == nil && size > 0 {
 				return nil // over budget; leave it for the next call
 			}
 			done.add(community, dueAt, append([]byte(nil), id...))
-			if raw == nil || int(size) > tx.MaxMessageBytes {
-				return nil // the event is gone, or the bus limit was lowered after it was accepted
+			if raw == nil {
+				return nil // the event is gone
 			}
 			return t.addDue(community, raw, dueAt)
 		}); err != nil {
@@ -167,7 +164,6 @@ func (s *Store) remind(
 }
 
 func (t *transaction) addDue(community int64, raw []byte, dueAt int64) error {
-	raw = append([]byte(nil), raw...)
 	ev, err := wire.DecodeEvent(raw, wire.Limits{})
 	if err != nil {
 		return fmt.Errorf("decode reminder: %w", err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
@@ -14,10 +15,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Returns the stored versions of each coordinate under any relay key. raw is NULL for the signer's
-// own version. Indexes: addresses_pkey, events_time.
+// Returns the stored versions of each coordinate under any relay key. body is NULL for the signer's
+// own version. Indexes: addresses_pkey, events_id.
 const sqlSignedVersions = `
-SELECT q.n, a.created_at, coalesce(e.channel_id, 0), CASE WHEN k.pubkey <> q.pubkey THEN e.raw END
+SELECT q.n, a.created_at, coalesce(e.channel_id, 0), CASE WHEN k.pubkey <> q.pubkey THEN e.body END
 FROM unnest($1::bigint[], $2::integer[], $3::bytea[], $4::bytea[])
     WITH ORDINALITY AS q (community_id, kind, pubkey, d, n)
 CROSS JOIN LATERAL (SELECT q.pubkey UNION SELECT pubkey FROM ingest.relay_keys) AS k
@@ -26,12 +27,12 @@ CROSS JOIN LATERAL (
     WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = k.pubkey AND a.d = q.d OFFSET 0
 ) AS a
 LEFT JOIN LATERAL (
-    SELECT e.channel_id, e.raw FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.created_at = a.created_at AND e.id = a.id OFFSET 0
+    SELECT e.channel_id, e.body FROM ingest.events e
+    WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
 ) AS e ON true`
 
-// Index: event_ids_pkey.
-const sqlIDExists = `SELECT EXISTS (SELECT FROM ingest.event_ids WHERE community_id = $1 AND id = $2)`
+// Index: events_id.
+const sqlIDExists = `SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`
 
 // sign signs tx's drafts and appends them as accepted entries. created_at is the transaction time,
 // increased if necessary to supersede the previous version or to make the ID unique. sign returns a
@@ -97,7 +98,7 @@ func previousVersions(ctx context.Context, tx *txn.Tx) ([]signedVersion, error) 
 		a.add(addressAt(tx.Community, tx.Key.PubKey(), at))
 	}
 	var n, createdAt, channel int64
-	var raw []byte
+	var raw eventlog.JSON
 	collect := func() error {
 		v := &list[n-1]
 		v.createdAt = max(v.createdAt, createdAt)

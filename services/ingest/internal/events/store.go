@@ -1,5 +1,5 @@
 // Package events stores events. It commits client batches, executes the commands in them, signs the
-// events that the relay emits, and appends everything to the commit log in the same transaction. It
+// events that the relay emits, and appends everything to the log in the same transaction. It
 // also runs the transactions of RPCs and background jobs. Package txn describes the locking rules.
 package events
 
@@ -7,7 +7,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -17,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -31,24 +30,18 @@ const (
 	nonBatchPoolDivisor = 4
 )
 
-// Config configures a Store. Partitions and Commands are required.
+// Config configures a Store. Commands is required.
 type Config struct {
-	// Partitions is the cluster's partition count.
-	Partitions uint32
 	// Commands must be the registry that parsed the candidates.
 	Commands *command.Registry
 	// Key is the relay's signing key. Without one, nothing is emitted and commands that need it are
 	// rejected.
 	Key *nostr.SecretKey
-	// MaxMessageBytes returns the current size limit of a bus message. A transaction that would exceed
-	// it fails with a *txn.RejectedError. The default is no limit.
-	MaxMessageBytes func() int
 	// MaxEraseBytes limits the total size of the events that one deletion targets by ID and,
 	// separately, by address. The default is 64 MiB.
 	MaxEraseBytes int64
-	// Publish receives the outbox rows of Transact and Remind. It must not block. If nil, the outbox
-	// sweeper publishes them.
-	Publish func(context.Context, *outbox.Row)
+	// Publish receives what each transaction added to the logs, after its commit. It must not block.
+	Publish func(context.Context, Published)
 	// OnRevoke is called for each revocation after its commit. It must not block.
 	OnRevoke func(context.Context, txn.Revocation)
 }
@@ -57,7 +50,9 @@ type Config struct {
 type Store struct {
 	txn.DB
 	cfg   Config
-	slots *semaphore.Weighted // connections available to non-batch work
+	cache *authstate.Cache
+	clock atomic.Pointer[clockReading] // nil until the first call to Now
+	slots *semaphore.Weighted          // connections available to non-batch work
 	// modifying queues a community's calls to Modify, so that they do not each hold a slot while they
 	// wait for its lock.
 	modifying *limit.KeyedSemaphore[int64]
@@ -65,30 +60,29 @@ type Store struct {
 
 // New returns a Store that uses pool.
 func New(pool *pgxpool.Pool, cfg Config) *Store {
-	if cfg.MaxMessageBytes == nil {
-		cfg.MaxMessageBytes = func() int { return math.MaxInt }
-	}
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
 	slots := max(int64(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
 	return &Store{
-		DB: txn.DB{Pool: pool}, cfg: cfg, slots: semaphore.NewWeighted(slots), modifying: limit.NewKeyedSemaphore[int64](1),
+		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(), slots: semaphore.NewWeighted(slots),
+		modifying: limit.NewKeyedSemaphore[int64](1),
 	}
 }
 
 // CanSign reports whether the relay has a signing key.
 func (s *Store) CanSign() bool { return s.cfg.Key != nil }
 
-// ReadState loads the state needed to authorize ephemeral events. It reads one snapshot in one
-// round trip and takes no locks, so it can miss a concurrent change.
+// ReadState returns the state needed to authorize ephemeral events. If their standings are cached and
+// current, it takes one statement. It takes no locks, so it can miss a concurrent change.
 func (s *Store) ReadState(ctx context.Context, candidates []*policy.Candidate) (*policy.State, error) {
+	if cached := s.cache.Load(candidates); len(cached.Missing) == 0 {
+		if current, err := cached.Validate(ctx, s.Pool); err != nil || current {
+			return &cached.State, err
+		}
+	}
 	st := &policy.State{}
-	b := &pgx.Batch{}
-	b.Queue(txn.BeginReadOnly)
-	authstate.QueueEphemeral(b, st, candidates)
-	b.Queue(sqlClock).QueryRow(func(row pgx.Row) error { return row.Scan(&st.ReadAt) })
-	b.Queue(txn.Commit)
-	err := s.WithConn(ctx, func(conn *pgx.Conn) error { return conn.SendBatch(ctx, b).Close() })
-	if err != nil {
+	b := &pgx.Batch{} // runs as one implicit transaction
+	authstate.QueueEphemeral(b, st, candidates, s.cache)
+	if err := s.Pool.SendBatch(ctx, b).Close(); err != nil {
 		return nil, fmt.Errorf("read access state: %w", err)
 	}
 	return st, nil

@@ -16,16 +16,13 @@ import (
 
 // For each stored root, returns its channel, the number of counted replies that have expired by $3,
 // and one row for each of its newest unexpired replies.
-// Indexes: event_ids_pkey, events_time, channels_pkey, replies_expiring, replies_root.
+// Indexes: events_id, channels_pkey, replies_expiring, replies_root.
 const sqlThreads = `
 SELECT q.n, c.h, c.id, c.acl_version, x.replies, x.descendants, r.created_at, r.pubkey
 FROM unnest($1::bigint[], $2::bytea[]) WITH ORDINALITY AS q (community_id, id, n)
 CROSS JOIN LATERAL (
-    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = q.community_id AND i.id = q.id OFFSET 0
-) AS i
-CROSS JOIN LATERAL (
     SELECT e.channel_id FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
+    WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
     SELECT c.h, c.id, c.acl_version FROM ingest.channels c

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// Inserts replies, adds the new ones to the counts of their parent and root in key order, and
+	// Inserts replies, adds the new ones to the counts of their parent and root, and
 	// returns the updated counts. summary_at becomes $10, or one second past its old value if that is
 	// later.
 	// Indexes: replies_pkey, reply_counts_pkey.
@@ -34,15 +34,15 @@ WITH created AS (
     GROUP BY community_id, id
 )
 INSERT INTO ingest.reply_counts AS c (community_id, id, replies, descendants, summary_at)
-SELECT community_id, id, replies, descendants, $10::bigint FROM increments ORDER BY community_id, id
+SELECT community_id, id, replies, descendants, $10::bigint FROM increments
 ON CONFLICT (community_id, id) DO UPDATE
 SET replies = c.replies + excluded.replies, descendants = c.descendants + excluded.descendants,
     summary_at = greatest(excluded.summary_at, c.summary_at + 1)
 RETURNING community_id, id, replies, descendants, summary_at`
 
 	// Deletes replies and decrements the counts. A count row is deleted once both its event and its
-	// last reply are gone. Requires the exclusive channel or community lock.
-	// Indexes: replies_pkey, reply_counts_pkey, event_ids_pkey.
+	// last reply are gone. Requires the community lock.
+	// Indexes: replies_pkey, reply_counts_pkey, events_id.
 	sqlEraseReplies = `
 WITH deleted AS (
     DELETE FROM ingest.replies r USING unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
@@ -58,7 +58,7 @@ WITH deleted AS (
     GROUP BY community_id, id
 ), changes AS (
     SELECT decrements.*, c.replies = decrements.replies AND c.descendants = decrements.descendants AND NOT EXISTS (
-        SELECT FROM ingest.event_ids i WHERE i.community_id = c.community_id AND i.id = c.id) AS orphaned
+        SELECT FROM ingest.events e WHERE e.community_id = c.community_id AND e.id = c.id OFFSET 0) AS orphaned
     FROM decrements JOIN ingest.reply_counts c ON c.community_id = decrements.community_id AND c.id = decrements.id
 ), orphaned AS (
     DELETE FROM ingest.reply_counts c USING changes
@@ -94,7 +94,7 @@ func (c *replyCount) key() policy.EventKey {
 	return policy.EventKey{Community: c.community, ID: nostr.ID(c.id)}
 }
 
-// queueReplies adds replies to their threads. Duplicates are not counted twice.
+// queueReplies adds replies to their threads.
 func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 	var replies []*entry
 	for _, e := range entries {
@@ -105,7 +105,6 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 	if len(replies) == 0 {
 		return
 	}
-	slices.SortFunc(replies, compareIDs)
 	n := len(replies)
 	communities := make([]int64, n)
 	ids := make([][]byte, n)
@@ -129,7 +128,7 @@ func (t *transaction) queueReplies(b *pgx.Batch, entries []*entry) {
 	}
 	insert := b.Queue(sqlInsertReplies,
 		communities, ids, roots, parents, depths, broadcasts, pubkeys, created, expires, t.begunAt/1e6)
-	if t.cfg.Key == nil || t.log.Imported {
+	if t.cfg.Key == nil || t.imported {
 		return
 	}
 	isRoot := map[policy.EventKey]bool{}

@@ -11,26 +11,31 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Transact runs fn in a transaction that holds locks. It commits fn's writes together with the
-// effects queued on the Tx, and then publishes them. fn must call Tx.Enter before it changes a
-// community, and can be called again after a conflict.
-func (s *Store) Transact(ctx context.Context, locks txn.Locks, fn func(*txn.Tx) error) error {
-	return s.transact(ctx, locks, func(_ *transaction, tx *txn.Tx) error { return fn(tx) })
+// Returns the transaction's start time in Unix microseconds.
+const sqlBegunAt = `SELECT (extract(epoch FROM now()) * 1000000)::bigint`
+
+// Transact runs fn in a transaction. It commits fn's writes together with the effects queued on the
+// Tx, and then publishes them. fn must call Tx.Enter before it reads or changes a community, and can
+// be called again after a conflict.
+func (s *Store) Transact(ctx context.Context, fn func(*txn.Tx) error) error {
+	return s.transact(ctx, func(_ *transaction, tx *txn.Tx) error { return fn(tx) })
 }
 
-func (s *Store) transact(ctx context.Context, locks txn.Locks, fn func(*transaction, *txn.Tx) error) error {
+func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) error) error {
 	var t *transaction
 	err := s.withSlot(ctx, func(conn *pgx.Conn) error {
 		t = s.newTransaction(nil)
 		b := &pgx.Batch{}
-		t.begin(b, locks)
+		b.Queue(txn.Begin)
+		b.Queue(sqlBegunAt).QueryRow(func(row pgx.Row) error { return row.Scan(&t.begunAt) })
 		if err := conn.SendBatch(ctx, b).Close(); err != nil {
-			return fmt.Errorf("acquire locks: %w", err)
+			return fmt.Errorf("begin: %w", err)
 		}
 		tx := t.newTx(conn)
 		if err := fn(t, tx); err != nil {
 			return err
 		}
+		s.cache.Forget(tx.Community)
 		if err := t.applyEffects(ctx, tx, "", policy.MaxEmitBytes); err != nil {
 			return err
 		}
@@ -39,32 +44,21 @@ func (s *Store) transact(ctx context.Context, locks txn.Locks, fn func(*transact
 		}
 		return t.write(ctx, conn)
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		t.announce(ctx)
 	}
-	t.announceRevocations(ctx)
-	if t.row != nil && s.cfg.Publish != nil {
-		s.cfg.Publish(ctx, t.row)
-	}
-	return nil
+	return err
 }
 
-// Modify runs fn on behalf of actor, holding the community lock and extraLocks exclusively. It
-// returns the community's resulting ACL version. See Transact.
-func (s *Store) Modify(
-	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error, extraLocks ...int64,
-) (uint64, error) {
+// Modify runs fn on behalf of actor, holding the community lock. It returns the community's resulting
+// ACL version. See Transact.
+func (s *Store) Modify(ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error) (uint64, error) {
 	if err := s.modifying.Acquire(ctx, community, 1); err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
 	defer s.modifying.Release(community, 1)
-	locks := txn.Locks{}
-	locks.Exclusive(txn.CommunityLock(community))
-	for _, key := range extraLocks {
-		locks.Exclusive(key)
-	}
 	var version uint64
-	err := s.Transact(ctx, locks, func(tx *txn.Tx) error {
+	err := s.Transact(ctx, func(tx *txn.Tx) error {
 		tx.Actor = actor
 		if err := tx.Enter(ctx, community); err != nil {
 			return err
@@ -112,14 +106,14 @@ func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
 func (t *transaction) newTx(conn *pgx.Conn) *txn.Tx {
 	return &txn.Tx{
 		Reader: txn.Reader{Conn: conn},
-		Key:    t.cfg.Key, Now: t.begunAt / 1e6, MaxMessageBytes: t.cfg.MaxMessageBytes(), State: &t.state,
+		Key:    t.cfg.Key, Now: t.begunAt / 1e6, State: &t.state,
 	}
 }
 
 // applyEffects adds tx's effects to the transaction. budget is the number of bytes reserved for the
 // events that tx emits.
 func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
-	t.log.AddAudit(tx.Effects.Audit...)
+	t.records = append(t.records, tx.Effects.Audit...)
 	t.revocations = append(t.revocations, tx.Effects.Revocations...)
 	for _, ev := range tx.Effects.Erased {
 		list := []storedEvent{newStoredEvent(tx.Community, ev)}
@@ -133,8 +127,11 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 	return t.sign(ctx, tx, traceparent, budget)
 }
 
-// announceRevocations must be called only after the commit.
-func (t *transaction) announceRevocations(ctx context.Context) {
+// announce passes on the log batches and revocations. It must be called only after the commit.
+func (t *transaction) announce(ctx context.Context) {
+	if t.cfg.Publish != nil && len(t.published) > 0 {
+		t.cfg.Publish(ctx, t.published)
+	}
 	if t.cfg.OnRevoke == nil {
 		return
 	}

@@ -7,8 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const (
@@ -23,30 +21,31 @@ WHERE vanished.until < excluded.until`
 
 	// Returns a user's events, including deletions but not vanish requests. Index: events_author.
 	sqlVanishingEvents = `
-SELECT 1::bigint, community_id, raw FROM ingest.events
-WHERE community_id = $1 AND pubkey = $2 AND created_at <= $3 AND kind <> 62
+SELECT 1::bigint, community_id, body FROM ingest.events
+WHERE community_id = $1 AND author_key = ingest.author_key($2) AND pubkey = $2 AND created_at <= $3 AND kind <> 62
 LIMIT $4`
 
-	// Returns the gift wraps addressed to a user. Indexes: event_tags_value, events_time.
+	// Returns the gift wraps addressed to a user. Indexes: event_tags_key, events_pkey.
 	sqlVanishingWraps = `
-SELECT 1::bigint, e.community_id, e.raw
-FROM ingest.event_tags t
-JOIN ingest.events e ON e.community_id = t.community_id AND e.created_at = t.created_at AND e.id = t.id
-WHERE t.community_id = $1 AND t.name = 'p' AND t.value = $2 AND t.created_at <= $3 AND t.kind = 1059
+SELECT 1::bigint, e.community_id, e.body FROM ingest.event_tags t
+CROSS JOIN LATERAL (SELECT e.* FROM ingest.events e WHERE e.community_id = $1 AND e.seq = t.seq OFFSET 0) AS e
+WHERE t.key = ingest.index_key($1, 'p', ingest.tag_key($2)) AND t.community_id = $1 AND t.kind = 1059
+    AND e.created_at <= $3 AND $2 = ANY (e.audience)
 LIMIT $4`
 
-	// Returns the vanished users who still have stored events. A hex key is short enough to be its own
-	// tag key.
-	// Indexes: events_author, event_tags_value.
+	// Returns the vanished users who still have stored events. The ID of zeros has the highest ord.
+	// Indexes: events_author, event_tags_key.
 	sqlUnfinishedVanished = `
-SELECT v.community_id, v.pubkey, v.until FROM ingest.vanished v
+SELECT v.community_id, v.pubkey, v.until
+FROM ingest.vanished v, LATERAL (SELECT ingest.ord(v.until, int8send(0))) AS last (ord)
 WHERE EXISTS (
         SELECT FROM ingest.events e
-        WHERE e.community_id = v.community_id AND e.pubkey = v.pubkey AND e.created_at <= v.until AND e.kind <> 62)
+        WHERE e.community_id = v.community_id AND e.author_key = ingest.author_key(v.pubkey) AND e.ord <= last.ord
+            AND e.pubkey = v.pubkey AND e.kind <> 62 OFFSET 0)
     OR EXISTS (
         SELECT FROM ingest.event_tags t
-        WHERE t.community_id = v.community_id AND t.name = 'p' AND t.value = ingest.tag_key(v.pubkey)
-            AND t.created_at <= v.until AND t.kind = 1059)
+        WHERE t.key = ingest.index_key(v.community_id, 'p', ingest.tag_key(v.pubkey)) AND t.ord <= last.ord
+            AND t.community_id = v.community_id AND t.kind = 1059 OFFSET 0)
 LIMIT $1`
 )
 
@@ -64,13 +63,7 @@ type vanishRequest struct {
 
 // queue reads one page of the covered events. It calls full if more may remain.
 func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func()) {
-	for _, page := range []struct {
-		query string
-		key   []byte
-	}{
-		{sqlVanishingEvents, v.pubkey[:]},
-		{sqlVanishingWraps, postgres.TagKey(v.pubkey.String())},
-	} {
+	for _, query := range []string{sqlVanishingEvents, sqlVanishingWraps} {
 		n := 0
 		count := collectStored(func(_ int, st storedEvent) {
 			found(st)
@@ -79,11 +72,11 @@ func (v vanishRequest) queue(b *pgx.Batch, found func(storedEvent), full func())
 				full()
 			}
 		})
-		b.Queue(page.query, v.community, page.key, v.until, vanishPage).Query(count)
+		b.Queue(query, v.community, v.pubkey[:], v.until, vanishPage).Query(count)
 	}
 }
 
-// queueVanishing reads the events that e will erase. The exclusive community lock keeps the result
+// queueVanishing reads the events that e will erase. The community lock keeps the result
 // valid.
 func queueVanishing(b *pgx.Batch, e *entry) {
 	vanishRequest{e.Community, e.Event.PubKey, e.Event.CreatedAt}.queue(b,
@@ -111,31 +104,13 @@ func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	}
 	removed := 0
 	for _, v := range list {
-		n, err := s.sweepKey(ctx, v)
+		n, err := s.eraseLocked(ctx, v.community, func(b *pgx.Batch, found func(storedEvent)) {
+			v.queue(b, found, func() {})
+		})
 		removed += n
 		if err != nil {
 			return removed, err
 		}
-	}
-	return removed, nil
-}
-
-func (s *Store) sweepKey(ctx context.Context, v vanishRequest) (int, error) {
-	locks := txn.Locks{}
-	locks.Exclusive(txn.CommunityLock(v.community))
-	removed := 0
-	err := s.InTx(ctx, locks, func(conn *pgx.Conn) error {
-		var list []storedEvent
-		b := &pgx.Batch{}
-		v.queue(b, func(st storedEvent) { list = append(list, st) }, func() {})
-		if err := conn.SendBatch(ctx, b).Close(); err != nil {
-			return err
-		}
-		removed = len(list)
-		return erase(ctx, conn, list)
-	})
-	if err != nil {
-		return 0, fmt.Errorf("erase vanished user's events: %w", err)
 	}
 	return removed, nil
 }

@@ -1,6 +1,6 @@
 // Package genericplan makes Postgres reuse the plans of ingest's lookups. By default, Postgres
 // plans a statement with short array parameters on every execution. That takes longer than running
-// it, and the time grows with the number of partitions.
+// it.
 //
 // A cached plan must be good whatever the table statistics were. This package therefore forces
 // nested loops over indexes, and the statements must fix their join order with OFFSET 0.
@@ -8,10 +8,12 @@ package genericplan
 
 import "github.com/jackc/pgx/v5"
 
-// Enable switches to generic plans until Reset or the end of the transaction.
-const Enable = `
-SELECT set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
+// Settings is the select list of Enable, for a statement that has other work to do as well.
+const Settings = `set_config('plan_cache_mode', 'force_generic_plan', true), set_config('enable_seqscan', 'off', true),
     set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)`
+
+// Enable switches to generic plans until Reset or the end of the transaction.
+const Enable = `SELECT ` + Settings
 
 // Reset undoes Enable.
 const Reset = `

@@ -9,8 +9,10 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -26,24 +28,24 @@ const (
 
 var (
 	// Omits kinds $5 and the events that are waiting to be erased. IDs descend within a second, which
-	// makes this a backward index scan. Indexes: events_time, channels_pkey, vanished_pkey.
+	// is the order of the index. Indexes: events_time, channels_pkey, vanished_pkey.
 	sqlExport = `
-SELECT created_at, id, h, raw FROM (
-    SELECT *, sum(octet_length(raw)) OVER (ORDER BY created_at, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
-        SELECT e.created_at, e.id, coalesce(c.h, '') AS h, e.raw
+SELECT created_at, id, h, body FROM (
+    SELECT *, sum(size) OVER (ORDER BY ord, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
+        SELECT e.ord, e.created_at, e.id, coalesce(c.h, '') AS h, e.size, e.body
         FROM ingest.events e
         LEFT JOIN LATERAL (
             SELECT h FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
         ) AS c ON true
-        WHERE e.community_id = $1 AND e.created_at BETWEEN $2 AND $3
-            AND (e.created_at > $2 OR $4::bytea IS NULL OR e.id < $4) AND e.kind <> ALL ($5::integer[])
+        WHERE e.community_id = $1 AND e.ord BETWEEN $2 AND $3
+            AND (e.ord > $2 OR $4::bytea IS NULL OR e.id < $4) AND e.kind <> ALL ($5::integer[])
             AND (e.channel_id IS NULL OR c.h IS NOT NULL)
             AND ` + access.Unexpired("e", access.DatabaseTime) + `
             AND (e.kind = 62 OR NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `)
-        ORDER BY e.created_at, e.id DESC LIMIT $6) AS page
+        ORDER BY e.ord, e.id DESC LIMIT $6) AS page
 ) AS sized
-WHERE total - octet_length(raw) < $7
-ORDER BY created_at, id DESC`
+WHERE total - size < $7
+ORDER BY ord, id DESC`
 
 	// Without statistics, as just after an import, the planner would sort all remaining events for
 	// every page.
@@ -79,15 +81,23 @@ func (s *Server) ExportEvents(
 			return nil, rpcError(err)
 		}
 	}
+	low, high := eventlog.OrdRange(req.GetSince(), req.GetUntil())
+	if len(req.GetAfterId()) > 0 {
+		after, err := nostrpb.Fixed[nostr.ID](req.GetAfterId(), "after_id")
+		if err != nil {
+			return nil, err
+		}
+		low = max(low, eventlog.Ord(req.GetSince(), after))
+	}
 	resp := &ingestv1.ExportEventsResponse{}
 	b := &pgx.Batch{} // runs as one implicit transaction
 	b.Queue(sqlDisableSort)
 	b.Queue(sqlExport,
-		req.GetCommunity(), req.GetSince(), req.GetUntil(), req.GetAfterId(), stateKinds, pageEvents, pageBytes,
+		req.GetCommunity(), low, high, req.GetAfterId(), stateKinds, pageEvents, pageBytes,
 	).Query(func(rows pgx.Rows) (err error) {
 		resp.Events, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*ingestv1.ExportedEvent, error) {
 			e := &ingestv1.ExportedEvent{}
-			return e, row.Scan(&e.CreatedAt, &e.Id, &e.Channel, &e.Raw)
+			return e, row.Scan(&e.CreatedAt, &e.Id, &e.Channel, (*eventlog.JSON)(&e.Raw))
 		})
 		return err
 	})

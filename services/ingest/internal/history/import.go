@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -23,19 +21,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
 
-const (
-	maxEvents = 10_000
-	// concurrency is the number of transactions that one request runs at a time.
-	concurrency = 2
-	// partitionYears limits the partitions that misdated events can create. Every partition slows
-	// down every community's queries. Older events go to the default partition.
-	partitionYears = 10
-)
+const maxEvents = 10_000
 
-// Index: event_ids_pkey.
+// Index: events_id.
 const sqlMissing = `
 SELECT q.id FROM unnest($2::bytea[]) AS q (id)
-WHERE NOT EXISTS (SELECT FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0)`
+WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id OFFSET 0)`
 
 // Index: channels_pkey.
 const sqlSourceChannels = `
@@ -142,9 +133,6 @@ func pending(jobs []*verify.Job) []*verify.Job {
 
 // store commits verified events in dependency order and sets their verdicts.
 func (s *Server) store(ctx context.Context, community int64, jobs []*verify.Job, final bool) (err error) {
-	if err := s.ensurePartitions(ctx, jobs); err != nil {
-		return err
-	}
 	var missing map[nostr.ID]bool
 	if !final {
 		if missing, err = s.missingTargets(ctx, community, jobs); err != nil {
@@ -153,13 +141,10 @@ func (s *Server) store(ctx context.Context, community int64, jobs []*verify.Job,
 	}
 	waves, removals := schedule(jobs, missing)
 	for _, wave := range waves {
-		var group errgroup.Group
-		group.SetLimit(concurrency)
 		for _, batch := range split(wave) {
-			group.Go(func() error { return s.commit(ctx, batch) })
-		}
-		if err := group.Wait(); err != nil {
-			return err
+			if err := s.commit(ctx, batch); err != nil {
+				return err
+			}
 		}
 	}
 	for _, batch := range split(removals) {
@@ -169,25 +154,6 @@ func (s *Server) store(ctx context.Context, community int64, jobs []*verify.Job,
 	}
 	_, err = s.access(ctx, community) // a deleted community rejects every event
 	return err
-}
-
-// ensurePartitions creates a partition for each past month in which one of the events was created.
-func (s *Server) ensurePartitions(ctx context.Context, jobs []*verify.Job) error {
-	now := s.Now()
-	oldest := now.AddDate(-partitionYears, 0, 0).Unix()
-	months := map[time.Time]bool{}
-	for _, j := range jobs {
-		if at := j.Candidate.Event.CreatedAt; at >= oldest && at <= now.Unix() {
-			year, month, _ := time.Unix(at, 0).UTC().Date()
-			months[time.Date(year, month, 1, 0, 0, 0, 0, time.UTC)] = true
-		}
-	}
-	for month := range months {
-		if _, err := s.Store.EnsurePartitions(ctx, month, 1); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // missingTargets returns the jobs' targets that are not stored.

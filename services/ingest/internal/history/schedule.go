@@ -10,8 +10,6 @@ import (
 const (
 	maxBatchEvents = 2000
 	maxBatchBytes  = 1 << 20
-	// maxBatchLocks bounds the use of Postgres's shared lock table.
-	maxBatchLocks = 256
 	// maxBatchRemovals is low because removals block the community's other writers.
 	maxBatchRemovals = 32
 )
@@ -105,17 +103,11 @@ func split(jobs []*verify.Job) (batches [][]*verify.Job) {
 // batchLen returns the number of leading jobs that can share a transaction.
 func batchLen(jobs []*verify.Job) int {
 	size := 0
-	inherited := 0
-	channels := map[string]bool{}
 	removers := map[nostr.PubKey]bool{}
 	for i, j := range jobs {
 		c := j.Candidate
 		size += len(c.Raw)
-		channels[c.Channel] = true
-		if c.InheritsChannel() {
-			inherited++
-		}
-		if i == maxBatchEvents || size > maxBatchBytes || len(channels)+inherited > maxBatchLocks ||
+		if i == maxBatchEvents || size > maxBatchBytes ||
 			len(removers) == maxBatchRemovals || removers[c.Event.PubKey] || c.Vanish != nil {
 			return i
 		}

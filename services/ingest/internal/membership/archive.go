@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -25,10 +26,10 @@ SELECT array(SELECT encode(pubkey, 'hex') FROM ingest.archived_identities WHERE 
 	sqlArchive   = `INSERT INTO ingest.archived_identities (community_id, pubkey) VALUES ($1, $2)`
 	sqlUnarchive = `DELETE FROM ingest.archived_identities WHERE community_id = $1 AND pubkey = $2`
 
-	// Indexes: addresses_pkey, events_time.
+	// Indexes: addresses_pkey, events_id.
 	sqlUserProfile = `
-SELECT e.raw FROM ingest.addresses a
-JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
+SELECT e.body FROM ingest.addresses a
+JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
 WHERE a.community_id = $1 AND a.kind = 0 AND a.pubkey = $2 AND a.d = ''`
 )
 
@@ -44,7 +45,7 @@ const (
 func archiveHandler(k nostr.Kind, action audit.Action) command.Handler[nostr.PubKey] {
 	return command.Handler[nostr.PubKey]{
 		Kind:    k,
-		Rules:   policy.CommandRules{NeedsKey: true, Lock: ":archive", EmitBytes: policy.MaxEmitBytes},
+		Rules:   policy.CommandRules{NeedsKey: true, Scope: ":archive", EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseArchive,
 		Execute: setArchived,
 		Action:  action,
@@ -129,7 +130,7 @@ func archiveConsent(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (strin
 	case role.Moderates():
 		return "admin", nil
 	}
-	var raw []byte
+	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlUserProfile, tx.Community, target[:]).Scan(&raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", nil

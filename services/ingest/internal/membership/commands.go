@@ -22,17 +22,6 @@ var (
 	notAMember   = policy.Invalid("target is not a relay member")
 )
 
-// RequireModerator returns a command.Handler.Precheck that responds with rejection unless the
-// author is an owner or admin.
-func RequireModerator[P any](rejection policy.Verdict) func(context.Context, txn.Reader, P) (policy.Verdict, error) {
-	return func(ctx context.Context, r txn.Reader, _ P) (policy.Verdict, error) {
-		if role, err := r.Role(ctx, r.Actor); err != nil || !role.Moderates() {
-			return rejection, err
-		}
-		return policy.Verdict{}, nil
-	}
-}
-
 // parseRole parses the role tag, which is required if fallback is empty. Commands cannot grant
 // ownership.
 func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.Verdict) {
@@ -56,12 +45,11 @@ type AddMember struct {
 }
 
 var addMemberHandler = command.Handler[*AddMember]{
-	Kind:     nostr.KindRelayAddMember,
-	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
-	Parse:    parseAddMember,
-	Precheck: RequireModerator[*AddMember](notModerator),
-	Execute:  addMember,
-	Action:   audit.MemberAdded,
+	Kind:    nostr.KindRelayAddMember,
+	Rules:   policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
+	Parse:   parseAddMember,
+	Execute: addMember,
+	Action:  audit.MemberAdded,
 	Object: func(_ *txn.Tx, a *AddMember) audit.Object {
 		return audit.User(a.Target).With("requested_role", string(a.Role))
 	},
@@ -118,13 +106,12 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 type RemoveMember struct{ Target nostr.PubKey }
 
 var removeMemberHandler = command.Handler[*RemoveMember]{
-	Kind:     nostr.KindRelayRemoveMember,
-	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
-	Parse:    parseRemoveMember,
-	Precheck: RequireModerator[*RemoveMember](notModerator),
-	Execute:  removeMember,
-	Action:   audit.MemberRemoved,
-	Object:   func(_ *txn.Tx, r *RemoveMember) audit.Object { return audit.User(r.Target) },
+	Kind:    nostr.KindRelayRemoveMember,
+	Rules:   policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseRemoveMember,
+	Execute: removeMember,
+	Action:  audit.MemberRemoved,
+	Object:  func(_ *txn.Tx, r *RemoveMember) audit.Object { return audit.User(r.Target) },
 }
 
 func parseRemoveMember(c *policy.Candidate) (*RemoveMember, policy.Verdict) {
@@ -170,13 +157,12 @@ type ChangeRole struct {
 }
 
 var changeRoleHandler = command.Handler[*ChangeRole]{
-	Kind:     nostr.KindRelayChangeRole,
-	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
-	Parse:    parseChangeRole,
-	Precheck: RequireModerator[*ChangeRole](notOwner),
-	Execute:  changeRole,
-	Action:   audit.MemberRoleChanged,
-	Object:   func(_ *txn.Tx, r *ChangeRole) audit.Object { return audit.User(r.Target).With("role", string(r.Role)) },
+	Kind:    nostr.KindRelayChangeRole,
+	Rules:   policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseChangeRole,
+	Execute: changeRole,
+	Action:  audit.MemberRoleChanged,
+	Object:  func(_ *txn.Tx, r *ChangeRole) audit.Object { return audit.User(r.Target).With("role", string(r.Role)) },
 }
 
 func parseChangeRole(c *policy.Candidate) (*ChangeRole, policy.Verdict) {
@@ -227,13 +213,12 @@ func changeRole(ctx context.Context, tx *txn.Tx, r *ChangeRole) (policy.Verdict,
 type Leave struct{}
 
 var leaveHandler = command.Handler[*Leave]{
-	Kind:     nostr.KindRelayLeaveRequest,
-	Rules:    policy.CommandRules{NeedsKey: true, EmitBytes: policy.MaxEmitBytes},
-	Parse:    parseLeave,
-	Precheck: authorizeLeave,
-	Execute:  leave,
-	Action:   audit.MemberLeft,
-	Object:   func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor) },
+	Kind:    nostr.KindRelayLeaveRequest,
+	Rules:   policy.CommandRules{NeedsKey: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseLeave,
+	Execute: leave,
+	Action:  audit.MemberLeft,
+	Object:  func(tx *txn.Tx, _ *Leave) audit.Object { return audit.User(tx.Actor) },
 }
 
 func parseLeave(c *policy.Candidate) (*Leave, policy.Verdict) {

@@ -35,10 +35,6 @@ func (s *Store) joinHandler() command.Handler[*Join] {
 		Kind:  nostr.KindRelayJoinRequest,
 		Rules: policy.CommandRules{NeedsKey: true, AllowNonMembers: true, EmitBytes: policy.MemberEmitBytes},
 		Parse: parseJoin,
-		Precheck: func(ctx context.Context, r txn.Reader, j *Join) (policy.Verdict, error) {
-			_, err := s.checkClaim(ctx, r, j.Code, j.Receipt)
-			return joinVerdict(err)
-		},
 		Execute: func(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 			_, err := s.claim(ctx, tx, j.Code, j.Receipt)
 			return joinVerdict(err)

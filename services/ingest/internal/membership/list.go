@@ -23,7 +23,7 @@ LIMIT $2`
 	// Index: communities_members_due.
 	sqlListsDue = `SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`
 
-	// A second replica blocks on the row and then finds that the list is no longer due.
+	// A second replica finds that the list is no longer due.
 	// Index: communities_pkey.
 	sqlClaimList = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`
 
@@ -100,28 +100,25 @@ func emitList(tx *txn.Tx, list nostr.Tags) {
 }
 
 // SignMemberLists signs up to limit deferred member lists that are due and returns the number
-// found. It takes the community lock in shared mode, which excludes membership changes without
-// blocking writers.
+// found.
 func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 	if !s.db.CanSign() {
 		return 0, nil
 	}
 	due, err := s.db.QueryIDs(ctx, sqlListsDue, limit)
 	for _, community := range due {
-		locks := txn.Locks{}
-		locks.Shared(txn.CommunityLock(community))
-		err = errors.Join(err, s.db.Transact(ctx, locks, func(tx *txn.Tx) error {
+		err = errors.Join(err, s.db.Transact(ctx, func(tx *txn.Tx) error {
+			switch err := tx.Enter(ctx, community); {
+			case errors.Is(err, txn.ErrNoCommunity):
+				return tx.Exec(ctx, "cancel member list", sqlClearDue, community)
+			case err != nil:
+				return err
+			}
 			tag, err := tx.Conn.Exec(ctx, sqlClaimList, community)
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}
-			switch err := tx.Enter(ctx, community); {
-			case errors.Is(err, txn.ErrNoCommunity):
-				return nil
-			case err != nil:
-				return err
-			}
-			list, err := memberTags(ctx, tx, tx.ListLimit(maxListed))
+			list, err := memberTags(ctx, tx, maxListed)
 			if err != nil {
 				return err
 			}

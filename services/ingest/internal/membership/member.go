@@ -50,7 +50,7 @@ var (
 	ErrBanned = errors.New("user is banned")
 )
 
-// AsModerator runs fn under the exclusive community lock and returns the resulting ACL version. It
+// AsModerator runs fn under the community lock and returns the resulting ACL version. It
 // returns ErrNotModerator unless actor is an owner or admin. It also checks this before locking, so
 // unauthorized callers cannot stall the community.
 func AsModerator(

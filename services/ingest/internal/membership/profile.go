@@ -48,13 +48,12 @@ type SetProfile struct {
 }
 
 var setProfileHandler = command.Handler[*SetProfile]{
-	Kind:     nostr.KindRelaySetProfile,
-	Rules:    policy.CommandRules{AllowTimedOut: true},
-	Parse:    parseSetProfile,
-	Precheck: authorizeProfile,
-	Execute:  setProfile,
-	Action:   audit.CommunityUpdated,
-	Object:   profileObject,
+	Kind:    nostr.KindRelaySetProfile,
+	Rules:   policy.CommandRules{AllowTimedOut: true},
+	Parse:   parseSetProfile,
+	Execute: setProfile,
+	Action:  audit.CommunityUpdated,
+	Object:  profileObject,
 }
 
 func profileObject(_ *txn.Tx, p *SetProfile) audit.Object {

@@ -2,7 +2,7 @@
 // agents (NIP-OA) and archived identities (NIP-IA). It provides the commands and the gRPC services
 // for them.
 //
-// Unless noted otherwise, a function that takes a txn.Tx requires the exclusive community lock.
+// Unless noted otherwise, a function that takes a txn.Tx requires the community lock.
 package membership
 
 import (

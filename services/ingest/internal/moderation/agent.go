@@ -14,13 +14,9 @@ import (
 // revokeAgentHandler handles kind 9037, with which an owner revokes a leaked agent key. The payload
 // is that key.
 var revokeAgentHandler = command.Handler[nostr.PubKey]{
-	Kind:  nostr.KindRevokeAgent,
-	Rules: policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
-	Parse: command.ParseTarget,
-	Precheck: func(ctx context.Context, r txn.Reader, key nostr.PubKey) (policy.Verdict, error) {
-		_, v, err := membership.AuthorizeRevocation(ctx, r, key)
-		return v, err
-	},
+	Kind:    nostr.KindRevokeAgent,
+	Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   command.ParseTarget,
 	Execute: revokeAgent,
 	Action:  audit.AgentRevoked,
 	Object:  func(_ *txn.Tx, key nostr.PubKey) audit.Object { return audit.User(key) },

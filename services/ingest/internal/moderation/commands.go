@@ -9,7 +9,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -34,43 +33,37 @@ type Sanction struct {
 }
 
 var (
-	requireModerator = membership.RequireModerator[*Sanction](ModeratorsOnly)
-
 	banHandler = command.Handler[*Sanction]{
-		Kind:     nostr.KindBan,
-		Rules:    policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
-		Parse:    parseBan,
-		Precheck: requireModerator,
-		Execute:  executeBan,
-		Action:   audit.UserBanned,
-		Object:   sanctionObject,
+		Kind:    nostr.KindBan,
+		Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+		Parse:   parseBan,
+		Execute: executeBan,
+		Action:  audit.UserBanned,
+		Object:  sanctionObject,
 	}
 	unbanHandler = command.Handler[*Sanction]{
-		Kind:     nostr.KindUnban,
-		Rules:    policy.CommandRules{AllowTimedOut: true},
-		Parse:    parseUnban,
-		Precheck: requireModerator,
-		Execute:  executeUnban,
-		Action:   audit.UserUnbanned,
-		Object:   sanctionObject,
+		Kind:    nostr.KindUnban,
+		Rules:   policy.CommandRules{AllowTimedOut: true},
+		Parse:   parseUnban,
+		Execute: executeUnban,
+		Action:  audit.UserUnbanned,
+		Object:  sanctionObject,
 	}
 	timeoutHandler = command.Handler[*Sanction]{
-		Kind:     nostr.KindTimeout,
-		Rules:    policy.CommandRules{AllowTimedOut: true},
-		Parse:    parseTimeout,
-		Precheck: requireModerator,
-		Execute:  executeTimeout,
-		Action:   audit.UserTimedOut,
-		Object:   sanctionObject,
+		Kind:    nostr.KindTimeout,
+		Rules:   policy.CommandRules{AllowTimedOut: true},
+		Parse:   parseTimeout,
+		Execute: executeTimeout,
+		Action:  audit.UserTimedOut,
+		Object:  sanctionObject,
 	}
 	untimeoutHandler = command.Handler[*Sanction]{
-		Kind:     nostr.KindUntimeout,
-		Rules:    policy.CommandRules{AllowTimedOut: true},
-		Parse:    parseSanction,
-		Precheck: requireModerator,
-		Execute:  executeUntimeout,
-		Action:   audit.UserTimeoutLifted,
-		Object:   sanctionObject,
+		Kind:    nostr.KindUntimeout,
+		Rules:   policy.CommandRules{AllowTimedOut: true},
+		Parse:   parseSanction,
+		Execute: executeUntimeout,
+		Action:  audit.UserTimeoutLifted,
+		Object:  sanctionObject,
 	}
 )
 
@@ -165,8 +158,8 @@ func executeTimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdic
 // executeUntimeout lets any moderator lift any timeout. That includes their own, which may predate
 // their promotion.
 func executeUntimeout(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, error) {
-	if v, err := requireModerator(ctx, tx.Reader, s); err != nil || !v.Accepted() {
-		return v, err
+	if role, err := tx.Role(ctx, tx.Actor); err != nil || !role.Moderates() {
+		return ModeratorsOnly, err
 	}
 	if err := tx.Exec(ctx, "lift timeout", sqlUntimeout, tx.Community, s.Target[:]); err != nil {
 		return policy.Verdict{}, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -19,12 +20,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Indexes: event_ids_pkey, events_time, channels_pkey.
+// Indexes: events_id, channels_pkey.
 const sqlEvent = `
-SELECT e.raw, coalesce(c.h, '') FROM ingest.event_ids i
-JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
+SELECT e.body, coalesce(c.h, '') FROM ingest.events e
 LEFT JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
-WHERE i.community_id = $1 AND i.id = $2`
+WHERE e.community_id = $1 AND e.id = $2`
 
 const (
 	// Index: banned_events_pkey.
@@ -197,7 +197,7 @@ func BanEvent(id nostr.ID) Change {
 }
 
 func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error {
-	var raw []byte
+	var raw eventlog.JSON
 	var h string
 	b := &pgx.Batch{}
 	b.Queue(sqlEvent, tx.Community, id[:]).Query(func(rows pgx.Rows) error {

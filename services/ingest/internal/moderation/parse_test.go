@@ -124,7 +124,7 @@ func TestParse_ModerationCommands(t *testing.T) {
 			if c.want != nil {
 				require.Equal(t, c.want, got.Command.Payload)
 				require.True(t, got.Command.AllowTimedOut)
-				require.True(t, got.LocksCommunity())
+				require.True(t, got.AffectsCommunity())
 			}
 		})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -21,17 +22,15 @@ import (
 )
 
 const (
-	// Indexes: event_ids_pkey, events_time.
+	// Indexes: events_id.
 	sqlReport = `
-SELECT e.raw FROM ingest.event_ids i
-JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
-WHERE i.community_id = $1 AND i.id = $2 AND e.kind = 1984`
+SELECT e.body FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2 AND e.kind = 1984`
 
-	// Indexes: event_ids_pkey, events_time.
+	// Indexes: events_id.
 	sqlReportedEvent = `
-SELECT e.pubkey, e.raw FROM ingest.event_ids i
-JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
-WHERE i.community_id = $1 AND i.id = $2`
+SELECT e.pubkey, e.body FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2`
 
 	// Returns the end of the user's active timeout, or else 24 hours from now. The buzz CLI cannot put
 	// an expiration on a resolution, and imposes the timeout separately. Index: timeouts_pkey.
@@ -96,12 +95,11 @@ type ResolveReport struct {
 }
 
 var resolveReportHandler = command.Handler[*ResolveReport]{
-	Kind:     nostr.KindResolveReport,
-	Rules:    policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
-	Parse:    parseResolveReport,
-	Precheck: membership.RequireModerator[*ResolveReport](ModeratorsOnly),
-	Execute:  resolveReport,
-	Action:   audit.ReportResolved,
+	Kind:    nostr.KindResolveReport,
+	Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Parse:   parseResolveReport,
+	Execute: resolveReport,
+	Action:  audit.ReportResolved,
 	Object: func(_ *txn.Tx, r *ResolveReport) audit.Object {
 		return audit.Event(r.Report).With("status", string(r.Status)).With("action", string(r.Action))
 	},
@@ -247,7 +245,7 @@ type reportTarget struct {
 // readReportTarget looks up a report. The reporter's p tag is untrusted, so the user is taken from
 // the reported event if that is still stored.
 func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target reportTarget, found bool, err error) {
-	var raw []byte
+	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlReport, tx.Community, report[:]).Scan(&raw); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return target, false, nil

@@ -2,7 +2,7 @@
 // management calls. It also provides replay protection for the NIP-98 tokens that authenticate HTTP
 // requests.
 //
-// A function that takes a txn.Tx requires the exclusive community lock. Moderation works without a
+// A function that takes a txn.Tx requires the community lock. Moderation works without a
 // relay key, but removed members are then not announced.
 package moderation
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -45,8 +46,7 @@ type State struct {
 	BannedEvents map[EventKey]bool
 	// Vanished holds the candidates that a vanish request covers.
 	Vanished map[EventKey]bool
-	// Stored holds the commands that were already executed, and the stale candidates and candidates
-	// with targets that are already stored.
+	// Stored holds the candidates that are already stored, and the commands that were already executed.
 	Stored map[EventKey]bool
 	// Superseded holds the addressable commands that lose to a stored version.
 	Superseded map[EventKey]bool
@@ -81,6 +81,10 @@ type Community struct {
 	// Deleting is true while an archived community is being purged.
 	Deleting   bool
 	ACLVersion uint64
+	// Version is the version of the community's head row when this was read.
+	Version int64
+	// Salt keys the community's tag index.
+	Salt eventlog.Salt
 }
 
 // Channel holds the channel settings that affect authorization.

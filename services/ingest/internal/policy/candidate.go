@@ -232,26 +232,17 @@ func (c *Candidate) IsPresenceUpdate() bool {
 	return c.Event.Kind == nostr.KindPresence && c.Channel == ""
 }
 
-// LocksCommunity reports whether the event takes the exclusive community lock and must be its
-// community's only event in a batch.
-func (c *Candidate) LocksCommunity() bool {
-	return c.Vanish != nil || (c.Command != nil && c.Channel == "" && c.Command.Lock == "")
+// AffectsCommunity reports whether the event can change how any other event of its community is
+// authorized. It must be its community's only event in a batch.
+func (c *Candidate) AffectsCommunity() bool {
+	return c.Vanish != nil || (c.Command != nil && c.Channel == "" && c.Command.Scope == "")
 }
 
-// QuotaLock returns the key for CommandRules.QuotaLock, if the command has one.
-func (c *Candidate) QuotaLock() (ChannelKey, bool) {
-	if c.Command == nil || c.Command.QuotaLock == "" {
+// Scope returns the channel or named scope whose state a command changes. No other event in the batch
+// may use it. The result is false for other events and for commands that affect the whole community.
+func (c *Candidate) Scope() (ChannelKey, bool) {
+	if c.Command == nil || c.AffectsCommunity() {
 		return ChannelKey{}, false
 	}
-	return ChannelKey{c.Community, c.Command.QuotaLock}, true
-}
-
-// ExclusiveLock returns the channel or named lock that a command takes exclusively. No other event
-// in the batch may use it. The result is false for other events and for commands that lock the
-// community.
-func (c *Candidate) ExclusiveLock() (ChannelKey, bool) {
-	if c.Command == nil || c.LocksCommunity() {
-		return ChannelKey{}, false
-	}
-	return ChannelKey{c.Community, cmp.Or(c.Command.Lock, c.Channel)}, true
+	return ChannelKey{c.Community, cmp.Or(c.Command.Scope, c.Channel)}, true
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -15,7 +16,7 @@ import (
 type Limits struct {
 	// Content is the maximum content size in bytes, or 0 for no limit.
 	Content int
-	// Skew is the tolerated error of a client's clock, or 0 to accept any created_at.
+	// Skew is the tolerated error of a client's clock, or 0 to accept any time that can be stored.
 	Skew time.Duration
 	// Commands parses the supported commands. If it is nil, all commands are unsupported.
 	Commands CommandParser
@@ -56,14 +57,15 @@ func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate
 // checkAge rejects events from the future or before 1970. It only marks old events, because
 // Authorize accepts them as retries and in public communities.
 func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
-	if skew <= 0 {
-		return Verdict{}
-	}
-	if c.Event.CreatedAt < 0 {
+	switch {
+	case c.Event.CreatedAt < 0:
 		return Invalid(timestampTooFar + " (before 1970)")
-	}
-	if c.Event.CreatedAt > now.Add(skew).Unix() {
+	case skew > 0 && c.Event.CreatedAt > now.Add(skew).Unix():
 		return badTimestamp(skew, "ahead")
+	case c.Event.CreatedAt > eventlog.MaxCreatedAt:
+		return Invalid(timestampTooFar + " (after 2242)")
+	case skew <= 0:
+		return Verdict{}
 	}
 	if maxAge := kind.Of(c.Event.Kind).MaxAge; maxAge != kind.AnyAge {
 		c.maxAge = maxAge + skew

@@ -17,7 +17,7 @@ type Command struct {
 	Payload any
 }
 
-// CommandRules describes how a command kind is authorized, locked and batched.
+// CommandRules describes how a command kind is authorized and batched.
 type CommandRules struct {
 	// AllowNonMembers accepts the command from non-members of a closed community.
 	AllowNonMembers bool
@@ -28,12 +28,9 @@ type CommandRules struct {
 	DenyGuests bool
 	// NeedsKey rejects the command if the relay has no signing key.
 	NeedsKey bool
-	// Lock names a per-community lock, such as ":dm", to take exclusively. By default a command locks
-	// its channel, or the whole community if it has no channel.
-	Lock string
-	// QuotaLock names an additional exclusive lock that serializes quota checks across replicas.
-	// Commands in one batch can share it, because they execute in order.
-	QuotaLock string
+	// Scope names the state that the command changes, such as ":dm". A batch has one event per scope.
+	// The default is the command's channel, or the whole community if it has no channel.
+	Scope string
 	// EmitBytes is the space reserved in the batch for the events that the command emits, including
 	// EnvelopeOverhead for each. A command that exceeds it is rejected.
 	EmitBytes int

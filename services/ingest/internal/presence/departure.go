@@ -2,6 +2,7 @@ package presence
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -75,7 +77,7 @@ func (s *Service) nextPage() []departure {
 }
 
 // departureTime returns created_at for a user's offline event. It strictly increases per user,
-// because two departures in the same second would have the same event ID and be deduplicated.
+// because two departures in the same second would have the same event ID, which clients would drop.
 func (s *Service) departureTime(k userKey) int64 {
 	at := s.Now().Unix()
 	if last, ok := s.lastDeparture[k]; ok {
@@ -94,7 +96,7 @@ func (s *Service) prune() {
 	}
 }
 
-// publish publishes offline events. It is safe to retry because the message IDs are stable.
+// publish publishes offline events. It is safe to retry, because each is claimed first.
 func (s *Service) publish(ctx context.Context, page []departure) error {
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
@@ -130,19 +132,31 @@ func (s *Service) publish(ctx context.Context, page []departure) error {
 		if !ok || community.Archived {
 			continue // there are no subscribers
 		}
-		h := events.NewHeader(c, s.cfg.Partitions)
-		h.CommunityAclVersion = community.ACLVersion
-		h.HistoryId = state.History
-		h.AuthorizedAt = state.ReadAt
+		h := events.NewHeader(c, state, policy.Channel{})
 		h.Subject = departed[i].pubkey[:]
 		payload, err := proto.Marshal(&busv1.EnvelopeBatch{Envelopes: []*commonv1.Envelope{{Header: h, Raw: c.Raw}}})
 		if err != nil {
 			return fmt.Errorf("encode departure: %w", err)
 		}
-		id := fmt.Sprintf("presence.%d.%d", departed[i].epoch, departed[i].revision)
-		if _, err := s.Bus.Publish(ctx, subject.Ephemeral(h.GetPartition()), id, payload); err != nil {
+		if err := s.publishOnce(ctx, departed[i], payload); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// publishOnce publishes a departure unless another replica has claimed it. Every replica sees every
+// departure.
+func (s *Service) publishOnce(ctx context.Context, d departure, payload []byte) error {
+	claim, err := s.Bus.UpdateKey(ctx, subject.BucketPresence, subject.DepartureKey(d.epoch, d.revision), nil, 0)
+	if err == nil {
+		_, err = claim.Wait(ctx)
+	}
+	switch {
+	case errors.Is(err, bus.ErrRevision):
+		return nil
+	case err != nil:
+		return fmt.Errorf("claim departure: %w", err)
+	}
+	return s.Bus.Notify(ctx, subject.Ephemeral(d.community), payload)
 }

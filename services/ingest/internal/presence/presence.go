@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,7 +41,7 @@ type Bus interface {
 	DeleteKey(ctx context.Context, bucket, key string) (*bus.Future, error)
 	BucketState(ctx context.Context, bucket string, since time.Time) (bus.State, error)
 	Watch(ctx context.Context, bucket string, f bus.Watcher) error
-	Publish(ctx context.Context, subject, msgID string, payload []byte) (bus.Ack, error)
+	Notify(ctx context.Context, subject string, payload []byte) error
 }
 
 // StateReader reads the ACL versions for the headers of offline events.
@@ -52,8 +53,6 @@ type StateReader interface {
 type Config struct {
 	// TTL is the lifetime of a record that is not refreshed. It must match the bucket's TTL.
 	TTL time.Duration
-	// Partitions is the cluster's number of partitions.
-	Partitions uint32
 }
 
 // Deps holds the dependencies of a Service.
@@ -128,7 +127,7 @@ func (s *Service) apply(ctx context.Context, e bus.Entry) {
 	if err == nil {
 		err = proto.Unmarshal(e.Value, &record)
 	}
-	if err != nil {
+	if err != nil && !strings.HasPrefix(e.Key, subject.DeparturePrefix) {
 		s.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed presence record", slog.Any("error", err))
 	}
 	s.mu.Lock()

@@ -15,7 +15,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const (
@@ -67,10 +66,9 @@ func (s *Store) Register(ctx context.Context) error {
 	}
 	err := s.db.WithConn(ctx, read)
 	if err == nil && current != s.own && s.db.CanSign() {
-		locks := txn.Locks{}
-		locks.Exclusive(txn.CommunityLock(0)) // no community has this ID
-		err = s.db.InTx(ctx, locks, func(conn *pgx.Conn) error {
+		err = s.db.InTx(ctx, func(conn *pgx.Conn) error {
 			b := &pgx.Batch{}
+			b.Queue(`SELECT pg_advisory_xact_lock(hashtext('ingest.relay_keys'))`)
 			b.Queue(sqlRetire, s.own[:], s.previous[:])
 			b.Queue(sqlRecordUse, s.own[:])
 			b.Queue(sqlPromote, s.own[:])

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -29,13 +30,13 @@ WHERE k.active_until IS NOT NULL AND c.deleting_at IS NULL
 LIMIT $3`
 
 	// Returns the versions of a coordinate, oldest first. The h value is ” for a global event and NULL
-	// if the channel was deleted. Indexes: addresses_pkey, events_time, channels_pkey.
+	// if the channel was deleted. Indexes: addresses_pkey, events_id, channels_pkey.
 	sqlVersions = `
-SELECT e.raw, CASE WHEN e.channel_id IS NULL THEN '' ELSE
+SELECT e.body, CASE WHEN e.channel_id IS NULL THEN '' ELSE
     (SELECT h FROM ingest.channels WHERE community_id = $1 AND id = e.channel_id) END
 FROM ingest.addresses a, LATERAL (
-    SELECT raw, channel_id FROM ingest.events
-    WHERE community_id = $1 AND created_at = a.created_at AND id = a.id OFFSET 0
+    SELECT body, channel_id FROM ingest.events
+    WHERE community_id = $1 AND id = a.id OFFSET 0
 ) AS e
 WHERE a.community_id = $1 AND a.kind = $2 AND a.d = $3
     AND a.pubkey = ANY (ARRAY(SELECT pubkey FROM ingest.relay_keys))
@@ -95,7 +96,7 @@ func (s *Store) resign(ctx context.Context, tx *txn.Tx, at coordinate) error {
 		return err
 	}
 	var (
-		raw    []byte
+		raw    eventlog.JSON
 		h      *string
 		newest txn.Draft
 		stale  bool // false if another replica was faster

@@ -28,13 +28,11 @@ var (
 	WHERE ch.community_id = $1 AND ch.h = $3`
 
 	// An adoption expires the previous owner's announcement, so that clients list the repository once.
-	// Indexes: repositories_pkey, event_ids_pkey, events_time.
+	// Indexes: repositories_pkey, events_id.
 	sqlSave = `
 	WITH expired AS (
-	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND (created_at, id) = (
-	        SELECT i.created_at, i.id FROM media.repositories r
-	        JOIN ingest.event_ids i ON i.community_id = $1 AND i.id = r.announcement
-	        WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
+	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND id = (
+	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
 	INSERT INTO media.repositories AS r
 	    (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
 	VALUES ($1, $2, $3, $3, $4, $5, $6, $7)
@@ -58,7 +56,7 @@ func (s *Store) Register(r *command.Registry) {
 	r.OnDelete(orphan)
 	command.Register(r, command.Handler[gitrepo.Announcement]{
 		Kind:    nostr.KindGitRepository,
-		Rules:   policy.CommandRules{DenyGuests: true, Lock: ":git"}, // keeps names unique and the quota exact
+		Rules:   policy.CommandRules{DenyGuests: true, Scope: ":git"}, // keeps names unique and the quota exact
 		Parse:   parse,
 		Execute: s.save,
 		Action:  audit.RepositorySaved,

@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -75,10 +74,7 @@ func (s *Store) publishAll(ctx context.Context, query string, args ...any) (int,
 		return err
 	})
 	for _, at := range found {
-		locks := txn.Locks{}
-		locks.Shared(txn.CommunityLock(at.Community))
-		locks.Shared(txn.ChannelLock(policy.ChannelKey{Community: at.Community, H: at.Channel}))
-		err = errors.Join(err, s.DB.Transact(ctx, locks, func(tx *txn.Tx) error { return emitState(ctx, tx, at) }))
+		err = errors.Join(err, s.DB.Transact(ctx, func(tx *txn.Tx) error { return emitState(ctx, tx, at) }))
 	}
 	if err != nil {
 		return 0, fmt.Errorf("publish repository state: %w", err)

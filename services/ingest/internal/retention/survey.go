@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"maps"
-	"math"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
@@ -21,39 +20,46 @@ const readPage = 1000
 const (
 	// Index: events_time.
 	sqlEvents = `
-SELECT created_at, id, kind, coalesce(channel_id, 0), CASE WHEN $4 THEN raw END FROM ingest.events
-WHERE community_id = $1 AND created_at <= $2 AND (created_at < $2 OR id > $3)
-ORDER BY created_at DESC, id LIMIT $5`
+SELECT ord, created_at, id, kind, coalesce(channel_id, 0), CASE WHEN $4 THEN body END FROM ingest.events
+WHERE community_id = $1 AND ord <= $2 AND (ord < $2 OR id > $3)
+ORDER BY ord DESC, id LIMIT $5`
 
 	// Index: blobs_pkey.
 	sqlFiles = `
 SELECT sha256, size, signed_at FROM media.blob_ages
 WHERE community_id = $1 AND sha256 > $2 AND signed_at < $3 ORDER BY sha256 LIMIT $4`
 
-	sqlHorizon = `SELECT pg_snapshot_xmin(pg_current_snapshot())::text`
+	// Index: heads_pkey.
+	sqlHorizon = `SELECT seq FROM commitlog.heads WHERE community_id = $1`
 
 	// Returns the text that can refer to a file without the survey having seen it: the settings, and
-	// recent events from transactions since $2. Index: events_time.
+	// the events after position $2. The settings contain no zero byte, so they unpack to themselves.
+	// Index: events_pkey.
 	sqlNewReferences = `
 SELECT convert_to(icon || ' ' || description, 'UTF8') FROM ingest.communities WHERE id = $1
 UNION ALL SELECT convert_to(concat_ws(' ', picture, banner, about, topic, purpose), 'UTF8')
     FROM ingest.channels WHERE community_id = $1
-UNION ALL SELECT raw FROM ingest.events
-    WHERE community_id = $1 AND commit_xid >= $2::text::xid8 AND created_at >= $3::bigint - 3600`
+UNION ALL SELECT body FROM ingest.events WHERE community_id = $1 AND seq > $2`
 )
 
 // event is a row of sqlEvents.
 type event struct {
-	createdAt, channel int64
-	id                 []byte
-	kind               nostr.Kind
-	raw                pgtype.DriverBytes // valid until the next row
+	ord, createdAt, channel int64
+	id                      []byte
+	kind                    nostr.Kind
+	raw                     eventlog.JSON
+}
+
+// scanFrom returns the start of a scan of the events created up to the given time, in Unix seconds.
+func scanFrom(until int64) *event {
+	_, high := eventlog.OrdRange(0, until)
+	return &event{ord: high, id: []byte{}}
 }
 
 // scanPage reads the events that follow e into it, newest first, and calls visit after each one.
 func (s *Server) scanPage(ctx context.Context, p *policy, e *event, raw bool, visit func()) (more bool, err error) {
-	rows, _ := s.DB.Pool.Query(ctx, sqlEvents, p.community, e.createdAt, e.id, raw, readPage)
-	tag, err := pgx.ForEachRow(rows, []any{&e.createdAt, &e.id, &e.kind, &e.channel, &e.raw}, func() error {
+	rows, _ := s.DB.Pool.Query(ctx, sqlEvents, p.community, e.ord, e.id, raw, readPage)
+	tag, err := pgx.ForEachRow(rows, []any{&e.ord, &e.createdAt, &e.id, &e.kind, &e.channel, &e.raw}, func() error {
 		visit()
 		return nil
 	})
@@ -74,7 +80,7 @@ type findings struct {
 
 	events  int64
 	files   map[blossom.Hash]*file
-	horizon string // transactions from this ID on may have added references to files
+	horizon int64 // the events after this seq may have added references to files
 }
 
 // survey finds what has expired, without changing anything. A file has expired if nothing that
@@ -86,9 +92,9 @@ func (s *Server) survey(ctx context.Context, p *policy) (*findings, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list old files: %w", err)
 	}
-	e := &event{createdAt: p.latestCutoff()}
+	e := scanFrom(p.latestCutoff())
 	if len(f.files) > 0 {
-		e.createdAt = math.MaxInt64
+		e = scanFrom(eventlog.MaxCreatedAt)
 	}
 	for more := true; more; {
 		if more, err = s.scanPage(ctx, p, e, len(f.files) > 0, func() { f.add(e) }); err != nil {
@@ -111,7 +117,7 @@ func (f *findings) loadOldFiles(ctx context.Context, conn *pgx.Conn) error {
 			return err
 		}
 		if tag.RowsAffected() < readPage {
-			return conn.QueryRow(ctx, sqlHorizon).Scan(&f.horizon)
+			return conn.QueryRow(ctx, sqlHorizon, f.community).Scan(&f.horizon)
 		}
 	}
 }
@@ -140,12 +146,12 @@ func (f *findings) refresh(ctx context.Context, conn *pgx.Conn) error {
 	if len(f.files) == 0 {
 		return nil
 	}
-	var next string
-	if err := conn.QueryRow(ctx, sqlHorizon).Scan(&next); err != nil {
-		return fmt.Errorf("read transaction horizon: %w", err)
+	var next int64
+	if err := conn.QueryRow(ctx, sqlHorizon, f.community).Scan(&next); err != nil {
+		return fmt.Errorf("read end of log: %w", err)
 	}
-	var text pgtype.DriverBytes
-	rows, _ := conn.Query(ctx, sqlNewReferences, f.community, f.horizon, f.now)
+	var text eventlog.JSON
+	rows, _ := conn.Query(ctx, sqlNewReferences, f.community, f.horizon)
 	if _, err := pgx.ForEachRow(rows, []any{&text}, func() error {
 		f.keepFiles(text)
 		return nil

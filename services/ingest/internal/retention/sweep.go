@@ -35,10 +35,10 @@ WHERE id = (SELECT id FROM ingest.communities WHERE retention_due_at <= now() AN
 RETURNING id, retention_due_at`
 
 	// Both deletions check lease $2 under the community lock, so a policy change applies immediately.
-	// Index: events_time.
+	// Index: events_id.
 	sqlExpiredEvents = `
-SELECT 1::bigint, $1::bigint, e.raw FROM unnest($3::bigint[], $4::bytea[]) AS q (created_at, id), LATERAL (
-    SELECT raw FROM ingest.events WHERE community_id = $1 AND created_at = q.created_at AND id = q.id OFFSET 0
+SELECT 1::bigint, $1::bigint, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
+    SELECT body FROM ingest.events WHERE community_id = $1 AND id = q.id OFFSET 0
 ) AS e
 WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
 
@@ -56,9 +56,6 @@ WHERE id = $1 AND retention_due_at = $2`
 	sqlLag = `
 SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
 WHERE retention_due_at IS NOT NULL AND archived_at IS NULL`
-
-	// Keeps the previous month, which the partitions job would create again.
-	sqlDropPartition = `SELECT ingest.drop_empty_partition(least(to_timestamp($1::bigint), now() - interval '1 month'))`
 )
 
 // Deleted counts what a sweep deleted.
@@ -128,9 +125,6 @@ func (w *sweep) run(ctx context.Context) error {
 		_, err := tx.Conn.Exec(ctx, sqlFinish, w.community, w.lease, enabled)
 		return err
 	})
-	for more := enabled; more && err == nil; {
-		err = w.DB.Pool.QueryRow(ctx, sqlDropPartition, w.latestCutoff()).Scan(&more)
-	}
 	return err
 }
 
@@ -158,20 +152,18 @@ func (w *sweep) deleteFiles(ctx context.Context, page []blossom.Hash) error {
 }
 
 func (w *sweep) deleteEvents(ctx context.Context) (err error) {
-	e := &event{createdAt: w.latestCutoff()}
+	e := scanFrom(w.latestCutoff())
 	for more := w.events > 0; more && err == nil; {
-		var times []int64
 		var ids [][]byte
 		more, err = w.scanPage(ctx, w.policy, e, false, func() {
 			if w.expires(e) {
-				times = append(times, e.createdAt)
 				ids = append(ids, e.id)
 			}
 		})
 		for i := 0; i < len(ids) && err == nil; i += deletePage {
 			end := min(i+deletePage, len(ids))
 			err = paced(ctx, func() error {
-				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents, w.community, w.lease, times[i:end], ids[i:end])
+				n, err := w.DB.EraseSelected(ctx, w.community, sqlExpiredEvents, w.community, w.lease, ids[i:end])
 				w.deleted.Events += int64(n)
 				return err
 			})

@@ -9,7 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -76,20 +76,20 @@ func (f *Fixture) Chat(author, h, content string, opts ...nostrtest.Option) *pol
 	}, opts...)...)
 }
 
-// Commit commits a batch and returns its verdicts and outbox row.
-func (f *Fixture) Commit(batch ...*policy.Candidate) ([]policy.Verdict, *outbox.Row) {
+// Commit commits a batch and returns its verdicts and what it published.
+func (f *Fixture) Commit(batch ...*policy.Candidate) ([]policy.Verdict, events.Published) {
 	f.T.Helper()
 	result, err := f.Events.Commit(f.T.Context(), batch)
 	require.NoError(f.T, err)
 	require.Len(f.T, result.Verdicts, len(batch))
-	return result.Verdicts, result.Row
+	return result.Verdicts, result.Published
 }
 
-// Execute commits one candidate and returns its verdict and outbox row.
-func (f *Fixture) Execute(c *policy.Candidate) (policy.Verdict, *outbox.Row) {
+// Execute commits one candidate and returns its verdict and what it published.
+func (f *Fixture) Execute(c *policy.Candidate) (policy.Verdict, events.Published) {
 	f.T.Helper()
-	verdicts, row := f.Commit(c)
-	return verdicts[0], row
+	verdicts, published := f.Commit(c)
+	return verdicts[0], published
 }
 
 // Submit commits one candidate and returns its verdict.

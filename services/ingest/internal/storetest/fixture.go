@@ -18,15 +18,11 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
-
-// Partitions is the partition count of every Fixture.
-const Partitions = 64
 
 // Config holds the settings that tests can change with Fixture.Configure.
 type Config struct {
@@ -68,7 +64,6 @@ func New(tb testing.TB) *Fixture {
 
 func (f *Fixture) build() {
 	f.Commands = &command.Registry{}
-	f.cfg.Events.Partitions = Partitions
 	f.cfg.Events.Commands = f.Commands
 	f.Events = events.New(f.pool, f.cfg.Events)
 	f.Channels = channel.New(f.Events, f.cfg.Channels)
@@ -112,14 +107,9 @@ func (f *Fixture) WithKey() *Fixture {
 	return f.Configure(func(c *Config) { c.Events.Key = nostrtest.Key("relay") })
 }
 
-// LimitMessages sets the maximum size of a bus message, in bytes.
-func (f *Fixture) LimitMessages(size int) *Fixture {
-	return f.Configure(func(c *Config) { c.Events.MaxMessageBytes = func() int { return size } })
-}
-
-// OnPublish sets the receiver of outbox rows from transactions other than batches.
-func (f *Fixture) OnPublish(fn func(*outbox.Row)) {
-	f.Configure(func(c *Config) { c.Events.Publish = func(_ context.Context, row *outbox.Row) { fn(row) } })
+// OnPublish sets the receiver of what transactions add to the logs.
+func (f *Fixture) OnPublish(fn func(events.Published)) {
+	f.Configure(func(c *Config) { c.Events.Publish = func(_ context.Context, p events.Published) { fn(p) } })
 }
 
 // RecordRevocations returns a slice that collects all revocations from now on.

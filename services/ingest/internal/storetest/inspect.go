@@ -1,19 +1,19 @@
 package storetest
 
 import (
+	"maps"
 	"slices"
-	"testing"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -25,8 +25,8 @@ func (f *Fixture) Count(query string, args ...any) int {
 	return n
 }
 
-// OutboxRows returns the number of unpublished batches.
-func (f *Fixture) OutboxRows() int { return f.Count(`SELECT count(*) FROM ingest.outbox`) }
+// LogLength returns the number of entries that were ever appended, in all communities.
+func (f *Fixture) LogLength() int { return f.Count(`SELECT sum(seq) FROM commitlog.heads`) }
 
 // ACLVersion returns a community's ACL version.
 func (f *Fixture) ACLVersion(community int64) uint64 {
@@ -40,9 +40,9 @@ func (f *Fixture) ACLVersion(community int64) uint64 {
 // MemberList returns the roles in a community's signed member list, by hex public key.
 func (f *Fixture) MemberList(community int64) map[string]string {
 	f.T.Helper()
-	var raw []byte
+	var raw eventlog.JSON
 	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
-		`SELECT raw FROM ingest.events WHERE community_id = $1 AND kind = 13534`, community).Scan(&raw))
+		`SELECT body FROM ingest.events WHERE community_id = $1 AND kind = 13534`, community).Scan(&raw))
 	ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
 	require.NoError(f.T, err)
 	require.NoError(f.T, ev.Verify())
@@ -64,7 +64,7 @@ WHERE e.community_id = $1 AND e.id = $2`, c.Community, c.Event.ID[:]).Scan(&h))
 	return h
 }
 
-// RequireStored checks that exactly these events are stored, with no missing or orphaned ID, tag or
+// RequireStored checks that exactly these events are stored, with no missing or orphaned tag or
 // address rows.
 func (f *Fixture) RequireStored(want ...*policy.Candidate) {
 	f.T.Helper()
@@ -88,36 +88,23 @@ func (f *Fixture) RequireStored(want ...*policy.Candidate) {
 		}
 	}
 	require.ElementsMatch(f.T, ids, got, "events")
-	require.Equal(f.T, len(want), f.Count(`SELECT count(*) FROM ingest.event_ids`), "ids")
 	require.Equal(f.T, tags, f.Count(`SELECT count(*) FROM ingest.event_tags`), "tags")
 	require.Equal(f.T, addresses, f.Count(`SELECT count(*) FROM ingest.addresses`), "addresses")
-	require.Equal(f.T, len(want), f.Count(`
-SELECT count(*) FROM ingest.events e
-    JOIN ingest.event_ids i USING (community_id, id, created_at)`), "events with a matching ID row")
 }
 
-// Envelopes decodes an outbox row by partition.
-func Envelopes(tb testing.TB, row *outbox.Row) map[uint32][]*commonv1.Envelope {
-	tb.Helper()
-	got := map[uint32][]*commonv1.Envelope{}
-	for _, p := range row.Messages {
-		var batch busv1.EnvelopeBatch
-		require.NoError(tb, proto.Unmarshal(p.Data, &batch))
-		require.NotEmpty(tb, batch.GetEnvelopes())
-		require.NotContains(tb, got, p.Partition)
-		got[p.Partition] = batch.GetEnvelopes()
+// Envelopes returns the published envelopes, ordered by community and position.
+func Envelopes(published events.Published) (all []*commonv1.Envelope) {
+	for _, community := range slices.Sorted(maps.Keys(published)) {
+		all = append(all, published[community].GetEnvelopes()...)
 	}
-	return got
+	return all
 }
 
-// CountPublished counts the envelopes of the given kinds in an outbox row.
-func (f *Fixture) CountPublished(row *outbox.Row, kinds ...nostr.Kind) (n int) {
-	f.T.Helper()
-	for _, list := range Envelopes(f.T, row) {
-		for _, e := range list {
-			if slices.Contains(kinds, nostr.Kind(e.GetHeader().GetKind())) {
-				n++
-			}
+// CountPublished counts the published envelopes of the given kinds.
+func (f *Fixture) CountPublished(published events.Published, kinds ...nostr.Kind) (n int) {
+	for _, e := range Envelopes(published) {
+		if slices.Contains(kinds, nostr.Kind(e.GetHeader().GetKind())) {
+			n++
 		}
 	}
 	return n
@@ -131,16 +118,13 @@ func indexedTags(ev *nostr.Event) int {
 			distinct[[2]string(tag)] = true
 		}
 	}
-	if _, ok := kind.Mark(ev); ok {
-		return len(distinct) + 1
-	}
 	return len(distinct)
 }
 
-// AuditRecords returns all audit records in the commit log, oldest first.
+// AuditRecords returns all queued audit records, oldest first.
 func (f *Fixture) AuditRecords() (records []*busv1.AuditRecord) {
 	f.T.Helper()
-	rows, err := f.Admin.Query(f.T.Context(), `SELECT audit FROM commitlog.batches WHERE audit IS NOT NULL ORDER BY id`)
+	rows, err := f.Admin.Query(f.T.Context(), `SELECT records FROM commitlog.audit_records ORDER BY id`)
 	require.NoError(f.T, err)
 	batches, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
 	require.NoError(f.T, err)

@@ -94,25 +94,25 @@ func (f *Fixture) ModerateIn(community int64, change moderation.Change) uint64 {
 	return done.ACLVersion
 }
 
-// HoldLock holds an advisory lock until release is called or the test ends.
-func (f *Fixture) HoldLock(key int64, exclusive bool) (release func()) {
+// HoldLock holds a community's lock until release is called or the test ends.
+func (f *Fixture) HoldLock(community int64) (release func()) {
 	f.T.Helper()
 	tx, err := f.Admin.Begin(f.T.Context())
 	require.NoError(f.T, err)
 	b := &pgx.Batch{}
-	txn.Locks{key: exclusive}.Queue(b)
+	txn.QueueLock(b, community)
 	require.NoError(f.T, tx.SendBatch(f.T.Context(), b).Close())
 	release = sync.OnceFunc(func() { _ = tx.Rollback(context.WithoutCancel(f.T.Context())) })
 	f.T.Cleanup(release)
 	return release
 }
 
-// AwaitWaiters polls until exactly n sessions are blocked on the given Postgres wait event.
-func (f *Fixture) AwaitWaiters(event string, n int) {
+// AwaitWaiters polls until exactly n sessions are waiting for a lock.
+func (f *Fixture) AwaitWaiters(n int) {
 	f.T.Helper()
 	require.Eventually(f.T, func() bool {
-		return f.Count(`SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = $1`,
-			event) == n
+		return f.Count(`
+SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) == n
 	}, 20*time.Second, 5*time.Millisecond)
 }
 
@@ -134,10 +134,10 @@ func (f *Fixture) MakeListsDue() {
 }
 
 // SignLists signs the due member lists on three replicas concurrently and returns the number of
-// outbox rows added.
+// events that they signed.
 func (f *Fixture) SignLists() (signed int) {
 	f.T.Helper()
-	before := f.OutboxRows()
+	before := f.LogLength()
 	var replicas sync.WaitGroup
 	for range 3 {
 		other := f.Replica()
@@ -152,5 +152,5 @@ func (f *Fixture) SignLists() (signed int) {
 		})
 	}
 	replicas.Wait()
-	return f.OutboxRows() - before
+	return f.LogLength() - before
 }

@@ -141,23 +141,13 @@ func (s *Server) RevokeToken(
 	})
 }
 
-// modify runs fn in a transaction that excludes only the actor's other changes, so that members
-// cannot stall the community's writers.
+// modify runs fn under the community lock, on behalf of an actor.
 func (s *Server) modify(ctx context.Context, community int64, rawActor []byte, fn func(*txn.Tx) error) error {
 	actor, err := nostrpb.Fixed[nostr.PubKey](rawActor, "actor")
 	if err != nil {
 		return err
 	}
-	locks := txn.Locks{}
-	locks.Shared(txn.CommunityLock(community))
-	locks.Exclusive(txn.OwnerLock(actor))
-	err = s.DB.Transact(ctx, locks, func(tx *txn.Tx) error {
-		tx.Actor = actor
-		if err := tx.Enter(ctx, community); err != nil {
-			return err
-		}
-		return fn(tx)
-	})
+	_, err = s.DB.Modify(ctx, community, actor, fn)
 	if errors.Is(err, txn.ErrNoCommunity) {
 		return fault.Wrap(fault.NotFound, "", err)
 	}

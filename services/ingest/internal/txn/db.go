@@ -17,9 +17,8 @@ import (
 // Transaction control statements. Callers queue them in a pgx.Batch with other statements, which
 // saves the two round trips that pgx.Tx would add.
 const (
-	Begin         = `BEGIN ISOLATION LEVEL READ COMMITTED`
-	BeginReadOnly = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY`
-	Commit        = `COMMIT`
+	Begin  = `BEGIN ISOLATION LEVEL READ COMMITTED`
+	Commit = `COMMIT`
 )
 
 // Retries are brief because every batch queued behind the caller waits for them.
@@ -80,15 +79,12 @@ func (db DB) WithConn(ctx context.Context, fn func(*pgx.Conn) error) error {
 	return err
 }
 
-// InTx runs fn in a transaction that holds locks, with the retries of Retry. To emit events or
-// audit records, use events.Store.Transact instead.
-func (db DB) InTx(ctx context.Context, locks Locks, fn func(*pgx.Conn) error) error {
+// InTx runs fn in a transaction, with the retries of Retry. It takes no lock. To change a community,
+// use events.Store.Transact instead.
+func (db DB) InTx(ctx context.Context, fn func(*pgx.Conn) error) error {
 	return db.Retry(ctx, func(conn *pgx.Conn) error {
-		begin := &pgx.Batch{}
-		begin.Queue(Begin)
-		locks.Queue(begin)
-		if err := conn.SendBatch(ctx, begin).Close(); err != nil {
-			return fmt.Errorf("acquire locks: %w", err)
+		if _, err := conn.Exec(ctx, Begin); err != nil {
+			return fmt.Errorf("begin: %w", err)
 		}
 		if err := fn(conn); err != nil {
 			return err

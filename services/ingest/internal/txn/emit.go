@@ -44,6 +44,3 @@ func (tx *Tx) Emit(d Draft) {
 	}
 	tx.Effects.Drafts = append(tx.Effects.Drafts, d)
 }
-
-// ListLimit lowers limit, if necessary, to the number of list members that fit in one bus message.
-func (tx *Tx) ListLimit(limit int) int { return min(limit, max(tx.MaxMessageBytes/2/MemberBytes, 1)) }

@@ -28,7 +28,7 @@ var (
 UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
 )
 
-// Reader queries one community on behalf of an actor. On its own, as in a pre-lock check, it holds
+// Reader queries one community on behalf of an actor. On its own, as in Store.Precheck, it holds
 // no locks: its results can be stale and it must not be used to write.
 type Reader struct {
 	Conn      *pgx.Conn
@@ -68,8 +68,6 @@ type Tx struct {
 	Key *nostr.SecretKey
 	// Now is the transaction's start time in Unix seconds, by the database clock.
 	Now int64
-	// MaxMessageBytes is the size limit of one bus message.
-	MaxMessageBytes int
 	// State is shared by the whole batch. Envelope headers take their ACL versions from it.
 	State *policy.State
 	// Effects is filled by Emit, Erase, Audit and the Revoke methods.
@@ -86,13 +84,14 @@ type Effects struct {
 	Revocations []Revocation
 }
 
-// Enter binds tx to a community that it has locked or just created, and loads that community's
-// state. It returns ErrNoCommunity if the community is being deleted, so that no rows are added
+// Enter takes a community's lock, binds tx to the community and loads its state.
+// It returns ErrNoCommunity if the community is being deleted, so that no rows are added
 // during the purge. A nonexistent community is not an error: it has no members, so authorization
 // fails instead.
 func (tx *Tx) Enter(ctx context.Context, community int64) error {
 	tx.Community = community
 	b := &pgx.Batch{}
+	QueueLock(b, community)
 	authstate.QueueCommunity(b, tx.State, community)
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("read community: %w", err)
@@ -116,8 +115,7 @@ func (tx *Tx) Exec(ctx context.Context, op, query string, args ...any) error {
 }
 
 // BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
-// version, which makes fan-out recheck access before delivering them. It requires the exclusive
-// community lock.
+// version, which makes fan-out recheck access before delivering them.
 func (tx *Tx) BumpACL(ctx context.Context) error {
 	if tx.aclBumped {
 		return nil
@@ -143,7 +141,7 @@ func (tx *Tx) Audit(action audit.Action, object audit.Object) {
 }
 
 // Erase deletes a stored event and its dependent rows after the handler returns. It does not
-// prevent resubmission. It requires the exclusive lock on the event's channel or community.
+// prevent resubmission.
 func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Erased, ev) }
 
 // Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,

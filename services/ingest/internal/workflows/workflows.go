@@ -14,7 +14,7 @@ import (
 )
 
 // rules serializes a community's workflow commands, which keeps its ID checks and quotas exact.
-var rules = policy.CommandRules{Lock: ":workflow", NeedsKey: true}
+var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 
 // Register adds the workflow commands to r.
 func Register(r *command.Registry) {

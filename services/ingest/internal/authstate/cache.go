@@ -1,0 +1,110 @@
+package authstate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+)
+
+import lru "github.com/hashicorp/golang-lru/v2"
+
+// Capacities of a Cache. A full one takes about 13 MiB.
+const (
+	cachedCommunities = 4096
+	cachedStandings   = 1 << 15
+)
+
+// Returns the history, the time in Unix microseconds, and the version of each community's head. The
+// subquery hides the array's length, so that the planner does not plan every execution anew.
+// Index: heads_pkey.
+const sqlStamps = `
+SELECT ` + postgres.HistoryID + `, (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,
+    ARRAY(SELECT coalesce((SELECT h.version FROM commitlog.heads h WHERE h.community_id = q.id), -1)
+        FROM unnest((SELECT $1::bigint[])) WITH ORDINALITY AS q (id, n) ORDER BY q.n)`
+
+// Cache keeps the standings that were read last. It is never notified of changes. Instead, every
+// transaction that could change a standing raises the version of the community's head, and whoever
+// uses a cached state must check that version in the database. It is safe for concurrent use.
+type Cache struct {
+	stamps    *lru.Cache[int64, stamp] // the latest known for each community
+	standings *lru.Cache[standingKey, *standingRow]
+}
+
+// NewCache returns an empty cache.
+func NewCache() *Cache {
+	// Both fail only if the size is not positive.
+	stamps, _ := lru.New[int64, stamp](cachedCommunities)
+	standings, _ := lru.New[standingKey, *standingRow](cachedStandings)
+	return &Cache{stamps: stamps, standings: standings}
+}
+
+func (c *Cache) add(key standingKey, row *standingRow) {
+	c.stamps.Add(key.Community, row.stamp)
+	// Bans and timeouts can end without a transaction.
+	if row.Banned || row.TimedOutUntil > 0 {
+		return
+	}
+	key.H = strings.Clone(key.H) // it points into an event
+	c.standings.Add(key, row)
+}
+
+// Forget drops a community's standings. It only saves a later attempt that would find them outdated.
+func (c *Cache) Forget(community int64) { c.stamps.Remove(community) }
+
+// Cached is a state that was built from cached standings. It holds only if the database still has its
+// History, and the Version of each of its Communities.
+type Cached struct {
+	policy.State
+	// ValidUntil is when the first attestation expires, in Unix microseconds, or 0 if none does.
+	ValidUntil int64
+	// Missing holds the communities for which a standing was not cached.
+	Missing map[int64]bool
+}
+
+// Load returns the cached state for candidates that are [Plain] or ephemeral.
+func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
+	cached := &Cached{State: newState(), Missing: map[int64]bool{}}
+	for _, candidate := range candidates {
+		for _, key := range standingKeys(candidate) {
+			row, ok := c.standings.Get(key)
+			if !ok || !c.matches(key.Community, row.stamp, &cached.State) {
+				cached.Missing[key.Community] = true
+				continue
+			}
+			row.apply(key, candidate, &cached.State)
+			if row.AttestedUntil != 0 {
+				cached.ValidUntil = min(cmp.Or(cached.ValidUntil, row.AttestedUntil), row.AttestedUntil)
+			}
+		}
+	}
+	return cached
+}
+
+// matches reports whether a standing with stamp s can be added to st.
+func (c *Cache) matches(community int64, s stamp, st *policy.State) bool {
+	if loaded, ok := st.Communities[community]; ok {
+		return s == stamp{History: st.History, Version: loaded.Version}
+	}
+	latest, ok := c.stamps.Get(community)
+	return ok && s == latest && (len(st.Communities) == 0 || s.History == st.History)
+}
+
+// Validate reports whether the state still holds, with one statement. It sets ReadAt.
+func (c *Cached) Validate(ctx context.Context, db postgres.Querier) (bool, error) {
+	communities := slices.Collect(maps.Keys(c.Communities))
+	var history int64
+	var versions []int64
+	if err := db.QueryRow(ctx, sqlStamps, communities).Scan(&history, &c.ReadAt, &versions); err != nil {
+		return false, fmt.Errorf("read head versions: %w", err)
+	}
+	current := slices.EqualFunc(communities, versions, func(community, version int64) bool {
+		return c.Communities[community].Version == version
+	})
+	return current && history == c.History && (c.ValidUntil == 0 || c.ReadAt < c.ValidUntil), nil
+}
