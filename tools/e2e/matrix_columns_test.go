@@ -107,14 +107,21 @@ var matrixColumns = []column{
 		lacks: post | moderate,
 	},
 	{
-		// A request to vanish erases data and revokes tokens. It does not end a membership.
+		// A request to vanish erases data, revokes tokens and removes agents from channels. It does not
+		// end the person's memberships.
 		name: "vanished",
 		revoke: func(s *scene) {
 			// The request covers its own second, in which the rows must still be able to publish.
 			s.command(s.dialPerson(), nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS"), aged(time.Minute))
 		},
+		agentLacks: channelRights,
 		tokenLacks: allRights,
 		ownLacks:   ownTokens,
+	},
+	{
+		name:       "agent revoked",
+		revoke:     func(s *scene) { s.command(s.dialPerson(), nostr.KindRevokeAgent, pTag(s.key("agent"))) },
+		agentLacks: allRights,
 	},
 	{
 		name: "channel recreated by its owner",
@@ -122,7 +129,7 @@ var matrixColumns = []column{
 			s.command(s.owner, nostr.KindDeleteGroup, s.inChannel())
 			s.createChannel(s.owner)
 		},
-		lacks:        channelRights | sameChannel,
+		lacks:        channelRights | sameChannel | ownWorkflows,
 		limitedLacks: allRights,
 	},
 	{
@@ -134,7 +141,7 @@ var matrixColumns = []column{
 			s.createChannel(outsider)
 			s.command(outsider, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
 		},
-		lacks:        sameChannel,
+		lacks:        sameChannel | ownWorkflows,
 		agentLacks:   channelRights,
 		limitedLacks: allRights,
 	},
@@ -148,7 +155,7 @@ var matrixColumns = []column{
 			s.createChannel(member)
 			s.command(member, nostr.KindPutUser, s.inChannel(), pTag(s.key("owner")))
 		},
-		lacks:        sameChannel | openSubscriptions,
+		lacks:        sameChannel | ownWorkflows | openSubscriptions,
 		agentLacks:   channelRights,
 		limitedLacks: allRights,
 	},

@@ -4,19 +4,18 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -159,49 +158,6 @@ var gitRows = []row{
 	},
 }
 
-// runRow reads a route about the scene's workflow run.
-func runRow(name, path string) row {
-	return row{
-		name: name, covers: []string{"GET " + path}, needs: readData, scope: apitoken.WorkflowsRead,
-		try: func(h *holder) bool {
-			return h.can(http.MethodGet, strings.NewReplacer("{id}", h.workflow, "{run}", h.run).Replace(path), "")
-		},
-	}
-}
-
-// saveWorkflow reports whether the holder can save a workflow in the scene's channel.
-func (s *socket) saveWorkflow(id string) bool {
-	return s.publish(nostr.KindWorkflow, s.inChannel(), nostrtest.Tag("d", id),
-		nostrtest.Content("name: Wait\ntrigger: {on: manual}\nsteps: [{id: a, action: delay, duration: 1h}]"))
-}
-
-var workflowRows = []row{
-	runRow("list runs", "/workflows/{id}/runs"),
-	runRow("read a run", "/workflows/{id}/runs/{run}"),
-	runRow("list approvals", "/workflows/{id}/runs/{run}/approvals"),
-	routeRow("POST /workflows/validate", "", gatedWorkflow("any", "approved"), enter, ""),
-	{
-		name: "save a workflow", covers: []string{"EVENT"}, needs: post | writeChannel,
-		prepare: onSocket(func(s *socket) bool { return s.saveWorkflow(uuid.NewString()) }),
-	},
-	{
-		name: "approve", covers: []string{"EVENT"}, needs: writeData | contribute,
-		prepare: func(h *holder) func() bool {
-			s := h.dial()
-			approval := nostrtest.Tag("d", s.awaitApproval(s.startRun()))
-			return func() bool { return s.publish(nostr.KindGrantApproval, approval) }
-		},
-	},
-	{
-		name: "cancel a run", covers: []string{"POST /workflows/{id}/runs/{run}/cancel"},
-		needs: writeData | manageChannel,
-		prepare: func(h *holder) func() bool {
-			path := fmt.Sprintf("/workflows/%s/runs/%s/cancel", h.workflow, h.startRun())
-			return func() bool { return h.can(http.MethodPost, path, "") }
-		},
-	},
-}
-
 // routeRow calls a route that needs nothing from the scene. A {blob} in it becomes a random hash.
 func routeRow(route, query, body string, needs rights, scope string) row {
 	method, path, _ := strings.Cut(route, " ")
@@ -226,6 +182,21 @@ var adminRows = []row{
 	routeRow("GET /moderation/audit", "", "", moderate, ""),
 	routeRow("GET /moderation/restricted", "", "", moderate, ""),
 	routeRow("POST /api/invites", "", `{}`, moderate, ""),
+	{
+		name: "admit someone with an earlier invite", covers: []string{"POST /api/invites/claim"}, needs: moderate,
+		prepare: func(h *holder) func() bool {
+			var invite struct {
+				Code string `json:"code"`
+			}
+			if response, ok := h.call(http.MethodPost, "/api/invites", `{}`); ok {
+				require.NoError(h, json.Unmarshal([]byte(response), &invite))
+			}
+			invitee := h.newHolder(person, h.target, client.Config{Key: nostrtest.Key(rand.Text())})
+			return func() bool {
+				return invite.Code != "" && invitee.can(http.MethodPost, "/api/invites/claim", `{"code":"`+invite.Code+`"}`)
+			}
+		},
+	},
 	routeRow("GET /api/media/usage", "", "", moderate, ""),
 	routeRow("GET /api/media/settings", "", "", moderate, ""),
 	routeRow("PUT /api/media/settings", "", `{"attachments":"local"}`, moderate, ""),

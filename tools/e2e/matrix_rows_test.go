@@ -23,11 +23,9 @@ var matrixExemptions = map[string][]string{
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 	},
-	"it is for non-members, and the invite code is the credential": {
-		"POST /api/invites/claim", "POST /api/invites/accept-policy",
-	},
-	"the workflow's secret is the credential": {"POST /hooks/{id}"},
-	"only operator keys can use it":           {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
+	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
+	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
+	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
 }
 
 // onSocket returns a row's prepare function. It connects before the loss of access, so that the
@@ -177,7 +175,7 @@ var socketWriteRows = []row{
 		}),
 	},
 	{
-		name: "add a channel member", covers: []string{"EVENT"}, needs: post | roam | writeChannel,
+		name: "add a channel member", covers: []string{"EVENT"}, needs: post | roam | contribute,
 		prepare: func(h *holder) func() bool {
 			s := h.dial()
 			newcomer := rand.Text()

@@ -40,7 +40,7 @@ const (
 	// moderate is the community's admin role.
 	moderate
 	// The next four apply to the channel that now has the scene's ID. A guest of the channel can read
-	// and write, but cannot contribute by pushing or approving.
+	// and write, but cannot contribute by pushing, approving or adding members.
 	readChannel
 	writeChannel
 	contribute
@@ -49,6 +49,8 @@ const (
 	openSubscriptions
 	// ownTokens is set while the API tokens that the holder created earlier still exist.
 	ownTokens
+	// ownWorkflows is set while the workflows that the holder saved earlier still exist.
+	ownWorkflows
 	// sameCommunity is set if the holder's requests go to the community that has the scene's data.
 	sameCommunity
 	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.
