@@ -64,7 +64,8 @@ services:
     command: ["--grpc.listen", "0.0.0.0:7401"]
     environment:
       <<: *environment
-      # Workflows need a relay key. This one is public, so anyone can forge its signatures.
+      # Workflows need a relay key. This one is public, so anyone can forge its signatures and
+      # decrypt subscription cursors.
       APIARY_INGEST_RELAY_KEY: "0000000000000000000000000000000000000000000000000000000000000001"
     depends_on: {migrate: {condition: service_completed_successfully}}
 
