@@ -14,6 +14,7 @@ package httpauth
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -322,6 +323,7 @@ func (a *Authenticator) consume(ctx context.Context, req *Request) error {
 	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
 	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
 		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
+		RequestId: rand.Text(), // the connection retries a call whose response was lost
 	})
 	switch fault.ReasonOf(err) {
 	case fault.Accepted, fault.Canceled:

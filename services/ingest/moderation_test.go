@@ -226,6 +226,26 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	require.Equal(t, codes.NotFound, status.Code(err), err)
 }
 
+// A gateway repeats a call whose response was lost.
+func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	const operator = 0
+	for _, community := range []int64{h.createCommunity(r, "one.example", open), operator} {
+		consume := func(requestID string) error {
+			_, err := r.moderator.ConsumeToken(t.Context(), &ingestv1.ConsumeTokenRequest{
+				Community: community, EventId: make([]byte, 32), RequestId: requestID,
+				ExpiresAt: timestamppb.New(time.Now().Add(time.Minute)),
+			})
+			return err
+		}
+		require.NoError(t, consume("first"))
+		require.NoError(t, consume("first"))
+		require.Equal(t, codes.PermissionDenied, status.Code(consume("second")))
+		require.Equal(t, codes.PermissionDenied, status.Code(consume("")))
+	}
+}
+
 // The user has more events than one transaction deletes.
 func TestVanish_FinishesInBackground(t *testing.T) {
 	h := newHarness(t)

@@ -50,7 +50,9 @@ func TestAPITokens(t *testing.T) {
 	}
 	const read = `"scopes":["messages:read"]`
 	reader := create("bob", read)
+	mustCommand(t, alice, nostr.KindPutUser, nostrtest.Channel("secret"), pTag("bob"))
 	limited := create("bob", `"scopes":["messages:read","messages:write"],"channels":["a","secret"]`)
+	mustCommand(t, alice, nostr.KindRemoveUser, nostrtest.Channel("secret"), pTag("bob"))
 	other := create("bob", `"scopes":["files:read","files:write","audit:read"]`)
 	blob := fmt.Sprintf("/%x", sha256.Sum256([]byte("report")))
 

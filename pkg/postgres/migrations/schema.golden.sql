@@ -524,10 +524,10 @@ CREATE TABLE ingest.api_tokens (
     issuer bytea NOT NULL,
     name text NOT NULL,
     scopes text[] NOT NULL,
-    channels text[] NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
     expires_at timestamp with time zone NOT NULL,
     last_used_at timestamp with time zone,
+    channel_ids bigint[] NOT NULL,
     CONSTRAINT api_tokens_issuer_check CHECK ((octet_length(issuer) = 32)),
     CONSTRAINT api_tokens_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
@@ -837,6 +837,7 @@ CREATE TABLE ingest.http_tokens (
     community_id bigint NOT NULL,
     event_id bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL,
+    request_id text,
     CONSTRAINT http_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 
@@ -906,6 +907,7 @@ ALTER TABLE ingest.moderation_actions ALTER COLUMN id ADD GENERATED ALWAYS AS ID
 CREATE TABLE ingest.operator_tokens (
     event_id bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL,
+    request_id text,
     CONSTRAINT operator_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 

@@ -16,7 +16,7 @@ import (
 
 // oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
 // name, so migrations that add tables or columns with defaults do not affect it.
-const oldestSchema = 21
+const oldestSchema = 29
 
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.

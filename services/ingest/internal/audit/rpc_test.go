@@ -78,6 +78,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
+	f.CreateChannel("hidden")
 	apiTokens := &tokens.Server{DB: f.Events}
 	newToken := &ingestv1.CreateTokenRequest{
 		Community: f.Community, Actor: bob, Name: secret, Scopes: []string{"repos:read"}, Channels: []string{"hidden"},

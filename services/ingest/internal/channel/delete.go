@@ -10,16 +10,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// API tokens name channels by h, so they must not keep an ID that anyone can reuse. A token without
-// channels would cover all of them. Indexes: channels_pkey, api_tokens_pkey.
+// Index: channels_pkey.
 const sqlDeleteChannel = `
 WITH deleted AS (
-    DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2 RETURNING h
-), revoked AS (
-    DELETE FROM ingest.api_tokens WHERE community_id = $1 AND channels = ARRAY[(SELECT h FROM deleted)]
-), narrowed AS (
-    UPDATE ingest.api_tokens SET channels = array_remove(channels, (SELECT h FROM deleted))
-    WHERE community_id = $1 AND (SELECT h FROM deleted) = ANY (channels) AND cardinality(channels) > 1
+    DELETE FROM ingest.channels WHERE community_id = $1 AND id = $2
 )
 INSERT INTO ingest.deleted_channels (community_id, channel_id) VALUES ($1, $2)`
 

@@ -60,6 +60,9 @@ func (s *Server) Moderate(ctx context.Context, req *ingestv1.ModerateRequest) (*
 	return resp, nil
 }
 
+// maxRequestID is the maximum length of ConsumeToken's idempotency key, in bytes.
+const maxRequestID = 64
+
 // ConsumeToken marks a NIP-98 token as used.
 func (s *Server) ConsumeToken(
 	ctx context.Context, req *ingestv1.ConsumeTokenRequest,
@@ -72,7 +75,11 @@ func (s *Server) ConsumeToken(
 	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
 		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
 	}
-	if err := tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime()); err != nil {
+	if len(req.GetRequestId()) > maxRequestID {
+		return nil, fault.New(fault.Invalid, "request_id is too long")
+	}
+	err = tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime(), req.GetRequestId())
+	if err != nil {
 		return nil, rpcError(err)
 	}
 	return &ingestv1.ConsumeTokenResponse{}, nil

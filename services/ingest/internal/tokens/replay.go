@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	// Index: http_tokens_pkey.
+	// The update changes nothing, but makes a retry count as one affected row. Index: http_tokens_pkey.
 	sqlConsumeToken = `
-INSERT INTO ingest.http_tokens (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+INSERT INTO ingest.http_tokens AS t (community_id, event_id, expires_at, request_id)
+VALUES ($1, $2, $3, nullif($4, ''))
+ON CONFLICT (community_id, event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`
 
 	// Index: operator_tokens_pkey.
 	sqlConsumeOperatorToken = `
-INSERT INTO ingest.operator_tokens (event_id, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+INSERT INTO ingest.operator_tokens AS t (event_id, expires_at, request_id) VALUES ($1, $2, nullif($3, ''))
+ON CONFLICT (event_id) DO UPDATE SET request_id = t.request_id WHERE t.request_id = excluded.request_id`
 
 	// Indexes: http_tokens_expiry, http_tokens_pkey.
 	sqlPruneTokens = `
@@ -43,12 +46,10 @@ WHERE t.event_id = q.event_id`
 var ErrReplayed = errors.New("token already used")
 
 // Consume records a NIP-98 token's ID until it expires, or returns ErrReplayed. Operator
-// requests use community 0.
-//
-// It does not retry: if the first insert had succeeded, the retry would look like a replay.
-func Consume(ctx context.Context, db txn.DB, community int64, id nostr.ID, expires time.Time) error {
+// requests use community 0. It is idempotent for a requestID that is not empty.
+func Consume(ctx context.Context, db txn.DB, community int64, id nostr.ID, expires time.Time, requestID string) error {
 	query := sqlConsumeToken
-	args := []any{community, id[:], expires}
+	args := []any{community, id[:], expires, requestID}
 	if community == 0 {
 		query = sqlConsumeOperatorToken
 		args = args[1:]

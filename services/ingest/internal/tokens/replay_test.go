@@ -20,10 +20,10 @@ func TestConsume_RejectsReplay(t *testing.T) {
 	at := time.Unix(nostrtest.Epoch, 0)
 	for i, community := range []int64{f.Community, second} {
 		require.NoError(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1},
-			at.Add(time.Duration(i)*time.Minute)))
-		require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at), tokens.ErrReplayed)
+			at.Add(time.Duration(i)*time.Minute), ""))
+		require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1}, at, ""), tokens.ErrReplayed)
 	}
-	require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, 999, nostr.ID{1}, at), txn.ErrNoCommunity)
+	require.ErrorIs(t, tokens.Consume(t.Context(), f.Events.DB, 999, nostr.ID{1}, at, ""), txn.ErrNoCommunity)
 	server := &tokens.Server{DB: f.Events}
 	for _, want := range []int{1, 0} {
 		removed, err := server.PruneConsumed(t.Context(), at.Add(time.Second), 10)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
@@ -29,17 +30,35 @@ import (
 // MaxPerIssuer is the maximum number of unexpired tokens per user and community.
 const MaxPerIssuer = 50
 
+// Returns the surrogate keys of the channels in $3 that user $2 can see. Index: channels_h_key.
+var sqlResolveChannels = `
+SELECT ARRAY(SELECT ch.id FROM ingest.channels ch
+    WHERE ch.community_id = $1 AND ch.h = ANY ($3::text[]) AND ` + access.SeesChannel("$1", "ch", "$2") + `)`
+
 const (
-	// Index: api_tokens_issuer.
-	sqlInsert = `
-INSERT INTO ingest.api_tokens (community_id, issuer, id, secret_hash, name, scopes, channels, expires_at)
-SELECT $1, $2, $3, $4, $5, $6, coalesce($7::text[], '{}'), now() + make_interval(secs => $8)
-WHERE (SELECT count(*) FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now()) < $9
-RETURNING id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')`
+	// The channels of token t that still exist. Index: channels_pkey.
+	sqlChannels = `FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)`
+
+	// The columns that scan reads.
+	sqlColumns = `t.id, t.name, t.issuer, t.scopes, ARRAY(SELECT ch.h ` + sqlChannels + ` ORDER BY ch.h) AS channels,
+    t.created_at, t.expires_at, coalesce(t.last_used_at, 'epoch') AS last_used_at`
+
+	// A token ends with its last channel. Callers would take its empty list to mean all channels.
+	sqlUsable = `(t.expires_at > now() AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + sqlChannels + `)))`
 
 	// Index: api_tokens_issuer.
-	sqlList = `SELECT id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')
-FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2 AND expires_at > now() ORDER BY created_at, id`
+	sqlDeleteUnusable = `DELETE FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT ` + sqlUsable
+
+	// Index: api_tokens_issuer.
+	sqlInsert = `
+INSERT INTO ingest.api_tokens AS t (community_id, issuer, id, secret_hash, name, scopes, channel_ids, expires_at)
+SELECT $1, $2, $3, $4, $5, $6, $7, now() + make_interval(secs => $8)
+WHERE (SELECT count(*) FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2) < $9
+RETURNING ` + sqlColumns
+
+	// Index: api_tokens_issuer.
+	sqlList = `SELECT ` + sqlColumns + `
+FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND ` + sqlUsable + ` ORDER BY t.created_at, t.id`
 
 	// Index: api_tokens_pkey.
 	sqlDelete = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND (issuer = $3 OR $4)`
@@ -50,8 +69,8 @@ WITH touched AS (
     UPDATE ingest.api_tokens SET last_used_at = now()
     WHERE community_id = $1 AND id = $2 AND secret_hash = $3
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
-SELECT id, name, issuer, scopes, channels, created_at, expires_at, coalesce(last_used_at, 'epoch')
-FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND secret_hash = $3 AND expires_at > now()`
+SELECT ` + sqlColumns + `
+FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3 AND ` + sqlUsable
 
 	// Indexes: api_tokens_expiry, api_tokens_pkey.
 	sqlPrune = `
@@ -104,11 +123,18 @@ func (s *Server) CreateToken(
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
 	resp := &ingestv1.CreateTokenResponse{}
-	err := s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) (err error) {
+	err := s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) error {
+		channels, err := resolveChannels(ctx, tx, r.Channels)
+		if err != nil {
+			return err
+		}
+		if err := tx.Exec(ctx, "delete unusable tokens", sqlDeleteUnusable, tx.Community, tx.Actor[:]); err != nil {
+			return err
+		}
 		resp.Secret = apitoken.Prefix + rand.Text()
 		id, hash := digest(resp.GetSecret())
 		resp.Token, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
-			tx.Community, tx.Actor[:], id, hash, r.Name, r.Scopes, r.Channels, float64(r.TTLSeconds), MaxPerIssuer))
+			tx.Community, tx.Actor[:], id, hash, r.Name, r.Scopes, channels, float64(r.TTLSeconds), MaxPerIssuer))
 		if errors.Is(err, pgx.ErrNoRows) {
 			return fault.New(fault.Restricted, fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer))
 		}
@@ -118,6 +144,18 @@ func (s *Server) CreateToken(
 		return err
 	})
 	return resp, err
+}
+
+// resolveChannels returns the surrogate keys for a list of distinct h values. It fails in the same way
+// for a channel that is missing and one that is hidden from the actor.
+func resolveChannels(ctx context.Context, tx *txn.Tx, names []string) (keys []int64, err error) {
+	if err := tx.Conn.QueryRow(ctx, sqlResolveChannels, tx.Community, tx.Actor[:], names).Scan(&keys); err != nil {
+		return nil, fmt.Errorf("resolve channels: %w", err)
+	}
+	if len(keys) != len(names) {
+		return nil, fault.New(fault.Invalid, "channel not found; a token can name only channels that you can read")
+	}
+	return keys, nil
 }
 
 // RevokeToken deletes a token.

@@ -52,9 +52,50 @@ func TestToken_DoesNotCoverRecreatedChannel(t *testing.T) {
 	single := issue(t, f, "owner", "ops")
 	both := issue(t, f, "owner", "ops", "dev")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	f.CreateChannel("ops", nostrtest.Tag("name", "Impostor"))
 	_, err := single()
 	require.Equal(t, fault.AuthRequired, fault.ReasonOf(err), "an empty list would cover all channels")
 	token, err := both()
 	require.NoError(t, err)
 	require.Equal(t, []string{"dev"}, token.GetChannels())
+}
+
+// Otherwise the token would cover whichever channel takes the ID later.
+func TestCreateToken_RejectsMissingAndHiddenChannelsAlike(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("dev")
+	create := func() error {
+		_, err := (&tokens.Server{DB: f.Events}).CreateToken(t.Context(), &ingestv1.CreateTokenRequest{
+			Community: f.Community, Actor: storetest.Key("bob"), Name: "ci",
+			Scopes: []string{"messages:read"}, Channels: []string{"dev", "ops"},
+		})
+		return err
+	}
+	missing := create()
+	require.Equal(t, fault.Invalid, fault.ReasonOf(missing))
+	f.CreateChannel("ops", nostrtest.Tag("private"))
+	require.Equal(t, missing, create())
+}
+
+func TestListTokens_OmitsTokenWhoseChannelsAreDeleted(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	issue(t, f, "owner", "ops")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	owner := storetest.Key("owner")
+	list, err := (&tokens.Server{DB: f.Events}).ListTokens(t.Context(),
+		&ingestv1.ListTokensRequest{Community: f.Community, Actor: owner, Issuer: owner})
+	require.NoError(t, err)
+	require.Empty(t, list.GetTokens(), "it would appear to cover all channels")
+}
+
+func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("ops")
+	for range tokens.MaxPerIssuer {
+		issue(t, f, "owner", "ops")
+	}
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
+	issue(t, f, "owner")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.api_tokens`))
 }

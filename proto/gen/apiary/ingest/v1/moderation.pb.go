@@ -404,7 +404,10 @@ type ConsumeTokenRequest struct {
 	// event_id is the token's event ID, 32 bytes.
 	EventId []byte `protobuf:"bytes,2,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
 	// expires_at is when the token expires and its record can be deleted.
-	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// request_id is an idempotency key of up to 64 bytes, which the caller generates for each HTTP
+	// request. Without one, a retry is reported as a replay.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -458,6 +461,13 @@ func (x *ConsumeTokenRequest) GetExpiresAt() *timestamppb.Timestamp {
 		return x.ExpiresAt
 	}
 	return nil
+}
+
+func (x *ConsumeTokenRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
 }
 
 // ConsumeTokenResponse is the response for ConsumeToken.
@@ -530,12 +540,14 @@ const file_apiary_ingest_v1_moderation_proto_rawDesc = "" +
 	"\vacl_version\x18\x01 \x01(\x04R\n" +
 	"aclVersion\x12\x1f\n" +
 	"\vadmitted_by\x18\x02 \x01(\fR\n" +
-	"admittedBy\"\x89\x01\n" +
+	"admittedBy\"\xa8\x01\n" +
 	"\x13ConsumeTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
 	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\"\x16\n" +
+	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"\x16\n" +
 	"\x14ConsumeTokenResponse2\xc5\x01\n" +
 	"\x11ModerationService\x12Q\n" +
 	"\bModerate\x12!.apiary.ingest.v1.ModerateRequest\x1a\".apiary.ingest.v1.ModerateResponse\x12]\n" +

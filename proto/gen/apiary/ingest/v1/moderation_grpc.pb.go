@@ -34,7 +34,7 @@ type ModerationServiceClient interface {
 	// is an owner or admin. Owners cannot be banned or removed, and only owners can ban or remove
 	// admins.
 	Moderate(ctx context.Context, in *ModerateRequest, opts ...grpc.CallOption) (*ModerateResponse, error)
-	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if it was already used.
+	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(ctx context.Context, in *ConsumeTokenRequest, opts ...grpc.CallOption) (*ConsumeTokenResponse, error)
 }
 
@@ -77,7 +77,7 @@ type ModerationServiceServer interface {
 	// is an owner or admin. Owners cannot be banned or removed, and only owners can ban or remove
 	// admins.
 	Moderate(context.Context, *ModerateRequest) (*ModerateResponse, error)
-	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if it was already used.
+	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error)
 	mustEmbedUnimplementedModerationServiceServer()
 }

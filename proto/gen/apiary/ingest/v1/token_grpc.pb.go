@@ -32,7 +32,8 @@ const (
 // TokenService stores scoped API tokens. The caller checks that the actor, or a token's issuer, has
 // access to the community.
 type TokenServiceClient interface {
-	// CreateToken creates a token for the actor. It returns RESTRICTED if the actor has too many.
+	// CreateToken creates a token for the actor. It returns RESTRICTED if the actor has too many, and
+	// INVALID if a channel is missing or hidden.
 	CreateToken(ctx context.Context, in *CreateTokenRequest, opts ...grpc.CallOption) (*CreateTokenResponse, error)
 	// ListTokens returns a user's unexpired tokens. Only owners and admins may list another user's.
 	ListTokens(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*ListTokensResponse, error)
@@ -98,7 +99,8 @@ func (c *tokenServiceClient) VerifyToken(ctx context.Context, in *VerifyTokenReq
 // TokenService stores scoped API tokens. The caller checks that the actor, or a token's issuer, has
 // access to the community.
 type TokenServiceServer interface {
-	// CreateToken creates a token for the actor. It returns RESTRICTED if the actor has too many.
+	// CreateToken creates a token for the actor. It returns RESTRICTED if the actor has too many, and
+	// INVALID if a channel is missing or hidden.
 	CreateToken(context.Context, *CreateTokenRequest) (*CreateTokenResponse, error)
 	// ListTokens returns a user's unexpired tokens. Only owners and admins may list another user's.
 	ListTokens(context.Context, *ListTokensRequest) (*ListTokensResponse, error)
