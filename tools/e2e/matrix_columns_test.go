@@ -29,7 +29,8 @@ var matrixColumns = []column{
 			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
 			s.c.RemoveMember(s, s.host, s.key("person"))
 		},
-		lacks: channelRights | moderate,
+		lacks:      channelRights | moderate | ownTokens,
+		tokenLacks: allRights,
 	},
 	{
 		name:    "admin of another community at this host",
