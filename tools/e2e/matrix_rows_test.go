@@ -12,7 +12,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-var matrixRows = slices.Concat(socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows)
+var matrixRows = slices.Concat(
+	resumeLast(socketReadRows), socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
+)
 
 // matrixExemptions lists the entry points that have no row, by reason.
 var matrixExemptions = map[string][]string{
@@ -130,7 +132,8 @@ func liveRow(name string, k nostr.Kind) row {
 			return mentions(s.query(`{"kinds":[1],"limit":1}`), sent[0].String())
 		}
 	}
-	return row{name: name, covers: []string{"REQ"}, needs: readChannel | sameCommunity | openSubscriptions, prepare: prepare}
+	const needs = readChannel | sameCommunity | openSubscriptions
+	return row{name: name, covers: []string{"REQ"}, needs: needs, prepare: prepare}
 }
 
 var socketWriteRows = []row{
