@@ -100,7 +100,7 @@ var fileRows = []row{
 	{
 		name: "mirror a file", covers: []string{"PUT /mirror"}, needs: post, scope: apitoken.FilesWrite,
 		try: func(h *holder) bool {
-			file := rand.Text()
+			file := newText()
 			origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Connection", "close")
 				io.WriteString(w, file)
@@ -122,7 +122,7 @@ var fileRows = []row{
 	{
 		name: "delete an own file", covers: []string{"DELETE /{blob}"}, scope: apitoken.FilesWrite,
 		prepare: func(h *holder) func() bool {
-			file := rand.Text()
+			file := newText()
 			h.blossom(http.MethodPut, "/upload", blossom.Upload, file)
 			hash := blossom.Hash(sha256.Sum256([]byte(file)))
 			return func() bool {

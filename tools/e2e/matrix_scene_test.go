@@ -213,3 +213,6 @@ func newImage(t *testing.T) string {
 	require.NoError(t, png.Encode(&file, picture))
 	return file.String()
 }
+
+// newText returns a random text file. Its prefix keeps it from looking like an executable ("MZ").
+func newText() string { return "text " + rand.Text() }
