@@ -12,7 +12,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-var matrixRows = slices.Concat(socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows)
+var matrixRows = slices.Concat(
+	resumeLast(socketReadRows), socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
+)
 
 // matrixExemptions lists the entry points that have no row, by reason.
 var matrixExemptions = map[string][]string{
@@ -23,11 +25,9 @@ var matrixExemptions = map[string][]string{
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 	},
-	"it is for non-members, and the invite code is the credential": {
-		"POST /api/invites/claim", "POST /api/invites/accept-policy",
-	},
-	"the workflow's secret is the credential": {"POST /hooks/{id}"},
-	"only operator keys can use it":           {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
+	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
+	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
+	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
 }
 
 // onSocket returns a row's prepare function. It connects before the loss of access, so that the
@@ -132,7 +132,8 @@ func liveRow(name string, k nostr.Kind) row {
 			return mentions(s.query(`{"kinds":[1],"limit":1}`), sent[0].String())
 		}
 	}
-	return row{name: name, covers: []string{"REQ"}, needs: readChannel | sameCommunity | openSubscriptions, prepare: prepare}
+	const needs = readChannel | sameCommunity | openSubscriptions
+	return row{name: name, covers: []string{"REQ"}, needs: needs, prepare: prepare}
 }
 
 var socketWriteRows = []row{
@@ -177,7 +178,7 @@ var socketWriteRows = []row{
 		}),
 	},
 	{
-		name: "add a channel member", covers: []string{"EVENT"}, needs: post | roam | writeChannel,
+		name: "add a channel member", covers: []string{"EVENT"}, needs: post | roam | contribute,
 		prepare: func(h *holder) func() bool {
 			s := h.dial()
 			newcomer := rand.Text()
