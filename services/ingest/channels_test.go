@@ -15,7 +15,7 @@ import (
 func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one", withKey)
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	createdAt := nostrtest.CreatedAt(time.Now().Add(-10 * time.Minute).Unix())
@@ -30,7 +30,7 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 	require.Eventually(t, archived, waitTimeout, 10*time.Millisecond, "the channel was not archived")
 	v := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
 	requireVerdict(t, invalid, "channel is archived", v)
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE raw LIKE '%channel_auto_archived%'::bytea`))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE body LIKE '%channel_auto_archived%'::bytea`))
 }
 
 func TestPublish_EnforcesChannelAndConversationQuotas(t *testing.T) {

@@ -21,7 +21,7 @@ CREATE TABLE commits (setting text); GRANT ALL ON commits TO apiary_ingest;
 GRANT USAGE ON SCHEMA public TO apiary_ingest;
 CREATE FUNCTION record_setting() RETURNS trigger LANGUAGE plpgsql AS
 $$ BEGIN INSERT INTO public.commits VALUES (current_setting('synchronous_commit')); RETURN NULL; END $$;
-CREATE TRIGGER record_setting AFTER INSERT ON ingest.outbox FOR EACH ROW EXECUTE FUNCTION record_setting();
+CREATE TRIGGER record_setting AFTER INSERT ON ingest.events FOR EACH ROW EXECUTE FUNCTION record_setting();
 CREATE TRIGGER record_setting AFTER INSERT ON ingest.community_hosts FOR EACH ROW EXECUTE FUNCTION record_setting()`)
 	require.NoError(t, err)
 	r := h.start("one")

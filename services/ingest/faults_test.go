@@ -6,16 +6,13 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -121,115 +118,16 @@ func TestPublish_AcceptsEventsDuringNATSOutages(t *testing.T) {
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
-	first := notes(t, community, "alice", "before NATS ", 20)
-	c.mustAccept(first[:10]...)
-	for _, v := range c.verdicts(c.send(first[10:]...)...) {
-		requireVerdict(t, accepted, "", v)
-	}
-	require.NotZero(t, h.count(`SELECT count(*) FROM ingest.outbox`))
-	h.nats.Restart(t)
-	l := h.events()
-	l.await(t, 20)
-	h.awaitEmptyOutbox()
-
-	h.nats.Stop(t)
-	second := notes(t, community, "alice", "without NATS ", 20)
-	for _, v := range c.verdicts(c.send(second...)...) {
-		requireVerdict(t, accepted, "", v)
-	}
-	h.nats.Restart(t)
-	third := notes(t, community, "alice", "with NATS ", 20)
-	for _, v := range c.verdicts(c.send(third...)...) {
-		requireVerdict(t, accepted, "", v)
-	}
-	all := append(append(first, second...), third...)
-	l.await(t, len(all))
-	h.awaitEmptyOutbox()
-	requireOnce(t, h.published(), all...)
-}
-
-func TestOutbox_RecoversFromCrashBeforePublish(t *testing.T) {
-	h := newHarness(t)
-	r := h.start("one", func(o *options) { o.cfg.OutboxInterval = time.Hour })
-	community := h.createCommunity(r, "one.example", open)
-	h.awaitStreams()
-	h.nats.Stop(t)
-	list := notes(t, community, "alice", "note ", 100)
-	c := h.openStream(r)
-	c.mustAccept(list[:50]...)
-	for _, v := range c.verdicts(c.send(list[50:]...)...) {
-		requireVerdict(t, accepted, "", v)
-	}
-	require.NoError(t, r.stop(false))
-	rows := h.count(`SELECT count(*) FROM ingest.outbox`)
-	require.Greater(t, rows, 50, "the first 50 events were committed separately")
-
-	h.nats.Restart(t)
-	h.start("two")
-	h.start("three")
-	h.awaitEmptyOutbox()
-	requireOnce(t, h.published(), list...)
-	state, err := h.nats.Connect(t).StreamState(t.Context(), subject.StreamEvents)
-	require.NoError(t, err)
-	require.EqualValues(t, rows, state.LastSeq, "one message for each row")
-}
-
-func TestOutbox_RepublishedRowsAreDeduplicated(t *testing.T) {
-	h := newHarness(t)
-	r := h.start("one")
-	community := h.createCommunity(r, "one.example", open)
-	_, err := h.admin.Exec(t.Context(), `
-CREATE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;
-CREATE TRIGGER keep BEFORE DELETE ON ingest.outbox FOR EACH ROW EXECUTE FUNCTION pg_temp_keep()`)
-	require.NoError(t, err)
-	list := notes(t, community, "alice", "note ", 5)
-	h.openStream(r).mustAccept(list...)
-	h.events().await(t, len(list))
-	// The trigger prevents deletion, so the sweeper keeps republishing. Count its attempts.
-	_, err = h.admin.Exec(t.Context(), `
-CREATE TABLE swept (n bigint); GRANT ALL ON swept TO apiary_ingest; GRANT USAGE ON SCHEMA public TO apiary_ingest;
-CREATE OR REPLACE FUNCTION pg_temp_keep() RETURNS trigger LANGUAGE plpgsql AS
-$$ BEGIN INSERT INTO public.swept VALUES (OLD.batch_id); RETURN NULL; END $$`)
-	require.NoError(t, err)
-	require.Eventually(t, func() bool {
-		return h.count(`SELECT count(*) FROM swept`) >= 10
-	}, waitTimeout, 10*time.Millisecond)
-	_, err = h.admin.Exec(t.Context(), `DROP TRIGGER keep ON ingest.outbox`)
-	require.NoError(t, err)
-	h.awaitEmptyOutbox()
-	requireOnce(t, h.published(), list...)
-}
-
-func TestOutbox_OversizedRowsDoNotBlockLaterRows(t *testing.T) {
-	const oversized = 50 // more than one sweeper page
-	const maxPayload = 64 << 10
-	h := newHarness(t, bustest.MaxPayload(maxPayload))
-	r := h.start("one")
-	community := h.createCommunity(r, "one.example", open)
-	h.awaitStreams()
-	h.nats.Stop(t)
-	_, err := h.admin.Exec(t.Context(), `
-WITH oversized AS (
-    INSERT INTO commitlog.messages SELECT n, 0, repeat('x', $2)::bytea FROM generate_series(1000, 999 + $1) AS n
-    RETURNING batch_id
-)
-INSERT INTO ingest.outbox SELECT setval('commitlog.batches_id_seq', batch_id), now() - interval '1 day' FROM oversized`,
-		oversized, maxPayload+1)
-	require.NoError(t, err)
-	list := notes(t, community, "alice", "note ", 20)
-	h.openStream(r).mustAccept(list...)
-	h.nats.Restart(t)
-	requireOnce(t, h.events().await(t, len(list)), list...)
-	require.Eventually(t, func() bool {
-		return h.count(`SELECT count(*) FROM ingest.outbox`) == oversized
-	}, waitTimeout, 10*time.Millisecond)
+	list := notes(t, community, "alice", "without NATS ", 200) // more commits than the publisher can queue
+	c.mustAccept(list...)
+	require.Equal(t, len(list), h.count(`SELECT count(*) FROM ingest.events`))
 }
 
 func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
-	h.awaitStreams()
+	h.awaitBucket()
 	c := h.openStream(r)
 	list := notes(t, community, "alice", "note ", 200)
 	c.mustAccept(list[0])
@@ -254,7 +152,6 @@ func TestDrain_PublishesAllAcceptedEvents(t *testing.T) {
 		}
 	}
 	require.Equal(t, stored, h.count(`SELECT count(*) FROM ingest.events`))
-	require.Zero(t, h.count(`SELECT count(*) FROM ingest.outbox`), "draining must empty the outbox")
 	require.Len(t, h.published(), stored)
 }
 
@@ -289,7 +186,7 @@ func TestPublish_DatabaseErrorRejectsOnlyOffendingEvents(t *testing.T) {
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
 	_, err := h.admin.Exec(t.Context(),
-		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (encode(raw, 'escape') NOT LIKE '%poison%')`)
+		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (encode(body, 'escape') NOT LIKE '%poison%')`)
 	require.NoError(t, err)
 	good, bad := notes(t, community, "alice", "note ", 60), notes(t, community, "bob", "poison ", 3)
 	list := append(append(append(append([]*ingestv1.Submission{}, good[:20]...), bad[:2]...), good[20:]...), bad[2])

@@ -1,8 +1,10 @@
 package ingest_test
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -49,11 +51,16 @@ type harness struct {
 	admin  *pgxpool.Pool
 	nats   *bustest.Server
 	memory *rpc.Memory
+
+	stored, unstored *listener
 }
 
 func newHarness(tb testing.TB, nats ...bustest.Option) *harness {
 	tb.Helper()
-	return &harness{tb: tb, admin: pgtest.New(tb), nats: bustest.New(tb, nats...), memory: rpc.NewMemory()}
+	h := &harness{tb: tb, admin: pgtest.New(tb), nats: bustest.New(tb, nats...), memory: rpc.NewMemory()}
+	h.stored = h.listen(subject.AllLogs, (*listener).addLog)
+	h.unstored = h.listen(subject.AllEphemeral, (*listener).addEphemeral)
+	return h
 }
 
 // options change how a replica is started.
@@ -88,7 +95,6 @@ func (h *harness) start(name string, opts ...option) *replica {
 		cfg: ingest.DefaultConfig(), db: pgtest.Config(h.tb), log: slog.New(slog.DiscardHandler),
 		tracer: tracenoop.NewTracerProvider().Tracer(""), meter: metricnoop.Meter{},
 	}
-	o.cfg.OutboxInterval, o.cfg.OutboxAge = 50*time.Millisecond, 300*time.Millisecond
 	o.cfg.CommitTimeout = 5 * time.Second
 	for _, opt := range opts {
 		opt(&o)
@@ -261,47 +267,58 @@ func requireVerdict(tb testing.TB, reason commonv1.Reason, message string, got *
 type listener struct {
 	mu        sync.Mutex
 	envelopes []*commonv1.Envelope
+	entries   int   // the number of log entries that the batches covered
+	omitted   int64 // the highest seq of a batch that was too large to publish
 	arrived   chan struct{}
 }
 
-// listen collects a stream's past and future envelopes until the test ends.
-func (h *harness) listen(stream, filter string) *listener {
+func (l *listener) addLog(data []byte) error {
+	var batch busv1.LogBatch
+	err := proto.Unmarshal(data, &batch)
+	if batch.GetAfter() == nil {
+		l.omitted = batch.GetUpto().GetSeq()
+		return err
+	}
+	l.envelopes = append(l.envelopes, batch.GetEnvelopes()...)
+	l.entries += int(batch.GetUpto().GetSeq() - batch.GetAfter().GetSeq())
+	return err
+}
+
+func (l *listener) addEphemeral(data []byte) error {
+	var batch busv1.EnvelopeBatch
+	err := proto.Unmarshal(data, &batch)
+	l.envelopes = append(l.envelopes, batch.GetEnvelopes()...)
+	return err
+}
+
+// listen collects the messages on a subject until the test ends.
+func (h *harness) listen(filter string, add func(*listener, []byte) error) *listener {
 	h.tb.Helper()
 	l := &listener{arrived: make(chan struct{}, 1)}
 	b := h.nats.Connect(h.tb)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.tb.Context()))
+	listening, subscribed := context.WithCancel(ctx)
+	defer subscribed()
 	var running sync.WaitGroup
 	running.Go(func() {
-		_ = b.ConsumeOrdered(ctx, stream, filter, 1, func(_ context.Context, m bus.Msg) error {
-			var batch busv1.EnvelopeBatch
-			if err := proto.Unmarshal(m.Data, &batch); err != nil {
-				return err
-			}
+		_ = b.Listen(ctx, filter, func(_ context.Context, m bus.Msg) {
 			l.mu.Lock()
-			l.envelopes = append(l.envelopes, batch.GetEnvelopes()...)
-			l.mu.Unlock()
+			defer l.mu.Unlock()
+			if err := add(l, m.Data); err != nil {
+				h.tb.Error(err)
+			}
 			select {
 			case l.arrived <- struct{}{}:
 			default:
 			}
-			return nil
-		})
+		}, func(context.Context) { subscribed() })
 	})
 	h.tb.Cleanup(func() {
 		cancel()
 		running.Wait()
 	})
+	<-listening.Done()
 	return l
-}
-
-func (h *harness) events() *listener {
-	h.tb.Helper()
-	return h.listen(subject.StreamEvents, subject.AllEvents)
-}
-
-func (h *harness) ephemeral() *listener {
-	h.tb.Helper()
-	return h.listen(subject.StreamEphemeral, subject.AllEphemeral)
 }
 
 // await waits for at least n envelopes and returns all received so far.
@@ -323,39 +340,28 @@ func (l *listener) await(tb testing.TB, n int) []*commonv1.Envelope {
 	}
 }
 
-// published waits until the outbox is empty and returns the contents of the EVENTS stream.
-func (h *harness) published() []*commonv1.Envelope {
+// published waits until every log entry has been announced, and returns the envelopes in log order.
+func (h *harness) published() (list []*commonv1.Envelope) {
 	h.tb.Helper()
-	h.awaitEmptyOutbox()
-	b := h.nats.Connect(h.tb)
-	state, err := b.StreamState(h.tb.Context(), subject.StreamEvents)
-	require.NoError(h.tb, err)
-	var list []*commonv1.Envelope
-	err = b.Replay(h.tb.Context(), subject.StreamEvents, subject.AllEvents, 1, state.LastSeq,
-		func(_ context.Context, m bus.Msg) error {
-			var batch busv1.EnvelopeBatch
-			err := proto.Unmarshal(m.Data, &batch)
-			list = append(list, batch.GetEnvelopes()...)
-			return err
-		})
-	require.NoError(h.tb, err)
+	entries := h.count(`SELECT sum(seq) FROM commitlog.heads`)
+	require.Eventually(h.tb, func() bool {
+		h.stored.mu.Lock()
+		defer h.stored.mu.Unlock()
+		list = slices.Clone(h.stored.envelopes)
+		return h.stored.entries >= entries
+	}, waitTimeout, time.Millisecond)
+	slices.SortStableFunc(list, func(a, b *commonv1.Envelope) int {
+		return cmp.Compare(a.GetHeader().GetSeq(), b.GetHeader().GetSeq())
+	})
 	return list
 }
 
-// awaitEmptyOutbox waits until every row is published and deleted.
-func (h *harness) awaitEmptyOutbox() {
-	h.tb.Helper()
-	require.Eventually(h.tb, func() bool {
-		return h.count(`SELECT count(*) FROM ingest.outbox`) == 0
-	}, waitTimeout, 10*time.Millisecond)
-}
-
-// awaitStreams waits until the streams are defined.
-func (h *harness) awaitStreams() {
+// awaitBucket waits until a replica has connected to NATS and created the presence bucket.
+func (h *harness) awaitBucket() {
 	h.tb.Helper()
 	b := h.nats.Connect(h.tb)
 	require.Eventually(h.tb, func() bool {
-		_, err := b.StreamState(h.tb.Context(), subject.StreamEphemeral)
+		_, err := b.BucketState(h.tb.Context(), subject.BucketPresence, time.Now())
 		return err == nil
 	}, waitTimeout, 10*time.Millisecond)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
@@ -23,7 +22,7 @@ func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
-	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock($1)`, txn.CommunityLock(locked))
+	_, err = tx.Exec(t.Context(), `SELECT FROM commitlog.heads WHERE community_id = $1 FOR UPDATE`, locked)
 	require.NoError(t, err)
 
 	putMember := func(host string) error {
@@ -39,7 +38,7 @@ func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
 	refs := c.send(notes(t, locked, "alice", "waits", 3)...)
 	require.Eventually(t, func() bool {
 		return h.count(`
-SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) >= 2
+SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'`) >= 2
 	}, time.Minute, time.Millisecond)
 
 	note := event(t, "alice")

@@ -15,18 +15,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest"
 )
 
-func TestMaintenance_CreatesPartitionsAndDeletesExpiredEvents(t *testing.T) {
+func TestMaintenance_DeletesExpiredEvents(t *testing.T) {
 	h := newHarness(t)
 	noon := time.Date(2023, time.December, 31, 12, 0, 0, 0, time.UTC)
 	r := h.start("one", func(o *options) {
 		o.cfg.ExpiryInterval = 20 * time.Millisecond
 		o.now = func() time.Time { return noon }
 	})
-	require.Eventually(t, func() bool {
-		return h.count(`SELECT count(*) FROM pg_inherits WHERE inhparent = 'ingest.events'::regclass`) == 6
-	}, waitTimeout, 10*time.Millisecond, "November to March, and the default")
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM pg_class WHERE relname = 'events_y2024m03'`))
-
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	at := noon.Unix()
@@ -39,26 +34,21 @@ func TestMaintenance_CreatesPartitionsAndDeletesExpiredEvents(t *testing.T) {
 	require.NoError(t, err)
 	require.Eventually(t, func() bool { return h.count(`SELECT count(*) FROM ingest.events`) == 1 }, waitTimeout,
 		10*time.Millisecond)
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
-func TestMaintenance_RecreatesLostStreams(t *testing.T) {
+func TestMaintenance_RecreatesLostPresenceBucket(t *testing.T) {
 	h := newHarness(t)
-	r := h.start("one")
-	community := h.createCommunity(r, "one.example", open)
-	h.awaitStreams()
+	h.start("one")
+	h.awaitBucket()
 	h.nats.RestartEmpty(t)
-	h.awaitStreams()
-	list := notes(t, community, "alice", "note ", 3)
-	h.openStream(r).mustAccept(list...)
-	requireOnce(t, h.published(), list...)
+	h.awaitBucket()
 }
 
 func TestMaintenance_EnforcesAndReportsCommitLogRetention(t *testing.T) {
 	h := newHarness(t)
 	_, err := h.admin.Exec(t.Context(), `
-INSERT INTO commitlog.batches (created_at) VALUES (now() - interval '30 days'), (now() - interval '1 hour');
-INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
+INSERT INTO commitlog.audit_records (community_id, after_seq, created_at, records)
+VALUES (0, 0, now() - interval '30 days', ''), (0, 0, now() - interval '1 hour', '')`)
 	require.NoError(t, err)
 	reader := sdkmetric.NewManualReader()
 	h.start("one", func(o *options) { o.meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("") })
@@ -77,8 +67,8 @@ INSERT INTO commitlog.deliveries SELECT 'search', id FROM commitlog.batches`)
 		return lagSeconds > 0
 	}, waitTimeout, 10*time.Millisecond)
 	require.InDelta(t, 3600, lagSeconds, 600)
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM commitlog.batches`))
-	require.Equal(t, 1, h.count(`SELECT dropped_batches FROM commitlog.consumers WHERE name = 'search'`))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM commitlog.audit_records`))
+	require.Equal(t, 1, h.count(`SELECT dropped FROM commitlog.gaps WHERE consumer = 'audit'`))
 }
 
 func TestMaintenance_ReportsBackupAgeAndRetentionLag(t *testing.T) {
@@ -109,7 +99,6 @@ func TestConfig_RejectsInvalidSettings(t *testing.T) {
 	require.NoError(t, cfg.Validate())
 	bad := ingest.Config{BatchSize: 5, ExpiryInterval: -1}
 	err := bad.Validate()
-	require.ErrorContains(t, err, "partitions must be positive")
 	require.ErrorContains(t, err, "batch-size must be at least 512KiB")
 	require.ErrorContains(t, err, "expiry-interval must be at least 0")
 	_, err = ingest.New(bad, ingest.Deps{})

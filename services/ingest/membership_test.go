@@ -23,7 +23,7 @@ func withKey(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("rela
 func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(one, "team.example", closed)
 	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	_, err := two.directory.PutMember(t.Context(),

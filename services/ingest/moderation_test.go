@@ -41,7 +41,7 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	require.EqualValues(t, 2, banned.GetAclVersion())
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob"), "bob")))
-	h.awaitStreams()
+	h.awaitBucket()
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(20001)), "bob")))
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{

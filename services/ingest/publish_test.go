@@ -35,7 +35,7 @@ const (
 func TestPublish_ReturnsVerdicts(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	h.awaitStreams()
+	h.awaitBucket()
 	one, members := h.createCommunity(r, "one.example", open), h.createCommunity(r, "closed.example", closed)
 	c := h.openStream(r)
 	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
@@ -132,7 +132,7 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestPublish_SendsEventsToJetStreamInOrder(t *testing.T) {
+func TestPublish_AnnouncesEventsInOrder(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -144,21 +144,19 @@ func TestPublish_SendsEventsToJetStreamInOrder(t *testing.T) {
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
-	got := h.events().await(t, len(list))
+	got := h.stored.await(t, len(list))
 	require.Len(t, got, len(list))
 	for i, e := range got {
 		require.Equal(t, string(list[i].GetRaw()), string(e.GetRaw()), "events must keep the client's order")
-		require.NotZero(t, e.GetHeader().GetCommitXid())
-		require.NotZero(t, e.GetHeader().GetDatabaseId())
+		require.EqualValues(t, i+1, e.GetHeader().GetSeq())
 	}
-	h.awaitEmptyOutbox()
 }
 
 func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
 	const maxPayload = 64 << 10
 	h := newHarness(t, bustest.MaxPayload(maxPayload))
 	r := h.start("one")
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	var list []*ingestv1.Submission
@@ -170,8 +168,7 @@ func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, accepted, "", v)
 	}
-	require.Len(t, h.events().await(t, len(list)), len(list))
-	h.awaitEmptyOutbox()
+	require.Len(t, h.stored.await(t, len(list)), len(list))
 
 	const largest = maxPayload - 1024 - 384 - (1536 + 384) // minus headroom, envelope and thread summary
 	ofSize := func(size int, opts ...nostrtest.Option) *ingestv1.Submission {
@@ -184,36 +181,22 @@ func TestPublish_RespectsNATSMaxPayload(t *testing.T) {
 		require.Equal(t, "event exceeds maximum size of 62208 bytes (got 62209)", v.GetMessage())
 	}
 	c.mustAccept(ofSize(largest))
-	h.events().await(t, len(list)+1)
-	h.awaitEmptyOutbox()
+	h.stored.await(t, len(list)+1)
 }
 
-// A command must fit in one NATS message with its relay-signed follow-up events. A relay without a
-// key signs none.
-func TestPublish_CountsFollowUpsTowardMaxPayload(t *testing.T) {
-	h := newHarness(t, bustest.MaxPayload(64<<10))
-	keyless, signing := h.start("one"), h.start("two", withKey)
-	h.awaitStreams()
-	community := h.createCommunity(keyless, "one.example", open)
-	one, two := h.openStream(keyless), h.openStream(signing)
-	alice := func(opts ...nostrtest.Option) *ingestv1.Submission {
-		return submitAs(community, event(t, "alice", append(opts, nostrtest.Channel("c"))...), "alice")
-	}
-	const tooSmall = "event and its relay-signed follow-ups could exceed the relay's NATS max_payload"
-	requireVerdict(t, invalid, tooSmall, two.submit(alice(nostrtest.Kind(nostr.KindCreateGroup))))
-	require.Zero(t, h.count(`SELECT count(*) FROM ingest.channels`))
-	one.mustAccept(alice(nostrtest.Kind(nostr.KindCreateGroup)))
-	message := event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("c"))
-	two.mustAccept(submitAs(community, message, "alice"),
-		alice(nostrtest.Kind(nostr.KindDeleteEvent), nostrtest.Tag("e", message.ID.String())))
-
-	targets := []nostrtest.Option{nostrtest.Kind(nostr.KindDeletion), nostrtest.Content(strings.Repeat("x", 10_000))}
-	for i := range 32 {
-		targets = append(targets, nostrtest.Tag("e", nostr.ID{byte(i), 1}.String()))
-	}
-	requireVerdict(t, invalid, tooSmall, two.submit(submitAs(community, event(t, "alice", targets...), "alice")))
-	one.mustAccept(submitAs(community, event(t, "alice", targets...), "alice"))
-	h.awaitEmptyOutbox()
+func TestPublish_AnnouncesOnlyThePositionOfAnOversizedCommit(t *testing.T) {
+	h := newHarness(t, bustest.MaxPayload(8<<10))
+	r := h.start("one", withKey)
+	h.awaitBucket()
+	community := h.createCommunity(r, "one.example", open)
+	h.openStream(r).mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(nostr.KindCreateGroup),
+		nostrtest.Channel("c"), nostrtest.Tag("about", strings.Repeat("x", 4000))), "alice"))
+	end := int64(h.count(`SELECT seq FROM commitlog.heads`))
+	require.Eventually(t, func() bool {
+		h.stored.mu.Lock()
+		defer h.stored.mu.Unlock()
+		return h.stored.omitted == end
+	}, waitTimeout, time.Millisecond)
 }
 
 func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
@@ -253,7 +236,7 @@ func TestPublish_AppliesPipelinedEventsInOrder(t *testing.T) {
 func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 	c.mustAccept(submitAs(community, event(t, "alice", nostrtest.Kind(9007), nostrtest.Channel("c")), "alice"))
@@ -262,12 +245,12 @@ func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	for _, v := range c.verdicts(c.send(typing, presence)...) {
 		requireVerdict(t, accepted, "", v)
 	}
-	l := h.ephemeral()
+	l := h.unstored
 	byRaw := map[string]*commonv1.Header{}
 	for _, e := range l.await(t, 2) {
 		byRaw[string(e.GetRaw())] = e.GetHeader()
 	}
-	require.Zero(t, byRaw[string(typing.GetRaw())].GetCommitXid())
+	require.Zero(t, byRaw[string(typing.GetRaw())].GetSeq())
 	require.Equal(t, "c", byRaw[string(typing.GetRaw())].GetChannel())
 	require.EqualValues(t, h.count(`SELECT acl_version FROM ingest.channels`),
 		byRaw[string(typing.GetRaw())].GetChannelAclVersion())

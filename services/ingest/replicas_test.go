@@ -70,7 +70,6 @@ func TestPublish_ConcurrentVersionsKeepNewest(t *testing.T) {
 	SELECT count(*) FROM ingest.events e JOIN ingest.addresses a USING (community_id, created_at, id)
 	WHERE e.id = $1`, best.ID[:]))
 	require.Equal(t, 2, h.count(`SELECT count(*) FROM ingest.event_tags`), "d and t of the winner")
-	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.event_ids`))
 	require.Len(t, h.published(), won, "every accepted version must be published")
 }
 
@@ -124,7 +123,7 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	writers.Wait()
 	require.Empty(t, failures)
 	require.Equal(t, count, h.count(`SELECT count(*) FROM ingest.events`))
-	for _, e := range h.events().await(t, count) {
+	for _, e := range h.stored.await(t, count) {
 		require.EqualValues(t, 2, e.GetHeader().GetCommunityAclVersion())
 	}
 }
@@ -136,7 +135,7 @@ func TestPublish_PropagatesSampledTraces(t *testing.T) {
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())))
 	t.Cleanup(func() { require.NoError(t, provider.Shutdown(context.WithoutCancel(t.Context()))) })
 	r := h.start("one", func(o *options) { o.tracer = provider.Tracer("ingest") })
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(r, "one.example", open)
 	c := h.openStream(r)
 
@@ -162,13 +161,13 @@ func TestPublish_PropagatesSampledTraces(t *testing.T) {
 	require.Contains(t, stored.Attributes, attribute.String(telemetry.KeyReason, "accepted"))
 	require.Contains(t, stored.Attributes, attribute.Int(telemetry.KeyKind, 1))
 
-	envelopes := h.events().await(t, 3)
+	envelopes := h.stored.await(t, 3)
 	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+stored.SpanContext.SpanID().String()+"-01",
 		envelopes[0].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[1].GetHeader().GetTraceparent())
 	require.Empty(t, envelopes[2].GetHeader().GetTraceparent())
 	ephemeralSpan := byName["ingest.publish"][1].SpanContext.SpanID()
 	require.Equal(t, "00-0af7651916cd43dd8448eb211c80319c-"+ephemeralSpan.String()+"-01",
-		h.ephemeral().await(t, 1)[0].GetHeader().GetTraceparent())
-	require.NotZero(t, h.ephemeral().await(t, 1)[0].GetHeader().GetAuthorizedAt())
+		h.unstored.await(t, 1)[0].GetHeader().GetTraceparent())
+	require.NotZero(t, h.unstored.await(t, 1)[0].GetHeader().GetAuthorizedAt())
 }

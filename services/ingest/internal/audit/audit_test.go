@@ -209,7 +209,7 @@ func TestAudit_CommitsWithChange(t *testing.T) {
 	require.Equal(t, []policy.Verdict{moderation.OwnerProtected, {}}, verdicts)
 	require.Empty(t, f.next(), "a rejected command must not be audited")
 
-	_, err := f.Admin.Exec(t.Context(), `ALTER TABLE commitlog.batches ADD CHECK (audit IS NULL) NOT VALID`)
+	_, err := f.Admin.Exec(t.Context(), `ALTER TABLE commitlog.audit_records ADD CHECK (false) NOT VALID`)
 	require.NoError(t, err)
 	ban := f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"))
 	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{ban})

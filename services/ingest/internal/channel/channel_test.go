@@ -145,7 +145,7 @@ func TestArchiveIdle_ArchivesAfterTTL(t *testing.T) {
 	require.Equal(t, 1, archived())
 	require.Equal(t, before+1, h.channelVersion())
 	require.Equal(t, 1, h.Count(`
-SELECT count(*) FROM ingest.events WHERE kind = 40099 AND raw LIKE '%channel_auto_archived%'::bytea`))
+SELECT count(*) FROM ingest.events WHERE kind = 40099 AND body LIKE '%channel_auto_archived%'::bytea`))
 	requireSnapshots(h.Fixture, "hall")
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
 	sweep(9 * time.Minute)

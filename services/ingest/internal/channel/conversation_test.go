@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -39,23 +40,21 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels WHERE snapshot_due`))
 
 	var notices, added []*nostr.Event
-	for _, list := range storetest.Envelopes(t, row) {
-		for _, e := range list {
-			ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
-			require.NoError(t, err)
-			switch ev.Kind {
-			case nostr.KindSystemMessage:
-				require.Equal(t, o.Channel, e.GetHeader().GetChannel())
-				notices = append(notices, ev)
-			case nostr.KindMemberAdded:
-				require.Empty(t, e.GetHeader().GetChannel())
-				h, _ := ev.Tags.First("h")
-				require.Equal(t, o.Channel, h)
-				added = append(added, ev)
-			case nostr.KindOpenConversation:
-				require.Empty(t, e.GetHeader().GetChannel(), "the command must not be delivered to the conversation")
-			default:
-			}
+	for _, e := range storetest.Envelopes(row) {
+		ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
+		require.NoError(t, err)
+		switch ev.Kind {
+		case nostr.KindSystemMessage:
+			require.Equal(t, o.Channel, e.GetHeader().GetChannel())
+			notices = append(notices, ev)
+		case nostr.KindMemberAdded:
+			require.Empty(t, e.GetHeader().GetChannel())
+			h, _ := ev.Tags.First("h")
+			require.Equal(t, o.Channel, h)
+			added = append(added, ev)
+		case nostr.KindOpenConversation:
+			require.Empty(t, e.GetHeader().GetChannel(), "the command must not be delivered to the conversation")
+		default:
 		}
 	}
 	require.Len(t, added, 3)
@@ -82,7 +81,7 @@ func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 	both := f.open("alice", "bob")
 	v, row := f.Execute(f.newCommand("bob", nostr.KindOpenConversation, storetest.P("alice")))
 	require.Equal(t, channel.Opened(both, false), v)
-	require.Len(t, row.Messages, 1, "nothing must be emitted")
+	require.Len(t, storetest.Envelopes(row), 1, "nothing must be emitted")
 	all := f.open("alice", "bob", "carol")
 	require.NotEqual(t, both, all)
 	require.Equal(t, all, f.open("carol", "alice", "bob"))
@@ -210,15 +209,13 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 	v, row := f.hide("alice", bob)
 	require.Equal(t, channel.Hidden, v)
 	require.Equal(t, "response:{}", v.Message)
-	for _, list := range storetest.Envelopes(t, row) {
-		for _, e := range list {
-			require.Empty(t, e.GetHeader().GetChannel(), "other participants must not be notified")
-		}
+	for _, e := range storetest.Envelopes(row) {
+		require.Empty(t, e.GetHeader().GetChannel(), "other participants must not be notified")
 	}
 	require.Equal(t, []string{bob}, f.hiddenBy("alice"))
 	v, row = f.hide("alice", bob)
 	require.Equal(t, channel.Hidden, v)
-	require.Len(t, row.Messages, 1, "an unchanged list must not be emitted again")
+	require.Len(t, storetest.Envelopes(row), 1, "an unchanged list must not be emitted again")
 	f.hide("alice", carol)
 	require.Equal(t, []string{bob, carol}, f.hiddenBy("alice"))
 	require.Nil(t, f.hiddenBy("bob"))
@@ -267,11 +264,7 @@ INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidd
 	carol := f.open("alice", "carol")
 	v, row := f.hide("alice", bob)
 	require.Equal(t, channel.Hidden, v)
-	size := 0
-	for _, part := range row.Messages {
-		size += len(part.Data)
-	}
-	require.Less(t, size, policy.ConversationEmitBytes)
+	require.Less(t, proto.Size(row[f.Community]), policy.ConversationEmitBytes)
 	require.Len(t, f.hiddenBy("alice"), channel.MaxHidden)
 	v, _ = f.hide("alice", carol)
 	require.Equal(t, channel.TooManyHidden, v)

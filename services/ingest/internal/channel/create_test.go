@@ -64,11 +64,10 @@ func TestCreate_StoresChannelAndOwner(t *testing.T) {
 		nostrtest.Tag("about", "a"), nostrtest.Tag("picture", "p"), nostrtest.Tag("private"))...)
 	verdicts, row := f.Commit(c)
 	require.Equal(t, []policy.Verdict{{}}, verdicts)
-	for _, list := range storetest.Envelopes(t, row) {
-		require.Equal(t, "c", list[0].GetHeader().GetChannel())
-		require.EqualValues(t, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'c'`),
-			list[0].GetHeader().GetChannelAclVersion())
-	}
+	list := storetest.Envelopes(row)
+	require.Equal(t, "c", list[0].GetHeader().GetChannel())
+	require.EqualValues(t, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'c'`),
+		list[0].GetHeader().GetChannelAclVersion())
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.channels c JOIN ingest.channel_members m ON m.community_id = c.community_id
     AND m.channel_id = c.id

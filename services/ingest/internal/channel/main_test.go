@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -35,14 +36,14 @@ func newChannelFixture(t *testing.T, opts ...nostrtest.Option) *channelFixture {
 }
 
 // send executes a command in the channel. A serial tag makes each event unique.
-func (h *channelFixture) send(author string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, *outbox.Row) {
+func (h *channelFixture) send(author string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, events.Published) {
 	h.T.Helper()
 	h.serial++
 	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))
 	return h.Execute(h.Command(h.Community, author, kind, opts...))
 }
 
-func (h *channelFixture) mustSend(author string, kind nostr.Kind, opts ...nostrtest.Option) *outbox.Row {
+func (h *channelFixture) mustSend(author string, kind nostr.Kind, opts ...nostrtest.Option) events.Published {
 	h.T.Helper()
 	v, row := h.send(author, kind, opts...)
 	require.Equal(h.T, policy.Verdict{}, v)
@@ -98,13 +99,13 @@ func (h *channelFixture) channelVersion() uint64 {
 func stateEvent(f *storetest.Fixture, h string, kind nostr.Kind) *nostr.Event {
 	f.T.Helper()
 	rows, err := f.Admin.Query(f.T.Context(), `
-SELECT e.raw FROM ingest.events e JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
+SELECT e.body FROM ingest.events e JOIN ingest.channels c ON c.community_id = e.community_id AND c.id = e.channel_id
 WHERE c.h = $1 AND e.kind = $2 AND c.community_id = $3`, h, kind, f.Community)
 	require.NoError(f.T, err)
 	var found *nostr.Event
 	for rows.Next() {
 		require.Nil(f.T, found, "more than one version is stored")
-		var raw []byte
+		var raw eventlog.JSON
 		require.NoError(f.T, rows.Scan(&raw))
 		found, err = wire.DecodeEvent(raw, wire.DefaultLimits())
 		require.NoError(f.T, err)
@@ -151,12 +152,10 @@ type emittedEvent struct {
 	p       string
 }
 
-func emitted(t *testing.T, row *outbox.Row, kinds ...nostr.Kind) (list []emittedEvent) {
+func emitted(t *testing.T, row events.Published, kinds ...nostr.Kind) (list []emittedEvent) {
 	t.Helper()
-	for _, l := range storetest.Envelopes(t, row) {
-		for _, e := range l {
-			list = append(list, decodeEmitted(t, e, kinds)...)
-		}
+	for _, e := range storetest.Envelopes(row) {
+		list = append(list, decodeEmitted(t, e, kinds)...)
 	}
 	return list
 }
@@ -228,7 +227,7 @@ func (f *commandFixture) open(by string, with ...string) string {
 	return parseOpenResponse(f.T, v).Channel
 }
 
-func (f *commandFixture) hide(by, h string) (policy.Verdict, *outbox.Row) {
+func (f *commandFixture) hide(by, h string) (policy.Verdict, events.Published) {
 	f.T.Helper()
 	return f.Execute(f.newCommand(by, nostr.KindHideConversation, nostrtest.Channel(h)))
 }
@@ -239,12 +238,12 @@ func (f *commandFixture) hiddenBy(viewer string) (list []string) {
 	f.T.Helper()
 	key := nostrtest.PubKey(viewer)
 	rows, err := f.Admin.Query(f.T.Context(), `
-SELECT e.raw FROM ingest.events e JOIN ingest.addresses a USING (community_id, id)
+SELECT e.body FROM ingest.events e JOIN ingest.addresses a USING (community_id, id)
 WHERE a.community_id = $1 AND a.kind = 30622 AND a.d = ingest.tag_key($2)`, f.Community, key[:])
 	require.NoError(f.T, err)
 	for rows.Next() {
 		require.Nil(f.T, list, "more than one version is stored")
-		var raw []byte
+		var raw eventlog.JSON
 		require.NoError(f.T, rows.Scan(&raw))
 		ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
 		require.NoError(f.T, err)

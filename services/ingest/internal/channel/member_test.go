@@ -25,11 +25,9 @@ func TestPutUser_AddsMembersAndChangesRoles(t *testing.T) {
 		{nostr.KindMemberAdded, map[string]any{"type": "member_added", "channel_id": "hall", "actor": alice}, bob},
 	}, emitted(t, row, nostr.KindSystemMessage, nostr.KindMemberAdded))
 	require.Equal(t, before+1, h.channelVersion())
-	for _, list := range storetest.Envelopes(t, row) {
-		for _, e := range list {
-			if e.GetHeader().GetChannel() != "" {
-				require.Equal(t, before+1, e.GetHeader().GetChannelAclVersion())
-			}
+	for _, e := range storetest.Envelopes(row) {
+		if e.GetHeader().GetChannel() != "" {
+			require.Equal(t, before+1, e.GetHeader().GetChannelAclVersion())
 		}
 	}
 	// Even a non-member can add members to an open channel.

@@ -73,7 +73,7 @@ func TestCommands_MatchModel(t *testing.T) {
 			require.Equal(rt, s.Allowed, result.Verdicts[0].Accepted(), "kind %d by %s: %s", s.Kind, actor,
 				result.Verdicts[0].Message)
 			if !s.Allowed {
-				require.Nil(rt, result.Row, "a rejected command must publish nothing")
+				require.Nil(rt, result.Published, "a rejected command must publish nothing")
 			}
 			m = s.After
 			after := readAccess(f, h)

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestSignSnapshots_CatchesUpAfterKeyIsConfigured(t *testing.T) {
@@ -118,29 +118,17 @@ func TestSignMemberLists_StaysDueAfterFailure(t *testing.T) {
 	h.mustSend("bob", nostr.KindJoinRequest)
 	h.PutMember(h.Community, "bob", policy.RoleMember)
 	h.MakeListsDue()
-	failing := h.Replica().LimitMessages(1)
-	_, err := failing.Channels.SignMemberLists(t.Context(), 10)
+	_, err := h.Admin.Exec(t.Context(), `ALTER TABLE ingest.events ADD CONSTRAINT failing CHECK (false) NOT VALID`)
+	require.NoError(t, err)
+	_, err = h.Channels.SignMemberLists(t.Context(), 10)
 	require.Error(t, err)
-	_, err = failing.Members.SignMemberLists(t.Context(), 10)
+	_, err = h.Members.SignMemberLists(t.Context(), 10)
 	require.Error(t, err)
+	_, err = h.Admin.Exec(t.Context(), `ALTER TABLE ingest.events DROP CONSTRAINT failing`)
+	require.NoError(t, err)
 	require.Equal(t, 2, h.SignLists())
 	requireSnapshots(h.Fixture, "hall")
 	require.Len(t, h.MemberList(h.Community), policy.MaxInlineMembers+2)
-}
-
-func TestSignMemberLists_TruncatesToMessageSize(t *testing.T) {
-	h := newChannelFixture(t)
-	h.AddMembers(1000, "member")
-	h.mustSend("bob", nostr.KindJoinRequest)
-	h.PutMember(h.Community, "bob", policy.RoleMember)
-	h.MakeListsDue()
-	h.LimitMessages(64 << 10)
-	_, err := h.Channels.SignMemberLists(t.Context(), 10)
-	require.NoError(t, err)
-	_, err = h.Members.SignMemberLists(t.Context(), 10)
-	require.NoError(t, err)
-	require.Greater(t, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"), 100)
-	require.Greater(t, len(h.MemberList(h.Community)), 100)
 }
 
 func TestSignMemberLists_SkipsDeletedCommunities(t *testing.T) {
@@ -173,7 +161,7 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, v)
 	f.AddMembers(policy.MaxInlineMembers-2, "owner")
 	// Force the role descriptions to be signed again.
-	for _, table := range []string{"events", "event_tags", "addresses"} {
+	for _, table := range []string{"events", "addresses"} {
 		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.`+table+` WHERE kind IN (33534, 39003)`)
 		require.NoError(t, err)
 	}
@@ -193,9 +181,7 @@ func TestEmitBudget_FitsLargestMemberChange(t *testing.T) {
 		require.Equal(t, policy.Verdict{}, v)
 		require.NotZero(t, f.CountPublished(row, nostr.KindGroupMembers, nostr.KindRelayMembers),
 			"must take effect immediately")
-		for _, m := range row.Messages {
-			require.LessOrEqual(t, len(m.Data), c.Size())
-		}
+		require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
 	}
 	_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT community_id, id, $1, 'owner' FROM ingest.channels`, storetest.Key("carol"))
@@ -204,9 +190,7 @@ SELECT community_id, id, $1, 'owner' FROM ingest.channels`, storetest.Key("carol
 	_, row := f.Execute(c)
 	require.Equal(t, policy.MaxInlineMembers+1, stateEvent(f, long, nostr.KindGroupMembers).Tags.Count("p"),
 		"the longest list that is signed inline")
-	for _, m := range row.Messages {
-		require.LessOrEqual(t, len(m.Data), c.Size())
-	}
+	require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
 }
 
 func TestEmitBudget_FitsLargestEdit(t *testing.T) {
@@ -224,29 +208,5 @@ SELECT c.community_id, c.id, sha256(n::text::bytea), 'member' FROM ingest.channe
 	verdict, row := h.Execute(c)
 	require.Equal(t, policy.Verdict{}, verdict)
 	require.Len(t, emitted(t, row, nostr.KindMemberAdded), channel.MaxNotified)
-	require.LessOrEqual(t, row.Size(), c.Size()+policy.MaxEmitBytes, "state events count twice, once per partition")
-	for _, m := range row.Messages {
-		require.LessOrEqual(t, len(m.Data), c.Size())
-	}
-}
-
-func TestCommit_RejectsOversizedBusMessage(t *testing.T) {
-	h := newChannelFixture(t)
-	rows, events := h.OutboxRows(), h.Count(`SELECT count(*) FROM ingest.events`)
-	h.LimitMessages(700)
-	var rejected *txn.RejectedError
-	_, err := h.Events.Commit(t.Context(), []*policy.Candidate{
-		h.Command(h.Community, "alice", nostr.KindPutUser, nostrtest.Channel("hall"), storetest.P("bob")),
-	})
-	require.ErrorAs(t, err, &rejected)
-	_, err = h.Communities.PutMember(t.Context(), h.Community, nostrtest.PubKey("dave"), policy.RoleAdmin)
-	require.ErrorAs(t, err, &rejected)
-	require.Equal(t, policy.EmitTooLarge, rejected.Verdict)
-	require.NotContains(t, h.members(), "bob")
-	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'admin'`))
-	require.Equal(t, rows, h.OutboxRows())
-	require.Equal(t, events, h.Count(`SELECT count(*) FROM ingest.events`))
-	h.LimitMessages(1 << 20)
-	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"))
-	require.Equal(t, rows+1, h.OutboxRows())
+	require.LessOrEqual(t, proto.Size(row[c.Community]), c.Size())
 }

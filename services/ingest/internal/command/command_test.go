@@ -74,8 +74,7 @@ func TestRegister_PanicsOnInvalidHandler(t *testing.T) {
 		{"no Execute", func(h *handler) { h.Execute = nil }, "or Execute"},
 		{"no Action", func(h *handler) { h.Action = "" }, "missing audit Action"},
 		{"no Object", func(h *handler) { h.Object = nil }, "or Object"},
-		{"global kind without Precheck", func(h *handler) { h.Kind = nostr.KindBan }, "needs a Precheck"},
-		{"lock named like a channel", func(h *handler) { h.Rules.Lock = "general" }, "lock names"},
+		{"scope named like a channel", func(h *handler) { h.Rules.Scope = "general" }, "a scope must not"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r, h := &command.Registry{}, echoHandler()
@@ -127,7 +126,6 @@ func TestAddressable_RejectedVersionKeepsStoredOne(t *testing.T) {
 	f.MustAccept(version(f, "one", 2, "better"))
 }
 
-// The versions are in different channels, so only the address lock serializes them.
 func TestAddressable_ConcurrentStaleVersionWaits(t *testing.T) {
 	started, resume := make(chan struct{}, 2), make(chan struct{})
 	release := sync.OnceFunc(func() { close(resume) })
@@ -150,21 +148,10 @@ func TestAddressable_ConcurrentStaleVersionWaits(t *testing.T) {
 	commit(version(f, "one", 2, "current"), &current)
 	<-started
 	commit(version(f, "two", 1, "stale"), &stale)
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	release()
 	require.NoError(t, group.Wait())
 	require.Equal(t, []policy.Verdict{{}}, current.Verdicts)
 	require.Equal(t, []policy.Verdict{policy.StaleCommand}, stale.Verdicts)
 	require.Empty(t, started, "the stale version must not execute")
-}
-
-func TestPrecheck_RejectionSkipsLockAndExecute(t *testing.T) {
-	denied := policy.Restricted("denied")
-	h := echoHandler()
-	h.Rules.Lock = ":test"
-	h.Precheck = func(context.Context, txn.Reader, string) (policy.Verdict, error) { return denied, nil }
-	f := newFixture(t, h)
-	f.HoldLock(txn.ChannelLock(policy.ChannelKey{Community: f.Community, H: ":test"}), true)
-	require.Equal(t, denied, f.Submit(version(f, "one", 1, "x")))
-	require.Empty(t, executed(f))
 }

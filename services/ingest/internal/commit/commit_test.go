@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -83,8 +82,8 @@ func numbers(items []Item) []int {
 func fixedLimits(l Limits) func() Limits { return func() Limits { return l } }
 
 var (
-	defaultLimits = Limits{Events: 1000, Bytes: 1 << 20, Topics: 100}
-	largeLimits   = Limits{Events: 1000, Bytes: 16 << 20, Topics: 100}
+	defaultLimits = Limits{Events: 1000, Bytes: 1 << 20}
+	largeLimits   = Limits{Events: 1000, Bytes: 16 << 20}
 )
 
 func TestQueue_BatchesDuringFlush(t *testing.T) {
@@ -123,7 +122,7 @@ func TestQueue_BatchesDuringFlush(t *testing.T) {
 
 func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := NewQueue(2, fixedLimits(Limits{Events: 1, Bytes: 1 << 20, Topics: 9}), func(ctx context.Context, batch []Item) {
+		q := NewQueue(2, fixedLimits(Limits{Events: 1, Bytes: 1 << 20}), func(ctx context.Context, batch []Item) {
 			pause := time.NewTimer(time.Hour)
 			<-pause.C
 			require.NoError(t, ctx.Err(), "an in-flight batch must not be canceled")
@@ -157,9 +156,10 @@ func TestQueue_IsBoundedAndCompletesAllItemsOnStop(t *testing.T) {
 
 // failingStore fails any batch with an item for which err returns an error.
 type failingStore struct {
-	err     func(n int) error
-	batches [][]int
-	items   map[*policy.Candidate]*item
+	err       func(n int) error
+	batches   [][]int
+	committed int
+	items     map[*policy.Candidate]*item
 }
 
 func (r *failingStore) Commit(_ context.Context, batch []*policy.Candidate) (events.Result, error) {
@@ -173,14 +173,20 @@ func (r *failingStore) Commit(_ context.Context, batch []*policy.Candidate) (eve
 			return events.Result{}, err
 		}
 	}
-	return events.Result{Verdicts: make([]policy.Verdict, len(batch)), Row: &outbox.Row{ID: int64(len(r.batches))}}, nil
+	r.committed++
+	return events.Result{Verdicts: make([]policy.Verdict, len(batch))}, nil
+}
+
+// CommitCached fails, which leaves everything to the other methods.
+func (r *failingStore) CommitCached(context.Context, []*policy.Candidate) (events.Result, error) {
+	return events.Result{}, errors.New("no cache")
 }
 
 func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *failingStore, published int) {
 	t.Helper()
 	s = &failingStore{err: err, items: map[*policy.Candidate]*item{}}
 	c := &Committer{
-		Store: s, Publish: func(context.Context, *outbox.Row) { published++ }, Timeout: time.Minute,
+		Store: s, Timeout: time.Minute,
 		Tracer: tracenoop.NewTracerProvider().Tracer(""), Log: slog.New(slog.DiscardHandler),
 	}
 	var batch []Item
@@ -193,7 +199,7 @@ func flushWith(t *testing.T, n int, err func(n int) error) (items []*item, s *fa
 	for _, it := range items {
 		require.Len(t, it.verdicts, 1)
 	}
-	return items, s, published
+	return items, s, s.committed
 }
 
 func TestFlush_BisectsOnDataError(t *testing.T) {
@@ -292,7 +298,7 @@ func TestTryFlush_KeepsOrderWhenBisecting(t *testing.T) {
 		it := inOtherCommunity(makeItem(n, 1, 1, nostr.Event{Kind: 1}))
 		s.items[it.candidate], batch = it, append(batch, it)
 	}
-	c := &Committer{Store: s, Publish: func(context.Context, *outbox.Row) {}, Timeout: time.Minute}
+	c := &Committer{Store: s, Timeout: time.Minute}
 	require.Equal(t, []int{0, 1, 2, 3}, numbers(c.TryFlush(t.Context(), batch)))
 }
 

@@ -36,27 +36,23 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 		},
 		{
 			"event limit",
-			Limits{Events: 2, Bytes: 1 << 20, Topics: 9},
+			Limits{Events: 2, Bytes: 1 << 20},
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
 			[]int{0, 1},
 		},
 		{
 			"byte limit",
-			Limits{Events: 9, Bytes: 1000, Topics: 9},
+			Limits{Events: 9, Bytes: 1000},
 			[]*item{makeItem(0, 1, 1, note), makeItem(1, 1, 1, note), makeItem(2, 2, 2, note)},
 			[]int{0, 1},
 		},
 		{
 			"first event always fits",
-			Limits{Events: 9, Bytes: 1, Topics: 1},
+			Limits{Events: 9, Bytes: 1},
 			[]*item{makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, note)},
 			[]int{0},
 		},
-		{"topic limit", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
-			makeItem(0, 1, 1, in(9, "a")), makeItem(1, 1, 1, in(9, "a")), makeItem(2, 2, 2, in(9, "b")),
-			makeItem(3, 3, 3, in(9, "c")), makeItem(4, 4, 4, in(9, "a")),
-		}, []int{0, 1, 2, 4}},
-		{"erasure limit", Limits{Events: 9, Bytes: 1 << 20, Erasures: 2, Topics: 9}, []*item{
+		{"erasure limit", Limits{Events: 9, Bytes: 1 << 20, Erasures: 2}, []*item{
 			makeItem(0, 1, 1, profile), makeItem(1, 2, 2, note), makeItem(2, 3, 3, profile), makeItem(3, 4, 4, profile),
 			makeItem(4, 5, 5, note),
 		}, []int{0, 1, 2, 4}},
@@ -76,10 +72,6 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 				makeItem(3, 3, 3, to(nostr.ID{8})),
 			}, []int{0, 3},
 		},
-		{"target's channel counts as a topic", Limits{Events: 9, Bytes: 1 << 20, Topics: 3}, []*item{
-			makeItem(0, 1, 1, to(nostr.ID{7})), makeItem(1, 2, 2, to(nostr.ID{7})), makeItem(2, 3, 3, to(nostr.ID{8})),
-			makeItem(3, 4, 4, to(nostr.ID{9})),
-		}, []int{0, 1, 2}},
 		{
 			"duplicate ID", defaultLimits,
 			[]*item{makeItem(0, 1, 1, same), makeItem(1, 2, 1, same), makeItem(2, 3, 3, note)},
@@ -150,7 +142,7 @@ func TestPick_FormsIndependentBatch(t *testing.T) {
 			makeItem(0, 1, 1, in(9000, "a")), makeItem(1, 2, 2, in(9000, "b")), makeItem(2, 3, 3, in(9000, "c")),
 			makeItem(3, 3, 3, note), makeItem(4, 4, 4, in(9, "c")), makeItem(5, 4, 4, note), makeItem(6, 5, 5, in(9, "d")),
 		}, []int{0, 1, 6}},
-		{"oversized command blocks only its community", Limits{Events: 9, Bytes: 1000, Topics: 9}, []*item{
+		{"oversized command blocks only its community", Limits{Events: 9, Bytes: 1000}, []*item{
 			makeItem(0, 1, 1, note), inOtherCommunity(makeItem(1, 2, 2, in(9030, ""))),
 			inOtherCommunity(makeItem(2, 3, 3, note)),
 			makeItem(3, 4, 4, note),
@@ -181,7 +173,6 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 		limits := Limits{
 			Events: rapid.IntRange(1, 12).Draw(t, "events"),
 			Bytes:  rapid.OneOf(rapid.IntRange(1, 4000), rapid.Just(1<<20)).Draw(t, "bytes"),
-			Topics: rapid.IntRange(2, 5).Draw(t, "topics"),
 		}
 		kinds := []nostr.Kind{0, 1, 5, 7, 9, 62, 9000, 9007, 9030, 30023, 41010}
 		var waiting []Item
@@ -225,8 +216,8 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 					require.False(t, (changesChannel(o) && c.InheritsChannel()) || (changesChannel(c) && o.InheritsChannel()))
 					require.False(t, o.Event.PubKey == c.Event.PubKey && (o.Deletion != nil || c.Deletion != nil))
 					require.False(t, o.AffectsCommunity() || c.AffectsCommunity())
-					requireNoLockConflict(t, o, c)
-					requireNoLockConflict(t, c, o)
+					requireNoScopeConflict(t, o, c)
+					requireNoScopeConflict(t, c, o)
 					require.False(t, o.Client() == c.Client() && (o.Deletion != nil || o.Command != nil))
 					if at, ok := addressOf(c); ok {
 						oat, ook := addressOf(o)
@@ -241,15 +232,15 @@ func TestPick_KeepsInvariantsForRandomQueues(t *testing.T) {
 	})
 }
 
-// requireNoLockConflict checks that b does not use the key that a locks exclusively.
-func requireNoLockConflict(t *rapid.T, a, b *policy.Candidate) {
+// requireNoScopeConflict checks that b does not use the scope that a changes.
+func requireNoScopeConflict(t *rapid.T, a, b *policy.Candidate) {
 	if key, ok := a.Scope(); ok {
 		require.NotContains(t, topics(b), key)
 	}
 }
 
 func TestPick_CommandBacklogDoesNotDelayOtherCommunities(t *testing.T) {
-	limits := Limits{Events: 1024, Bytes: 917504, Erasures: 10000, Topics: 1000}
+	limits := Limits{Events: 1024, Bytes: 917504, Erasures: 10000}
 	const n = 2048
 	for _, kind := range []nostr.Kind{nostr.KindPutUser, nostr.KindRelayAddMember} {
 		for _, clients := range []int{16, 256} {
@@ -282,7 +273,7 @@ func BenchmarkPick(b *testing.B) {
 			nostr.Event{Kind: 9, Tags: nostr.Tags{{"h", strconv.Itoa(n % 50)}}}))
 	}
 	for b.Loop() {
-		pick(waiting, Limits{Events: 1024, Bytes: 1 << 20, Topics: 256})
+		pick(waiting, Limits{Events: 1024, Bytes: 1 << 20})
 	}
 }
 

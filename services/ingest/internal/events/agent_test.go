@@ -9,8 +9,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -76,26 +74,4 @@ func TestJob_AuthorizesUpdates(t *testing.T) {
 		require.Equal(t, rejected, f.Submit(f.Candidate("bot",
 			in(channel, nostrtest.Kind(nostr.KindJobResult), nostrtest.Tag("e", nostr.ID{7}.String()))...)))
 	}
-}
-
-func TestCommit_IndexesAudienceMark(t *testing.T) {
-	f := storetest.New(t)
-	persona := func(name string, opts ...nostrtest.Option) *policy.Candidate {
-		return f.Candidate("alice", append(opts, nostrtest.Kind(nostr.KindPersona), nostrtest.Tag("d", name))...)
-	}
-	shared, hidden := persona("shared", nostrtest.Tag("shared", "true")), persona("hidden")
-	require.NoError(t, f.Attest(f.Community, "alice", "bob", time.Time{}))
-	metric := f.Candidate("alice", nostrtest.Kind(nostr.KindTurnMetric), keyTag("p", "bob"), keyTag("agent", "alice"),
-		encryptedContent)
-	f.MustAccept(shared, hidden, metric)
-	marked := func(c *policy.Candidate, mark string) int {
-		return f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1 AND name = $2 AND value = $3`, c.Event.ID[:],
-			kind.MarkName, postgres.TagKey(mark))
-	}
-	require.Equal(t, 1, marked(shared, kind.MarkPublic))
-	require.Zero(t, marked(hidden, kind.MarkPublic))
-	require.Equal(t, 1, marked(metric, nostrtest.PubKey("bob").String()))
-
-	f.MustAccept(f.Candidate("alice", nostrtest.Kind(5), nostrtest.Tag("e", shared.Event.ID.String())))
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, shared.Event.ID[:]))
 }

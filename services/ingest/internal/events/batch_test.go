@@ -9,15 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -25,7 +25,7 @@ import (
 
 // databaseTime returns the database's time in Unix microseconds.
 func databaseTime(f *storetest.Fixture) (now int64) {
-	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), events.SQLClock).Scan(&now))
+	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`).Scan(&now))
 	return now
 }
 
@@ -40,79 +40,66 @@ func TestCommit_StoresRowsAndFillsHeaders(t *testing.T) {
 	verdicts, row := f.Commit(note, chat)
 	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
 
-	var raw []byte
+	var raw eventlog.JSON
 	var kind, created, expires int64
 	var channel *int64
 	require.NoError(t, f.Admin.QueryRow(t.Context(),
-		`SELECT raw, kind, created_at, channel_id, expires_at FROM ingest.events WHERE id = $1`, chat.Event.ID[:]).
+		`SELECT body, kind, created_at, channel_id, expires_at FROM ingest.events WHERE id = $1`, chat.Event.ID[:]).
 		Scan(&raw, &kind, &created, &channel, &expires))
 	require.Equal(t, string(chat.Raw), string(raw))
 	require.Equal(t, []int64{9, nostrtest.Epoch, 1800000000}, []int64{kind, created, expires})
 	require.NotNil(t, channel)
 
-	rows, err := f.Admin.Query(t.Context(), `SELECT name, value FROM ingest.event_tags WHERE id = $1`, note.Event.ID[:])
-	require.NoError(t, err)
-	got := []string{}
-	for rows.Next() {
-		var name string
-		var value []byte
-		require.NoError(t, rows.Scan(&name, &value))
-		got = append(got, name+"="+string(value))
+	var salt []byte
+	var keys []int64
+	require.NoError(t, f.Admin.QueryRow(t.Context(), `
+SELECT c.index_salt, e.tag_keys FROM ingest.events e JOIN ingest.communities c ON c.id = e.community_id
+WHERE e.id = $1`, note.Event.ID[:]).Scan(&salt, &keys))
+	var want []int64
+	for _, tag := range []string{"ta", "tb", "Ta", "r" + padded("http://"), "x", "na\x00b"} {
+		want = append(want, eventlog.IndexKey(eventlog.Salt(salt), tag[0], tag[1:]))
 	}
-	require.ElementsMatch(t, []string{
-		"t=a", "t=b", "T=a", "r=" + string(postgres.TagKey(padded("http://"))), "x=", "n=a\x00b",
-	}, got)
+	require.ElementsMatch(t, want, keys)
 
-	// Check the envelope headers.
-	global, local := placement.Partition(f.Community, "", storetest.Partitions),
-		placement.Partition(f.Community, "general", storetest.Partitions)
-	require.NotEqual(t, global, local, "the test needs two partitions")
-	sent := storetest.Envelopes(t, row)
+	history := int64(f.Count(`SELECT ` + postgres.HistoryID))
+	require.Equal(t, eventlog.Position{History: history, Seq: 1}, eventlog.PositionOf(row[f.Community].GetAfter()))
+	require.Equal(t, eventlog.Position{History: history, Seq: 3}, eventlog.PositionOf(row[f.Community].GetUpto()))
+	sent := storetest.Envelopes(row)
 	require.Len(t, sent, 2)
-	require.Len(t, sent[global], 1)
-	require.Len(t, sent[local], 1)
-	var xid uint64
-	require.NoError(t, f.Admin.QueryRow(t.Context(), `SELECT commit_xid FROM ingest.events WHERE id = $1`,
-		note.Event.ID[:]).Scan(&xid))
-	system, err := postgres.SystemIdentifier(t.Context(), f.Admin)
-	require.NoError(t, err)
-	h := sent[global][0].GetHeader()
-	require.Equal(t, string(note.Raw), string(sent[global][0].GetRaw()))
+	h := sent[0].GetHeader()
+	require.Equal(t, string(note.Raw), string(sent[0].GetRaw()))
 	require.Equal(t, note.Event.ID[:], h.GetId())
 	require.Equal(t, note.Event.PubKey[:], h.GetPubkey())
 	require.Equal(t, nostrtest.Epoch, h.GetCreatedAt())
 	require.Equal(t, uint32(1), h.GetKind())
 	require.Equal(t, f.Community, h.GetCommunity())
 	require.Empty(t, h.GetChannel())
-	require.Equal(t, global, h.GetPartition())
+	require.Zero(t, h.GetChannelId())
 	require.Equal(t, uint64(1), h.GetCommunityAclVersion())
 	require.Zero(t, h.GetChannelAclVersion())
 	require.EqualValues(t, f.Count(`SELECT `+postgres.HistoryID), h.GetHistoryId())
-	require.Equal(t, xid, h.GetCommitXid())
-	require.Equal(t, system, h.GetDatabaseId())
-	require.Equal(t, row.CreatedAt.UnixMicro(), h.GetBegunAt())
-	require.Greater(t, h.GetAuthorizedAt(), h.GetBegunAt(), "authorized_at must follow the locks and reservations")
-	require.Equal(t, h.GetAuthorizedAt(), sent[local][0].GetHeader().GetAuthorizedAt())
+	require.EqualValues(t, 2, h.GetSeq())
+	require.Equal(t, h.GetAuthorizedAt(), sent[1].GetHeader().GetAuthorizedAt())
 	require.Equal(t, note.Traceparent, h.GetTraceparent())
-	h = sent[local][0].GetHeader()
+	h = sent[1].GetHeader()
 	require.Equal(t, "general", h.GetChannel())
 	require.EqualValues(t, f.Count(`SELECT acl_version FROM ingest.channels WHERE h = 'general'`),
 		h.GetChannelAclVersion())
-	require.Equal(t, xid, h.GetCommitXid())
+	require.Equal(t, *channel, h.GetChannelId())
+	require.EqualValues(t, f.Count(`SELECT seq FROM ingest.events WHERE id = $1`, chat.Event.ID[:]), h.GetSeq())
 }
 
-func TestCommit_KeepsOrderWithinPartition(t *testing.T) {
+func TestCommit_KeepsOrder(t *testing.T) {
 	f := storetest.New(t)
 	var batch []*policy.Candidate
 	for i := range 20 {
 		batch = append(batch, f.Candidate("alice", nostrtest.Content(strconv.Itoa(i))))
 	}
 	_, row := f.Commit(batch...)
-	for _, list := range storetest.Envelopes(t, row) {
-		require.Len(t, list, len(batch))
-		for i, e := range list {
-			require.Equal(t, batch[i].Event.ID[:], e.GetHeader().GetId())
-		}
+	list := storetest.Envelopes(row)
+	require.Len(t, list, len(batch))
+	for i, e := range list {
+		require.Equal(t, batch[i].Event.ID[:], e.GetHeader().GetId())
 	}
 }
 
@@ -122,7 +109,7 @@ func TestCommit_DetectsDuplicates(t *testing.T) {
 	f.MustAccept(first)
 	verdicts, row := f.Commit(first, second)
 	require.Equal(t, []policy.Verdict{policy.Duplicate, {}}, verdicts)
-	require.Len(t, storetest.Envelopes(t, row), 1)
+	require.Len(t, storetest.Envelopes(row), 1)
 	verdicts, row = f.Commit(first, second)
 	require.Equal(t, []policy.Verdict{policy.Duplicate, policy.Duplicate}, verdicts)
 	require.Nil(t, row, "nothing stored, nothing to publish")
@@ -207,11 +194,7 @@ func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
 		policy.NotMember,
 		channel.AlreadyExists,
 	}, verdicts)
-	n := 0
-	for _, list := range storetest.Envelopes(t, row) {
-		n += len(list)
-	}
-	require.Equal(t, 3, n)
+	require.Len(t, storetest.Envelopes(row), 3)
 
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now() WHERE h = 'open'`)
 	require.NoError(t, err)
@@ -232,42 +215,24 @@ func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
 	f.MustAccept(good)
 }
 
-// Access that expires while an event waits for a lock must not apply to that event.
-func TestCommit_AuthorizedAtFollowsLockWaits(t *testing.T) {
-	for event, wait := range map[string]func(f *storetest.Fixture, c *policy.Candidate) (release func()){
-		"advisory": func(f *storetest.Fixture, _ *policy.Candidate) func() {
-			return f.HoldLock(txn.CommunityLock(f.Community), true)
-		},
-		"transactionid": func(f *storetest.Fixture, c *policy.Candidate) func() { // a concurrent insert of the same event
-			tx, err := f.Admin.Begin(f.T.Context())
-			require.NoError(f.T, err)
-			_, err = tx.Exec(f.T.Context(), events.SQLReserveIDs, []int64{f.Community}, [][]byte{c.Event.ID[:]},
-				[]int64{c.Event.CreatedAt})
-			require.NoError(f.T, err)
-			return func() { require.NoError(f.T, tx.Rollback(f.T.Context())) }
-		},
-	} {
-		t.Run(event, func(t *testing.T) {
-			f := storetest.New(t)
-			c := f.Candidate("alice", nostrtest.Content("late"))
-			release := wait(f, c)
-			done := make(chan *outbox.Row, 1)
-			go func() {
-				result, err := f.Events.Commit(t.Context(), []*policy.Candidate{c})
-				if err != nil {
-					t.Error(err)
-				}
-				done <- result.Row
-			}()
-			f.AwaitWaiters(event, 1)
-			ended := databaseTime(f)
-			release()
-			for _, list := range storetest.Envelopes(t, <-done) {
-				require.Greater(t, list[0].GetHeader().GetAuthorizedAt(), ended)
-				require.LessOrEqual(t, list[0].GetHeader().GetAuthorizedAt(), databaseTime(f))
-			}
-		})
-	}
+// Access that expires while an event waits for the lock must not apply to that event.
+func TestCommit_AuthorizedAtFollowsLockWait(t *testing.T) {
+	f := storetest.New(t)
+	c := f.Candidate("alice", nostrtest.Content("late"))
+	release := f.HoldLock(f.Community)
+	var result events.Result
+	var group errgroup.Group
+	group.Go(func() (err error) {
+		result, err = f.Events.Commit(t.Context(), []*policy.Candidate{c})
+		return err
+	})
+	f.AwaitWaiters(1)
+	ended := databaseTime(f)
+	release()
+	require.NoError(t, group.Wait())
+	at := storetest.Envelopes(result.Published)[0].GetHeader().GetAuthorizedAt()
+	require.Greater(t, at, ended)
+	require.LessOrEqual(t, at, databaseTime(f))
 }
 
 func TestReadState_SetsReadAt(t *testing.T) {
@@ -315,7 +280,7 @@ func TestCommit_TakesThreeRoundTrips(t *testing.T) {
 	counter.n = 0 // exclude connection setup
 
 	store := events.New(pool, events.Config{
-		Partitions: storetest.Partitions, Commands: f.Commands, Key: nostrtest.Key("relay"),
+		Commands: f.Commands, Key: nostrtest.Key("relay"),
 	})
 	result, err := store.Commit(t.Context(), []*policy.Candidate{
 		f.Chat("bob", "general", "reply", reply(message)),

@@ -4,7 +4,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -19,8 +18,6 @@ func BenchmarkCommit(b *testing.B) {
 	for _, size := range []int{1, 8, 64, 256, 1024} {
 		b.Run(strconv.Itoa(size), func(b *testing.B) {
 			f := storetest.New(b)
-			_, err := f.Events.EnsurePartitions(b.Context(), time.Unix(nostrtest.Epoch, 0), 1)
-			require.NoError(b, err)
 			for i := range 10 {
 				f.MustAccept(f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("c"+strconv.Itoa(i)))...))
 			}
@@ -58,8 +55,6 @@ func BenchmarkCommit(b *testing.B) {
 func BenchmarkCommit_WithTargets(b *testing.B) {
 	const size, channels = 256, 10
 	f := storetest.New(b).WithKey()
-	_, err := f.Events.EnsurePartitions(b.Context(), time.Unix(nostrtest.Epoch, 0), 1)
-	require.NoError(b, err)
 	messages := make([]*policy.Candidate, channels)
 	for i := range messages {
 		f.CreateChannel("c" + strconv.Itoa(i))

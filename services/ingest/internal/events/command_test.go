@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestPruneCommands_KeepsReplayableIDs(t *testing.T) {
@@ -29,11 +28,11 @@ func TestPruneCommands_KeepsReplayableIDs(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-func TestPrecheck_UnauthorizedTakesNoExclusiveLock(t *testing.T) {
+func TestModeration_UnauthorizedCallsTakeNoLockAndCommandsAreRejected(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	release := f.HoldLock(txn.CommunityLock(f.Community), false)
+	release := f.HoldLock(f.Community)
 	defer release()
 	mallory := nostrtest.PubKey("mallory")
 	_, err := f.Members.MintInvite(ctx, f.Community, mallory, policy.RoleMember, time.Hour, 0)
@@ -41,6 +40,7 @@ func TestPrecheck_UnauthorizedTakesNoExclusiveLock(t *testing.T) {
 	_, err = f.Moderation.Moderate(ctx, moderation.Request{Community: f.Community, Actor: mallory},
 		moderation.BanPubKey(nostrtest.PubKey("bob")))
 	require.ErrorIs(t, err, membership.ErrNotModerator)
+	release()
 	soon := storetest.Expiration(time.Now().Add(time.Hour))
 	for _, kind := range []nostr.Kind{
 		nostr.KindRelayAddMember, nostr.KindRelayRemoveMember, nostr.KindRelayChangeRole,
@@ -53,7 +53,7 @@ func TestPrecheck_UnauthorizedTakesNoExclusiveLock(t *testing.T) {
 				nostrtest.Tag("action", "dismiss"))})
 		require.NoError(t, err, kind)
 		require.False(t, result.Verdicts[0].Accepted(), kind)
-		require.Nil(t, result.Row, kind)
+		require.Nil(t, result.Published, kind)
 	}
 	for _, c := range []*policy.Candidate{
 		f.Command(f.Community, "mallory", nostr.KindRelaySetProfile, nostrtest.Tag("icon", "")),

@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
@@ -52,30 +51,6 @@ func TestCommit_NewestConcurrentVersionWins(t *testing.T) {
 	}
 	require.NoError(t, group.Wait())
 	f.RequireStored(best...)
-}
-
-func TestCommit_WaitsForConcurrentVersion(t *testing.T) {
-	f := storetest.New(t)
-	at := func(created int64) *policy.Candidate {
-		return f.Candidate("alice", nostrtest.Kind(10002), nostrtest.CreatedAt(created))
-	}
-	newest := at(3)
-	f.MustAccept(at(1))
-	tx, err := f.Admin.Begin(t.Context())
-	require.NoError(t, err)
-	defer tx.Rollback(context.WithoutCancel(t.Context()))
-	_, err = tx.Exec(t.Context(), `UPDATE ingest.addresses SET created_at = 3, id = $1`, newest.Event.ID[:])
-	require.NoError(t, err)
-	verdict := make(chan policy.Verdict, 1)
-	go func() {
-		if result, err := f.Events.Commit(t.Context(), []*policy.Candidate{at(2)}); err == nil {
-			verdict <- result.Verdicts[0]
-		}
-		close(verdict)
-	}()
-	f.AwaitWaiters("transactionid", 1)
-	require.NoError(t, tx.Commit(t.Context()))
-	require.Equal(t, policy.Superseded, <-verdict)
 }
 
 func TestCommit_AcceptsConcurrentDuplicatesOnce(t *testing.T) {
@@ -143,7 +118,7 @@ func TestDeletion_WinsRaceWithTarget(t *testing.T) {
 			require.Equal(t, policy.Duplicate, f.Submit(request), "a request that erased its target is stored")
 		}
 		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, target.Event.ID[:]), "round %d", i)
-		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE id = $1`, target.Event.ID[:]), "round %d", i)
+		require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE kind <> 5`), "round %d", i)
 	}
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.events WHERE kind <> 5`))
 }
@@ -153,22 +128,22 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	target := f.Candidate("alice", nostrtest.Content("target"))
 	request := f.Candidate("alice", storetest.Deletion(storetest.E(target))...)
 
-	release := f.HoldLock(txn.CommunityLock(f.Community), false)
+	release := f.HoldLock(f.Community)
 	done := make(chan error, 1)
 	go func() {
 		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{request})
 		done <- err
 	}()
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	release()
 	require.NoError(t, <-done)
 
-	release = f.HoldLock(txn.CommunityLock(f.Community), true)
+	release = f.HoldLock(f.Community)
 	go func() {
 		_, err := f.Events.Commit(t.Context(), []*policy.Candidate{target})
 		done <- err
 	}()
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	// Other communities are not blocked.
 	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", communities.AccessOpen), "alice"))
 	release()
@@ -188,7 +163,7 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	defer stop()
 	type outcome struct {
 		version  uint64
-		xid      uint64
+		seq      int64
 		accepted bool
 	}
 	var mu sync.Mutex
@@ -198,15 +173,18 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 		writers.Go(func() error {
 			for n := 0; ctx.Err() == nil; n++ {
 				batch := []*policy.Candidate{f.CandidateIn(closed, "alice", nostrtest.Content(fmt.Sprint(i, " ", n)))}
-				result, err := s.Events.Commit(t.Context(), batch)
+				result, err := s.Events.CommitCached(t.Context(), batch)
+				if result.Skipped[closed] {
+					result, err = s.Events.Commit(t.Context(), batch)
+				}
 				if err != nil {
 					return err
 				}
 				o := outcome{accepted: result.Verdicts[0].Accepted()}
 				if o.accepted {
-					for _, list := range storetest.Envelopes(t, result.Row) {
-						o.version, o.xid = list[0].GetHeader().GetCommunityAclVersion(), list[0].GetHeader().GetCommitXid()
-					}
+					header := storetest.Envelopes(result.Published)[0].GetHeader()
+					o.version = header.GetCommunityAclVersion()
+					o.seq = header.GetSeq()
 				}
 				mu.Lock()
 				outcomes = append(outcomes, o)
@@ -215,19 +193,12 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 			return nil
 		})
 	}
-	// removals maps each removal's ACL version to a snapshot taken just after it.
-	type snapshot struct {
-		xmax uint64
-		text string
-	}
-	removals := map[uint64]snapshot{}
+	// removals maps each removal's ACL version to the end of the log just after it.
+	removals := map[uint64]int64{}
 	for range 15 {
 		done, err := f.Communities.RemoveMember(t.Context(), closed, nostrtest.PubKey("alice"))
 		require.NoError(t, err)
-		var s snapshot
-		require.NoError(t, f.Admin.QueryRow(t.Context(),
-			`SELECT pg_snapshot_xmax(pg_current_snapshot()), pg_current_snapshot()::text`).Scan(&s.xmax, &s.text))
-		removals[done.ACLVersion] = s
+		removals[done.ACLVersion] = int64(f.Count(`SELECT seq FROM commitlog.heads WHERE community_id = $1`, closed))
 		_, err = f.Communities.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
 		require.NoError(t, err)
 	}
@@ -239,14 +210,13 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 			rejected++
 			continue
 		}
-		for version, s := range removals {
+		for version, end := range removals {
 			require.NotEqual(t, version, o.version, "event accepted while its author was not a member")
 			if o.version >= version {
 				continue
 			}
 			checked++
-			require.Equal(t, 1, f.Count(`SELECT pg_visible_in_snapshot($1::text::xid8, $2::text::pg_snapshot)::int`,
-				strconv.FormatUint(o.xid, 10), s.text),
+			require.LessOrEqual(t, o.seq, end,
 				"an event of version %d was committed after the removal that made version %d", o.version, version)
 		}
 	}
@@ -256,13 +226,13 @@ func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 
 func TestModify_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
-	release := f.HoldLock(txn.CommunityLock(f.Community), false)
+	release := f.HoldLock(f.Community)
 	done := make(chan error, 1)
 	go func() {
 		_, err := f.Communities.RemoveMember(t.Context(), f.Community, nostrtest.PubKey("owner"))
 		done <- err
 	}()
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	release()
 	require.NoError(t, <-done)
 }

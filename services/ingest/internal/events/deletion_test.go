@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -114,9 +113,8 @@ func TestDeletion_SharesBatchWithOtherAuthors(t *testing.T) {
 		f.Candidate("bob", nostrtest.Content("new"))
 	verdicts, row := f.Commit(request, bobs)
 	require.Equal(t, []policy.Verdict{{}, {}}, verdicts)
-	for _, list := range storetest.Envelopes(t, row) {
-		require.Len(t, list, 2, "the request must be published")
-	}
+	list := storetest.Envelopes(row)
+	require.Len(t, list, 2, "the request must be published")
 	f.RequireStored(request, bobs)
 }
 
@@ -218,7 +216,7 @@ func TestDeletion_InheritsTargetChannel(t *testing.T) {
 		verdicts, row := f.Commit(c.request)
 		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)
 		require.Equal(t, c.h, f.StoredIn(c.request), c.name)
-		sent := storetest.Envelopes(t, row)[placement.Partition(f.Community, c.h, storetest.Partitions)]
+		sent := storetest.Envelopes(row)
 		require.Len(t, sent, 1, c.name)
 		require.Equal(t, c.h, sent[0].GetHeader().GetChannel(), c.name)
 		require.Equal(t, c.version, sent[0].GetHeader().GetChannelAclVersion(), c.name)

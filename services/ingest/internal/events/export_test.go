@@ -1,9 +1,6 @@
 package events
 
 const (
-	SQLClock            = sqlClock
-	SQLReserveIDs       = sqlReserveIDs
-	SQLLockWithTargets  = sqlLockWithTargets
 	VanishPage          = vanishPage
 	NonBatchPoolDivisor = nonBatchPoolDivisor
 )

@@ -18,12 +18,9 @@ func TestCommit_ImportSkipsLiveDeliveryAndWorkflows(t *testing.T) {
 	c.Import = &policy.Import{}
 	verdicts, row := f.Commit(c)
 	require.True(t, verdicts[0].Accepted())
-	require.Nil(t, row)
-	require.Zero(t, f.OutboxRows())
-	const deliveries = `SELECT count(*) FROM commitlog.deliveries JOIN commitlog.messages USING (batch_id)`
-	require.Equal(t, 1, f.Count(deliveries))
-	require.Equal(t, 1, f.Count(deliveries+` WHERE consumer = 'search'`))
-
+	require.Empty(t, storetest.Envelopes(row))
+	require.EqualValues(t, 1, row[f.Community].GetUpto().GetSeq(), "fanout must be able to pass the entry")
+	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE imported`))
 	records := f.AuditRecords()
 	require.Equal(t, map[string]string{"events": "1", "digest": fmt.Sprintf("%x", sha256.Sum256(c.Event.ID[:]))},
 		records[len(records)-1].GetDetails())

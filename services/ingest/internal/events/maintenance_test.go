@@ -11,27 +11,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-func TestEnsurePartitions_CreatesMonthlyTables(t *testing.T) {
+func TestCommit_ReplacesVersionsOfAnyAge(t *testing.T) {
 	f := storetest.New(t)
-	from := time.Date(2023, time.November, 30, 23, 59, 0, 0, time.UTC)
-	created, err := f.Events.EnsurePartitions(t.Context(), from, 3)
-	require.NoError(t, err)
-	require.Equal(t, 6, created, "events and tags of three months")
-	created, err = f.Events.EnsurePartitions(t.Context(), from, 3)
-	require.NoError(t, err)
-	require.Zero(t, created)
-
-	f.MustAccept(f.Candidate("alice", nostrtest.Tag("t", "x")), f.Candidate("alice", nostrtest.CreatedAt(1)))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events_y2023m11`))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.event_tags_y2023m11`))
-	require.Equal(t, 1, f.Count(`
-SELECT count(*) FROM ingest.events_default`), "out-of-range events use the default partition")
-}
-
-func TestCommit_ReplacesAcrossPartitions(t *testing.T) {
-	f := storetest.New(t)
-	_, err := f.Events.EnsurePartitions(t.Context(), time.Unix(nostrtest.Epoch, 0), 2)
-	require.NoError(t, err)
 	at := func(created int64) []nostrtest.Option {
 		return []nostrtest.Option{nostrtest.Kind(10002), nostrtest.CreatedAt(created), nostrtest.Tag("r", "x")}
 	}

@@ -1,24 +1,19 @@
 package events_test
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 var noReactionTarget = policy.Verdict{Reason: fault.Invalid, Message: "reaction target event not found"}
@@ -54,7 +49,7 @@ func TestReaction_InheritsTargetChannel(t *testing.T) {
 		verdicts, row := f.Commit(c.reaction)
 		require.Equal(t, []policy.Verdict{{}}, verdicts, c.name)
 		require.Equal(t, c.h, f.StoredIn(c.reaction), c.name)
-		sent := storetest.Envelopes(t, row)[placement.Partition(f.Community, c.h, storetest.Partitions)]
+		sent := storetest.Envelopes(row)
 		require.Len(t, sent, 1, c.name)
 		require.Equal(t, c.h, sent[0].GetHeader().GetChannel(), c.name)
 		require.Equal(t, c.version, sent[0].GetHeader().GetChannelAclVersion(), c.name)
@@ -133,9 +128,6 @@ func TestReaction_UniquePerAuthorAndEmoji(t *testing.T) {
 	verdicts, _ := f.Commit(batch...)
 	require.ElementsMatch(t, []policy.Verdict{{}, policy.ReactionExists}, verdicts[:2])
 	require.Equal(t, policy.Verdict{}, verdicts[2])
-	require.Equal(t, f.Count(`SELECT count(*) FROM ingest.events`), f.Count(`SELECT count(*) FROM ingest.event_ids`),
-		"a rejected event must not leave its ID behind")
-
 	// After a deletion the user can react again, but only with a new event.
 	request := f.Candidate("bob", storetest.Deletion(storetest.E(first))...)
 	f.MustAccept(request)
@@ -193,15 +185,14 @@ func TestReaction_UniqueUnderConcurrency(t *testing.T) {
 	}
 	require.Equal(t, keys, f.Count(`SELECT count(*) FROM ingest.reactions`))
 	require.Equal(t, keys+2, f.Count(`SELECT count(*) FROM ingest.events`))
-	require.Equal(t, keys+2, f.Count(`SELECT count(*) FROM ingest.event_ids`))
 }
 
-func TestReaction_LocksInheritedChannel(t *testing.T) {
+func TestReaction_ReadsInheritedChannelUnderLock(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")
 	message := f.Chat("alice", "general", "hello")
 	f.MustAccept(message)
-	release := f.HoldLock(txn.ChannelLock(message.ChannelKey()), true)
+	release := f.HoldLock(f.Community)
 	verdict := make(chan policy.Verdict, 1)
 	go func() {
 		defer close(verdict)
@@ -210,7 +201,7 @@ func TestReaction_LocksInheritedChannel(t *testing.T) {
 			verdict <- result.Verdicts[0]
 		}
 	}()
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now()`)
 	require.NoError(t, err)
 	release()
@@ -246,30 +237,4 @@ func TestReaction_KeepsChannelRulesForBatch(t *testing.T) {
 	verdicts, _ := f.Commit(newReaction(f, "bob", "+", storetest.E(message)),
 		f.Chat("carol", "general", "no previous tag"))
 	require.Equal(t, []policy.Verdict{{}, alone[0]}, verdicts)
-}
-
-func TestLockWithTargets_MatchesChannelLock(t *testing.T) {
-	f := storetest.New(t)
-	var communities []int64
-	var ids [][]byte
-	var want []int64
-	for _, h := range []string{"a", "A-_9", strings.Repeat("x", 64)} {
-		f.CreateChannel(h)
-		message := f.Chat("alice", h, "hello")
-		f.MustAccept(message)
-		communities, ids, want = append(communities, f.Community), append(ids, message.Event.ID[:]),
-			append(want, txn.ChannelLock(message.ChannelKey()))
-	}
-	own := txn.CommunityLock(f.Community)
-	rows, err := f.Admin.Query(t.Context(), events.SQLLockWithTargets, []int64{own}, []bool{true}, communities, ids, false)
-	require.NoError(t, err)
-	var got []int64
-	var key int64
-	_, err = pgx.ForEachRow(rows, []any{&key, nil}, func() error {
-		got = append(got, key)
-		return nil
-	})
-	require.NoError(t, err)
-	slices.Sort(want)
-	require.Equal(t, append([]int64{own}, want...), got, "in ascending order")
 }

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -34,15 +35,9 @@ func newReminder(f *storetest.Fixture, d string, at time.Time, opts ...nostrtest
 // remind runs Remind at the given time and returns the published envelopes.
 func remind(f *storetest.Fixture, at time.Time) (list []*commonv1.Envelope) {
 	f.T.Helper()
-	var rows []*outbox.Row
-	f.OnPublish(func(row *outbox.Row) { rows = append(rows, row) })
+	f.OnPublish(func(p events.Published) { list = append(list, storetest.Envelopes(p)...) })
 	published, _, err := f.Events.Remind(f.T.Context(), at, 100)
 	require.NoError(f.T, err)
-	for _, row := range rows {
-		for _, l := range storetest.Envelopes(f.T, row) {
-			list = append(list, l...)
-		}
-	}
 	require.Len(f.T, list, published)
 	return list
 }
@@ -59,7 +54,9 @@ func TestRemind_PublishesOnce(t *testing.T) {
 	require.Equal(t, policy.Duplicate, f.Submit(r))
 	require.Empty(t, remind(f, due.Add(-time.Second)))
 
-	before := f.OutboxRows()
+	before := f.LogLength()
+	var sent []*commonv1.Envelope
+	f.OnPublish(func(p events.Published) { sent = storetest.Envelopes(p) })
 	var published atomic.Int64
 	var replicas sync.WaitGroup
 	for range 3 {
@@ -74,25 +71,18 @@ func TestRemind_PublishesOnce(t *testing.T) {
 	}
 	replicas.Wait()
 	require.EqualValues(t, 1, published.Load())
-	require.Equal(t, before+1, f.OutboxRows(), "the row must be in the outbox")
+	require.Equal(t, before+1, f.LogLength())
 	require.Zero(t, scheduledReminders(f))
 	require.Empty(t, remind(f, due.Add(time.Hour)))
 
-	var last *outbox.Row
-	_, err := outbox.NewStore(f.Events.Pool).Sweep(t.Context(), 0, 0, 100, func(rows []*outbox.Row) outbox.Published {
-		last = rows[len(rows)-1]
-		return outbox.Published{}
-	})
-	require.NoError(t, err)
-	for _, list := range storetest.Envelopes(t, last) {
-		require.Len(t, list, 1)
-		require.Equal(t, r.Raw, list[0].GetRaw())
-		h := list[0].GetHeader()
-		require.Equal(t, r.Event.ID[:], h.GetId())
-		require.Equal(t, due.Unix(), h.GetDueAt())
-		require.Equal(t, f.ACLVersion(f.Community), h.GetCommunityAclVersion())
-		require.NotZero(t, h.GetCommitXid())
-	}
+	require.Len(t, sent, 1)
+	require.Equal(t, r.Raw, sent[0].GetRaw())
+	h := sent[0].GetHeader()
+	require.Equal(t, due.Unix(), h.GetDueAt())
+	require.Equal(t, f.ACLVersion(f.Community), h.GetCommunityAclVersion())
+	require.Equal(t, 1, f.Count(`
+SELECT count(*) FROM commitlog.entries WHERE type = 'reminder' AND seq = $1 AND id = $2 AND due_at = $3`,
+		h.GetSeq(), r.Event.ID[:], due.Unix()))
 	f.RequireStored(r)
 }
 
@@ -183,9 +173,9 @@ func TestRemind_RespectsMessageSize(t *testing.T) {
 	}
 	f.MustAccept(newReminder(f, "huge", due.Add(-time.Second), nostrtest.Content(strings.Repeat("x", 450<<10))))
 	messages := 0
-	f.OnPublish(func(row *outbox.Row) {
+	f.OnPublish(func(row events.Published) {
 		messages++
-		require.LessOrEqual(t, row.Size(), 460<<10)
+		require.LessOrEqual(t, proto.Size(row[f.Community]), 460<<10)
 	})
 	total := 0
 	for range 5 {
@@ -197,16 +187,5 @@ func TestRemind_RespectsMessageSize(t *testing.T) {
 	require.Equal(t, 6, total)
 	require.Equal(t, 4, messages)
 
-	f.MustAccept(newReminder(f, "small", due), newReminder(f, "grown", due, large))
-	f.LimitMessages(100 << 10)
-	published, _, err := f.Events.Remind(t.Context(), due, 10)
-	require.NoError(t, err)
-	if published == 0 { // the oversized reminder came first
-		published, _, err = f.Events.Remind(t.Context(), due, 10)
-		require.NoError(t, err)
-	}
-	_, _, err = f.Events.Remind(t.Context(), due, 10)
-	require.NoError(t, err)
-	require.Equal(t, 1, published, "the reminder that exceeds the new limit must be dropped")
 	require.Zero(t, scheduledReminders(f))
 }

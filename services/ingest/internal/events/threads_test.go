@@ -13,11 +13,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -51,10 +50,10 @@ func replyCounts(f *storetest.Fixture, c *policy.Candidate) [2]int {
 	}
 }
 
-// summaryOf returns the thread summary in an outbox row and its content, or nil if there is none.
-func summaryOf(t *testing.T, row *outbox.Row, partition uint32) (*nostr.Event, map[string]any) {
+// summaryOf returns the thread summary that was published and its content, or nil if there is none.
+func summaryOf(t *testing.T, row events.Published) (*nostr.Event, map[string]any) {
 	t.Helper()
-	for _, envelope := range storetest.Envelopes(t, row)[partition] {
+	for _, envelope := range storetest.Envelopes(row) {
 		if envelope.GetHeader().GetKind() != uint32(nostr.KindThreadSummary) {
 			continue
 		}
@@ -221,7 +220,6 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	f.CreateChannel("general")
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET acl_version = 7`)
 	require.NoError(t, err)
-	local := placement.Partition(f.Community, "general", storetest.Partitions)
 	first := f.Chat("alice", "general", "first")
 	f.MustAccept(first)
 	commitSummary := func(batch ...*policy.Candidate) (*nostr.Event, map[string]any) {
@@ -230,10 +228,11 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 		for _, v := range verdicts {
 			require.Equal(t, policy.Verdict{}, v)
 		}
-		return summaryOf(t, row, local)
+		return summaryOf(t, row)
 	}
 	direct := f.Chat("bob", "general", "direct", reply(first), nostrtest.CreatedAt(nostrtest.Epoch+5))
 	ev, content := commitSummary(direct)
+	require.Equal(t, f.LogLength(), f.Count(`SELECT seq FROM commitlog.entries WHERE type = 'summary' AND id = $1`, ev.ID[:]))
 	id := first.Event.ID.String()
 	require.Equal(t, nostr.Tags{{"e", id}, {"d", id}, {"h", "general"}}, ev.Tags)
 	bob, carol := nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String()
@@ -295,21 +294,23 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	}, content)
 
 	// An event ban updates the summary.
-	var rows []*outbox.Row
-	f.OnPublish(func(row *outbox.Row) { rows = append(rows, row) })
+	var rows []events.Published
+	f.OnPublish(func(row events.Published) { rows = append(rows, row) })
 	removed := f.Chat("bob", "general", "removed", reply(first))
 	f.MustAccept(removed)
+	rows = nil
 	f.Moderate(moderation.BanEvent(removed.Event.ID))
 	require.Len(t, rows, 1)
-	_, content = summaryOf(t, rows[0], local)
+	_, content = summaryOf(t, rows[0])
 	require.Equal(t, map[string]any{
 		"reply_count": 0.0, "descendant_count": 0.0, "last_reply_at": nil, "participants": []any{},
 	}, content)
 	alone := f.Chat("bob", "general", "alone")
 	f.MustAccept(alone)
+	rows = nil
 	f.Moderate(moderation.BanEvent(alone.Event.ID))
-	require.Len(t, rows, 2, "each ban publishes a notice")
-	ev, _ = summaryOf(t, rows[1], local)
+	require.Len(t, rows, 1, "each ban publishes a notice")
+	ev, _ = summaryOf(t, rows[0])
 	require.Nil(t, ev, "a message outside a thread causes no summary")
 
 	// A thread whose root is deleted gets no summary.

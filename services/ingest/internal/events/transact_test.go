@@ -57,24 +57,18 @@ func TestEmit_RollsBackOverBudget(t *testing.T) {
 func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewCommunity("two.example", communities.AccessOpen)
-	release := f.HoldLock(txn.CommunityLock(f.Community), true)
+	release := f.HoldLock(f.Community)
 	maxConns := int(f.Events.Pool.Config().MaxConns)
 	var waiting sync.WaitGroup
 	for range 2 * maxConns {
 		waiting.Go(func() {
-			err := f.Events.Transact(t.Context(), txn.Locks{txn.CommunityLock(f.Community): true}, func(*txn.Tx) error {
-				return nil
-			})
+			err := f.Events.Transact(t.Context(), func(tx *txn.Tx) error { return tx.Enter(t.Context(), f.Community) })
 			if err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	require.Eventually(t, func() bool {
-		return f.Count(`
-SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted`) >= max(maxConns/events.NonBatchPoolDivisor,
-			1)
-	}, 10*time.Second, time.Millisecond)
+	f.AwaitWaiters(max(maxConns/events.NonBatchPoolDivisor, 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for i := range 10 {

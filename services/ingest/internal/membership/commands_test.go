@@ -4,41 +4,36 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// relayEvents returns the events in an outbox row and checks that they are relay-signed and
+// relayEvents returns the published events and checks that they are relay-signed and
 // protected.
-func relayEvents(t *testing.T, row *outbox.Row) (events []*nostr.Event, headers []*commonv1.Header) {
+func relayEvents(t *testing.T, row events.Published) (list []*nostr.Event, headers []*commonv1.Header) {
 	t.Helper()
 	require.NotNil(t, row)
-	for _, p := range row.Messages {
-		var batch busv1.EnvelopeBatch
-		require.NoError(t, proto.Unmarshal(p.Data, &batch))
-		for _, e := range batch.GetEnvelopes() {
-			ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
-			require.NoError(t, err)
-			require.NoError(t, ev.Verify())
-			require.Equal(t, nostrtest.PubKey("relay"), ev.PubKey)
-			require.Equal(t, 1, ev.Tags.Count("-"))
-			events, headers = append(events, ev), append(headers, e.GetHeader())
-		}
+	for _, e := range storetest.Envelopes(row) {
+		ev, err := wire.DecodeEvent(e.GetRaw(), wire.DefaultLimits())
+		require.NoError(t, err)
+		require.NoError(t, ev.Verify())
+		require.Equal(t, nostrtest.PubKey("relay"), ev.PubKey)
+		require.Equal(t, 1, ev.Tags.Count("-"))
+		list = append(list, ev)
+		headers = append(headers, e.GetHeader())
 	}
-	return events, headers
+	return list, headers
 }
 
 func TestAddMember_AtomicAndIdempotent(t *testing.T) {
@@ -54,7 +49,7 @@ func TestAddMember_AtomicAndIdempotent(t *testing.T) {
 		kinds = append(kinds, ev.Kind)
 		require.Equal(t, before+1, headers[i].GetCommunityAclVersion())
 		require.Empty(t, headers[i].GetChannel())
-		require.NotZero(t, headers[i].GetCommitXid())
+		require.NotZero(t, headers[i].GetSeq())
 	}
 	require.Equal(t, []nostr.Kind{nostr.KindRelayMemberAdded, nostr.KindRelayMembers, 33534, 33534, 33534, 33534}, kinds)
 	require.Equal(t, before+1, f.ACLVersion(f.Community))

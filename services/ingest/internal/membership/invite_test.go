@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestInvite_Lifecycle(t *testing.T) {
@@ -111,12 +110,12 @@ func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	require.Len(t, f.MemberList(f.Community), 11)
 }
 
-func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
+func TestClaimInvite_InvalidCodeTakesNoLock(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 
-	release := f.HoldLock(txn.CommunityLock(f.Community), true)
+	release := f.HoldLock(f.Community)
 	_, err := f.Members.ClaimInvite(ctx,
 		membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("mallory"), Code: "v2.nothing"})
 	require.ErrorIs(t, err, membership.ErrInviteInvalid)
@@ -125,8 +124,6 @@ func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
 	require.ErrorIs(t, err, membership.ErrAlreadyMember)
 	release()
 
-	release = f.HoldLock(txn.CommunityLock(f.Community), false)
-	defer release()
 	result, err := f.Events.Commit(ctx, []*policy.Candidate{
 		f.Command(f.Community, "mallory", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", "v2.nothing")),
 	})
@@ -198,7 +195,7 @@ func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	require.Nil(t, row)
 }
 
-func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
+func TestJoin_SeesRemovalDuringLockWait(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
@@ -211,14 +208,14 @@ func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 		{"carol", invite.Code, membership.Welcome},
 	} {
 		join := f.Command(closed, tt.member, nostr.KindRelayJoinRequest, nostrtest.Tag("claim", tt.code))
-		release := f.HoldLock(txn.CommunityLock(closed), true)
+		release := f.HoldLock(closed)
 		var result events.Result
 		var group errgroup.Group
 		group.Go(func() (err error) {
 			result, err = f.Events.Commit(t.Context(), []*policy.Candidate{join})
 			return err
 		})
-		f.AwaitWaiters("advisory", 1)
+		f.AwaitWaiters(1)
 		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE pubkey = $1`,
 			storetest.Key(tt.member))
 		require.NoError(t, err)

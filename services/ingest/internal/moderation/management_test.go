@@ -1,7 +1,6 @@
 package moderation_test
 
 import (
-	"context"
 	"net/netip"
 	"strconv"
 	"testing"
@@ -12,9 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/outbox"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -120,11 +119,7 @@ func TestAllowPubKey_KeepsExistingRole(t *testing.T) {
 
 func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
-	tx, err := f.Admin.Begin(t.Context())
-	require.NoError(t, err)
-	defer tx.Rollback(context.WithoutCancel(t.Context()))
-	_, err = tx.Exec(t.Context(), `SELECT pg_advisory_xact_lock_shared($1)`, txn.CommunityLock(f.Community))
-	require.NoError(t, err)
+	release := f.HoldLock(f.Community)
 	done := make(chan error, 1)
 	go func() {
 		_, err := f.Moderation.Moderate(t.Context(), moderation.Request{
@@ -132,9 +127,9 @@ func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 		}, moderation.BanPubKey(nostrtest.PubKey("bob")))
 		done <- err
 	}()
-	f.AwaitWaiters("advisory", 1)
+	f.AwaitWaiters(1)
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.banned_pubkeys`))
-	require.NoError(t, tx.Commit(t.Context()))
+	release()
 	require.NoError(t, <-done)
 	require.Equal(t, policy.Banned, f.Submit(f.Candidate("bob")))
 }
@@ -179,7 +174,7 @@ func TestBanEvent_AnnouncesRemovalInChannel(t *testing.T) {
 	reaction := f.Candidate("bob", nostrtest.Kind(7), storetest.E(message)) // inherits the channel
 	f.MustAccept(reaction)
 	published := 0
-	f.OnPublish(func(row *outbox.Row) { published += f.CountPublished(row, nostr.KindSystemMessage) })
+	f.OnPublish(func(row events.Published) { published += f.CountPublished(row, nostr.KindSystemMessage) })
 
 	for _, c := range []*policy.Candidate{note, reaction, message, message} {
 		f.Moderate(moderation.BanEvent(c.Event.ID))
@@ -188,7 +183,7 @@ func TestBanEvent_AnnouncesRemovalInChannel(t *testing.T) {
 	for _, c := range []*policy.Candidate{reaction, message} {
 		require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.events e JOIN ingest.channels c ON c.id = e.channel_id
-WHERE c.h = 'hive' AND convert_from(e.raw, 'UTF8')::jsonb ->> 'content' = $1`,
+WHERE c.h = 'hive' AND ingest.unpack(e.body)::jsonb ->> 'content' = $1`,
 			`{"type":"message_deleted","target_event_id":"`+storetest.HexID(c)+`"}`))
 	}
 }

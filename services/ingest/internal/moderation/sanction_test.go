@@ -85,7 +85,7 @@ func TestBan_SerializesWithPromotion(t *testing.T) {
 		first := round % 2
 		verdicts := make([]policy.Verdict, len(commands))
 		var group errgroup.Group
-		release := f.HoldLock(txn.CommunityLock(closed), true)
+		release := f.HoldLock(closed)
 		for waiting, which := range []int{first, 1 - first} {
 			group.Go(func() error {
 				result, err := stores[which].Events.Commit(t.Context(), commands[which:which+1])
@@ -94,7 +94,7 @@ func TestBan_SerializesWithPromotion(t *testing.T) {
 				}
 				return err
 			})
-			f.AwaitWaiters("advisory", waiting+1)
+			f.AwaitWaiters(waiting + 1)
 		}
 		release()
 		require.NoError(t, group.Wait())

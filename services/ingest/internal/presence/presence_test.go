@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -58,7 +59,7 @@ func startReplicaWithBus(
 	tb testing.TB, b *bus.Bus, serviceBus Bus, key *nostr.SecretKey, now func() time.Time,
 ) *Service {
 	tb.Helper()
-	s := New(Config{TTL: time.Minute, Partitions: 4}, Deps{
+	s := New(Config{TTL: time.Minute}, Deps{
 		Bus: serviceBus, Store: fakeStore{}, Key: key, Now: now, Log: slog.New(slog.DiscardHandler),
 	})
 	ctx, cancel := context.WithCancel(tb.Context())
@@ -68,7 +69,6 @@ func startReplicaWithBus(
 		cancel()
 		require.NoError(tb, <-done)
 	})
-	bustest.EnsureStreams(tb, b)
 	require.NoError(tb, b.EnsureBucket(tb.Context(), bus.BucketOptions{
 		Name: subject.BucketPresence, TTL: time.Minute, MaxBytes: 32 << 20, Replicas: 1,
 	}))
@@ -214,36 +214,58 @@ func TestReportSessions_CopiesStatusToOtherGateways(t *testing.T) {
 		getStatuses(t, startReplica(t, server, nostrtest.Key("relay")), "alice"))
 }
 
+// watchDepartures returns a function that waits until the replicas have handled everything in the
+// bucket, and returns all offline events so far.
+func watchDepartures(t *testing.T, server *bustest.Server, replicas ...*Service) func() []*commonv1.Envelope {
+	t.Helper()
+	conn, err := nats.Connect("", nats.InProcessServer(server))
+	require.NoError(t, err)
+	t.Cleanup(conn.Close)
+	sub, err := conn.SubscribeSync(subject.AllEphemeral)
+	require.NoError(t, err)
+	require.NoError(t, conn.Flush())
+	var all []*commonv1.Envelope
+	return func() []*commonv1.Envelope {
+		for _, s := range replicas {
+			require.Eventually(t, func() bool { return s.sync(t.Context()) == nil && len(s.nextPage()) == 0 },
+				time.Minute, time.Millisecond)
+			// The marker follows the replica's own messages.
+			require.NoError(t, s.Bus.Notify(t.Context(), subject.Ephemeral(0), nil))
+			for {
+				m, err := sub.NextMsg(time.Minute)
+				require.NoError(t, err)
+				if len(m.Data) == 0 {
+					break
+				}
+				var batch busv1.EnvelopeBatch
+				require.NoError(t, proto.Unmarshal(m.Data, &batch))
+				all = append(all, batch.GetEnvelopes()...)
+			}
+		}
+		return all
+	}
+}
+
 func TestDeparture_PublishedOnceAcrossReplicas(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	one := startReplica(t, server, nostrtest.Key("relay"))
 	other := startReplica(t, server, nostrtest.Key("relay"))
+	departures := watchDepartures(t, server, one, other)
 	one.Announce(t.Context(), []*policy.Candidate{
 		announcement("alice", "G1", "online"), announcement("bob", "G1", "online"),
 	})
+	require.Empty(t, departures())
 	report(t, one, "G1", true, "alice")
 	report(t, other, "G1", true, "bob")
-	b := server.Connect(t)
-	var state bus.State
-	require.Eventually(t, func() bool {
-		var err error
-		state, err = b.StreamState(t.Context(), subject.StreamEphemeral)
-		waiting := 0
-		for _, s := range []*Service{one, other} {
-			s.mu.Lock()
-			waiting += len(s.departures)
-			s.mu.Unlock()
-		}
-		return err == nil && waiting == 0 && state.LastSeq >= 2
-	}, time.Minute, 20*time.Millisecond)
-	require.EqualValues(t, 2, state.LastSeq)
+	require.Len(t, departures(), 2)
 }
 
 func TestPurge_DeletesRecordsWithoutDepartures(t *testing.T) {
 	t.Parallel()
 	server := bustest.New(t)
 	one, other := startReplica(t, server, nostrtest.Key("relay")), startReplica(t, server, nostrtest.Key("relay"))
+	departures := watchDepartures(t, server, one, other)
 	kept, purgedAlice := announcement("alice", "G1", "online"), announcement("alice", "G1", "online")
 	purgedAlice.Community = noCommunity
 	purgedBob := announcement("bob", "G2", "online")
@@ -258,9 +280,7 @@ func TestPurge_DeletesRecordsWithoutDepartures(t *testing.T) {
 		require.Equal(t, 1, users)
 	}
 	require.NoError(t, one.Purge(t.Context(), noCommunity), "Purge must be idempotent")
-	state, err := server.Connect(t).StreamState(t.Context(), subject.StreamEphemeral)
-	require.NoError(t, err)
-	require.Zero(t, state.LastSeq)
+	require.Empty(t, departures())
 }
 
 func TestDeparture_EventsInSameSecondAreDistinct(t *testing.T) {
@@ -269,30 +289,13 @@ func TestDeparture_EventsInSameSecondAreDistinct(t *testing.T) {
 	server := bustest.New(t)
 	now := time.Now()
 	one := startReplicaWithClock(t, server, nostrtest.Key("relay"), func() time.Time { return now })
-	b := server.Connect(t)
-	for i := range uint64(times) {
+	departures := watchDepartures(t, server, one)
+	var created []int64
+	for i := range times {
 		one.Announce(t.Context(), []*policy.Candidate{announcement("alice", "G1", "online")})
 		report(t, one, "G1", true, "alice")
-		require.Eventually(t, func() bool {
-			state, err := b.StreamState(t.Context(), subject.StreamEphemeral)
-			return err == nil && state.LastSeq == i+1
-		}, time.Minute, time.Millisecond)
+		created = append(created, departures()[i].GetHeader().GetCreatedAt())
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	var created []int64
-	err := b.ConsumeOrdered(ctx, subject.StreamEphemeral, subject.AllEphemeral, 1,
-		func(_ context.Context, m bus.Msg) error {
-			var batch busv1.EnvelopeBatch
-			require.NoError(t, proto.Unmarshal(m.Data, &batch))
-			ev, err := wire.DecodeEvent(batch.GetEnvelopes()[0].GetRaw(), wire.DefaultLimits())
-			require.NoError(t, err)
-			created = append(created, ev.CreatedAt)
-			if len(created) == times {
-				stop()
-			}
-			return nil
-		})
-	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, []int64{now.Unix(), now.Unix() + 1, now.Unix() + 2}, created)
 }
 

@@ -27,7 +27,7 @@ func restart(t *testing.T, f *storetest.Fixture, name, previous string) *relayke
 func state(t *testing.T, f *storetest.Fixture, name string) []string {
 	t.Helper()
 	rows, err := f.Admin.Query(t.Context(), `
-SELECT concat_ws(' ', kind, channel_id, convert_from(raw, 'UTF8')::json->'tags') FROM ingest.events
+SELECT concat_ws(' ', kind, channel_id, ingest.unpack(body)::json->'tags') FROM ingest.events
 WHERE pubkey = $1 AND kind BETWEEN 10000 AND 39999 ORDER BY 1`, storetest.Key(name))
 	require.NoError(t, err)
 	list, err := pgx.CollectRows(rows, pgx.RowTo[string])

@@ -107,8 +107,8 @@ func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	for _, c := range kept {
 		require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, c.Event.ID[:]), c.Event.Kind)
 	}
-	require.Equal(t, before, f.Count(`SELECT count(*) FROM ingest.event_ids`))
-	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE name = 't'`))
+	require.Equal(t, before, f.Count(`SELECT count(*) FROM ingest.events`))
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.event_tags WHERE kind = 1`))
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.tombstones`))
 	require.Equal(t, len(old)+1, f.Count(`SELECT count(*) FROM search.deletions`), "old and target leave the index")
 	records := f.AuditRecords()
@@ -185,33 +185,4 @@ func TestLag_GrowsUntilSweepFinishes(t *testing.T) {
 	require.GreaterOrEqual(t, lag(), 2*time.Hour)
 	f.sweep()
 	require.Zero(t, lag())
-}
-
-func TestSweep_DropsEmptyPartitions(t *testing.T) {
-	f := newFixture(t)
-	january := time.Date(2020, time.January, 5, 0, 0, 0, 0, time.UTC)
-	f.exec(`SELECT ingest.ensure_event_partitions($1, 2), ingest.ensure_event_partitions(now(), 1)`, january)
-	f.MustAccept(f.Candidate("alice", nostrtest.Kind(nostr.KindContacts), nostrtest.CreatedAt(january.Unix())))
-	f.MustAccept(f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(january.AddDate(0, 1, 0).Unix())))
-	const partitions = `SELECT count(*) FROM pg_tables WHERE tablename ~ '^event(s|_tags)_y'`
-	f.set("", 30, false)
-	require.EqualValues(t, 1, f.sweep().Events)
-	require.Eventually(t, func() bool { // a concurrent snapshot can delay the truncation
-		f.exec(`VACUUM ingest.events_y2020m02, ingest.event_tags_y2020m02`)
-		return f.Count(`SELECT pg_relation_size('ingest.events_y2020m02') +
-    pg_relation_size('ingest.event_tags_y2020m02')`) == 0
-	}, time.Minute, 50*time.Millisecond)
-
-	backup, err := f.Admin.Begin(t.Context())
-	require.NoError(t, err)
-	defer func() { _ = backup.Rollback(t.Context()) }()
-	_, err = backup.Exec(t.Context(), `SELECT ingest.begin_backup()`)
-	require.NoError(t, err)
-	f.sweep()
-	require.Equal(t, 6, f.Count(partitions))
-	require.NoError(t, backup.Commit(t.Context()))
-
-	f.sweep()
-	require.Equal(t, 4, f.Count(partitions))
-	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events_y2020m01`))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -23,6 +24,7 @@ import (
 
 // fragments holds what statements can use from pkg/access.
 var fragments = map[string]any{
+	"postgres.HistoryID": postgres.HistoryID, "genericplan.Settings": genericplan.Settings,
 	"Admits": access.Admits, "Admitted": access.Admitted, "Banned": access.Banned, "ChannelRole": access.ChannelRole,
 	"DatabaseTime": access.DatabaseTime, "Guest": access.Guest, "InChannel": access.InChannel, "Live": access.Live,
 	"Member": access.Member, "Moderator": access.Moderator, "ModeratorRole": access.ModeratorRole,
@@ -115,8 +117,6 @@ var allowedSeqScans = map[string]string{
 	"repos.sqlOutdated":  "Seq Scan relay_keys",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
-	// There is one consumer per service.
-	"outbox.sqlAppend": "Seq Scan consumers",
 }
 
 // isUtility reports whether a statement has no query plan.
@@ -138,7 +138,7 @@ func TestStatements_Prepare(t *testing.T) {
 	}
 }
 
-// A plan that is cached while next month's partition is empty is still in use when it fills.
+// A plan that is cached while the table is empty is still in use when it fills.
 func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
@@ -147,11 +147,13 @@ func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
 	require.NoError(t, err)
 	all := statements(t)
 	for _, name := range []string{
-		"authstate.sqlReadTargets", "events.sqlThreads", "events.sqlLockWithTargets", "events.sqlSignedVersions",
+		"authstate.sqlReadTargets", "events.sqlThreads", "events.sqlVersions", "events.sqlSignedVersions",
 		"events.sqlDeletionTargets", "events.sqlVisibleTargets", "events.sqlDeletionChannel",
+		"authstate.sqlEvents", "authstate.sqlReferenced", "authstate.sqlEditedMessages", "events.sqlEraseEvents",
+		"events.sqlDueReminders", "events.sqlIDExists", "channel.sqlChannelEvent", "moderation.sqlReport",
 	} {
 		require.Contains(t, pgtest.Scans(t, tx, all[name]),
-			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_time"}, name)
+			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_id"}, name)
 	}
 }
 
