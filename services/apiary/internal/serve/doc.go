@@ -5,7 +5,7 @@
 //
 //	lock           locked while the process runs
 //	postgres/      the local Postgres cluster, unless postgres.url is set
-//	nats/          JetStream storage
+//	nats/          the embedded NATS server's directory, which holds no data
 //	control/       Unix sockets for the operator commands
 //	relay.key      the relay's secret key, unless ingest.relay-key is set
 //	audit.key      the secret for audit checkpoints, unless audit.signing-key is set

@@ -19,6 +19,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -163,29 +165,32 @@ func TestDoctor_DiagnosesBrokenSetups(t *testing.T) {
 			r.exec(`CREATE SCHEMA skewed; GRANT USAGE ON SCHEMA skewed TO PUBLIC;
 CREATE FUNCTION skewed.clock_timestamp() RETURNS timestamptz RETURN now() + interval '10 minutes 30 seconds';
 DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = skewed, pg_catalog', current_database()); END $$`)
-			r.exec(`REVOKE EXECUTE ON FUNCTION ingest.ensure_event_partitions FROM apiary_ingest`)
 			r.exec(`DELETE FROM public.apiary_migrations WHERE version_id > 5`)
-			r.exec(`INSERT INTO commitlog.consumers (name) VALUES ('stopped');
-WITH b AS (INSERT INTO commitlog.batches (created_at) VALUES (now() - interval '1 hour') RETURNING id)
-INSERT INTO commitlog.deliveries (consumer, batch_id) SELECT 'stopped', id FROM b`)
+			r.exec(`INSERT INTO commitlog.consumers (name, wants_audit) VALUES ('stopped', true);
+UPDATE commitlog.consumers SET wants_audit = false WHERE name = 'audit';
+INSERT INTO commitlog.audit_records (community_id, after_seq, created_at, records)
+VALUES (0, 0, now() - interval '1 hour', '');
+INSERT INTO commitlog.dead_letters (consumer, community_id, seq, committed_at, error)
+VALUES ('stopped', 0, 1, now(), 'broken')`)
 		}, []string{
 			`ERROR postgres-settings: fsync is off.*\n  Fix: .*SET fsync = on`,
 			`ERROR clock: the clock of Postgres is 10m\d+s ahead of ingest\n  Fix: .*NTP`,
-			`WARNING partitions: partition ingest.events_y\w+ is missing.*\n  Fix: .*ensure_event_partitions`,
 			`ERROR migrations: .*\n  Fix: Run "apiary migrate up"`,
 			`ERROR commit-log: the stopped consumer is more than 5 minutes behind`,
+			`WARNING commit-log: the stopped consumer has dead letters\n  Fix: .*requeue_dead_letters`,
 		}},
 		"second set of replicas": {func(r *relay) {
-			bustest.EnsureStreams(r, r.nats.Connect(r))
+			presence := bus.BucketOptions{Name: subject.BucketPresence}
+			require.NoError(r, r.nats.Connect(r).EnsureBucket(r.Context(), presence))
 			r.start()
-			r.cfg.Shared.Partitions, r.cfg.Ingest.StreamReplicas = 8, 3
+			r.cfg.Shared.MaxLimit = 800
+			r.cfg.Ingest.PresenceReplicas = 3
 			r.cfg.Audit.SigningKey = config.Secret{}
 			r.cfg.Media.S3 = s3test.New(r)
 			r.cfg.Media.S3.SecretKey = config.NewSecret("wrong")
 		}, []string{
-			`ERROR settings: partitions differs: "64" on .*; "8" on `,
-			`ERROR nats-streams: .*64 partitions, but 8.*\n  Fix: Set --partitions=64`,
-			`ERROR nats-streams: .*replication factor is 1 instead of 3`,
+			`ERROR settings: max-limit differs: "1000" on .*; "800" on `,
+			`ERROR presence: .*replication factor is 1 instead of 3`,
 			`ERROR settings: audit.signing-key differs`,
 			`WARNING audit-key: `,
 			`ERROR settings: media.s3.bucket differs`,

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
@@ -27,7 +28,7 @@ SELECT true, format('%s is off, so %s', name, effect),
 FROM (VALUES
     ('fsync', 'a power failure can lose acknowledged events'),
     ('full_page_writes', 'a power failure can corrupt the database'),
-    ('autovacuum', 'the commit log grows without bound')) AS required (name, effect)
+    ('autovacuum', 'deleted rows keep their space and queries slow down')) AS required (name, effect)
 WHERE current_setting(name) = 'off'
 UNION ALL
 SELECT false, format('over 80%% of max_connections (%s) are in use', current_setting('max_connections')),
@@ -42,43 +43,21 @@ UNION ALL
 SELECT false, format('replication slot %s is inactive and retains WAL, which can fill the disk', slot_name),
     format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`
-
-	sqlPartitions = `
-SELECT false, format('partition %s is missing, so its rows go to the default partition', name),
-    'Run "SELECT ingest.ensure_event_partitions(now(), 2)". If that returns 0, move the month''s rows out of the '
-    || 'default partition first.'
-FROM unnest(ARRAY['events', 'event_tags']) AS parent, generate_series(0, 1) AS n,
-    concat('ingest.', parent, to_char(now() AT TIME ZONE 'UTC' + make_interval(months => n), '"_y"YYYY"m"MM')) AS name
-WHERE to_regclass(name) IS NULL`
-
-	sqlCommitLog = `
-SELECT true, format('the %s consumer is more than 5 minutes behind', name),
-    format('Check that %s is running and read its log. Add replicas if it is busy.', name)
-FROM commitlog.consumers c JOIN commitlog.batches b
-    ON b.id = (SELECT min(batch_id) FROM commitlog.deliveries WHERE consumer = c.name)
-WHERE b.created_at < now() - interval '5 minutes'
-UNION ALL
-SELECT false, format('the %s consumer has dead letters', consumer),
-    format('Fix the errors in commitlog.dead_letters, then run "SELECT commitlog.requeue_dead_letters(%L)".', consumer)
-FROM commitlog.dead_letters GROUP BY consumer`
 )
 
-// Probes returns the probes by check name. partitions and replicas are the stream settings.
-func Probes(db *pgxpool.Pool, b *bus.Bus, partitions uint32, replicas int) map[string]clusterstatus.Probe {
+// maxLag is how far behind a consumer may be.
+const maxLag = 5 * time.Minute
+
+// Probes returns the probes by check name. replicas is the configured replication factor of the
+// presence bucket.
+func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus.Probe {
 	return map[string]clusterstatus.Probe{
 		"postgres-settings":    query(db, sqlSettings),
 		"postgres-replication": query(db, sqlReplication),
-		"partitions":           query(db, sqlPartitions),
-		"commit-log":           query(db, sqlCommitLog),
+		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },
 		"migrations":           func(ctx context.Context) (findings, error) { return checkSchema(ctx, db) },
 		"clock":                func(ctx context.Context) (findings, error) { return checkClock(ctx, db) },
-		"nats-streams": func(ctx context.Context) (findings, error) {
-			layout, err := b.StreamLayout(ctx, subject.StreamEvents)
-			if err != nil {
-				return nil, err
-			}
-			return checkStream(layout, partitions, replicas), nil
-		},
+		"presence":             func(ctx context.Context) (findings, error) { return checkPresence(ctx, b, replicas) },
 	}
 }
 
@@ -115,26 +94,43 @@ func checkClock(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 	return clusterstatus.CheckSkew("Postgres", "ingest", clusterstatus.Skew(before, remote, time.Now())), nil
 }
 
-func checkStream(layout bus.Layout, partitions uint32, replicas int) (found findings) {
-	if layout.Partitions != partitions {
-		found = append(found, clusterstatus.Error(
-			fmt.Sprintf("the event stream has %d partitions, but %d are configured", layout.Partitions, partitions),
-			fmt.Sprintf("Set --partitions=%d on every service.", layout.Partitions)))
+func checkConsumers(ctx context.Context, db *pgxpool.Pool) (found findings, _ error) {
+	stats, err := commitlog.ReadStats(ctx, db)
+	for _, c := range stats.Consumers {
+		if c.Lag > maxLag {
+			found = append(found, clusterstatus.Error(
+				fmt.Sprintf("the %s consumer is more than %.0f minutes behind", c.Name, maxLag.Minutes()),
+				fmt.Sprintf("Check that %s is running and read its log. Add replicas if it is busy.", c.Name)))
+		}
+		if c.DeadLetters > 0 {
+			found = append(found, clusterstatus.Warning("the "+c.Name+" consumer has dead letters", fmt.Sprintf(
+				`Fix the errors in commitlog.dead_letters, then run "SELECT commitlog.requeue_dead_letters('%s')".`, c.Name)))
+		}
 	}
+	return found, err
+}
+
+func checkPresence(ctx context.Context, b *bus.Bus, replicas int) (found findings, _ error) {
+	layout, err := b.BucketLayout(ctx, subject.BucketPresence)
 	switch {
+	case errors.Is(err, bus.ErrNoBucket), errors.Is(err, bus.ErrUnacknowledged):
+		return findings{clusterstatus.Error("the presence bucket is missing or has lost its quorum",
+			"Enable JetStream with a memory store, and run as many NATS servers as --ingest.presence-replicas.")}, nil
+	case err != nil:
+		return nil, err
 	case layout.Replicas < replicas:
 		found = append(found, clusterstatus.Error(
-			fmt.Sprintf("the event stream's replication factor is %d instead of %d", layout.Replicas, replicas),
-			"Add NATS servers with enough storage, or lower --ingest.stream-replicas."))
+			fmt.Sprintf("the presence bucket's replication factor is %d instead of %d", layout.Replicas, replicas),
+			"Add NATS servers with enough memory, or lower --ingest.presence-replicas."))
 	case layout.Clustered && layout.Replicas < 3:
 		found = append(found, clusterstatus.Warning(
-			fmt.Sprintf("the event stream's replication factor is %d, so losing one NATS server can stop live delivery",
+			fmt.Sprintf("the presence bucket's replication factor is %d, so losing one NATS server can stop presence",
 				layout.Replicas),
-			"Run at least three NATS servers and set --ingest.stream-replicas=3."))
+			"Run at least three NATS servers and set --ingest.presence-replicas=3."))
 	}
 	for _, server := range layout.Offline {
-		found = append(found, clusterstatus.Warning("the event stream's replica on "+server+" is offline",
+		found = append(found, clusterstatus.Warning("the presence bucket's replica on "+server+" is offline",
 			"Restart that NATS server before another one fails."))
 	}
-	return found
+	return found, nil
 }
