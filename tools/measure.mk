@@ -32,6 +32,12 @@ bench/compare: postgres build peers #: Write and query costs against another com
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
+bench/counts: postgres build #: SQL statements and stored bytes of this build, in two minutes
+	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
+
+bench/standby: postgres build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
+	@bin/bench standby $(ARGS)
+
 bench/fanout: postgres build peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
 	@taskset --cpu-list 1 bin/bench fanout $(ARGS)
@@ -42,7 +48,7 @@ bench/hostile: postgres build #: The effect of abusive traffic on other clients 
 bench/search: postgres build #: Full-text and graph queries on one million messages
 	@bin/bench search $(ARGS)
 
-bench/scale: postgres #: Query plans and latency on five million events in 36 partitions
+bench/scale: postgres #: Query plans and latency on five million events
 	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
 
 bench/media: postgres build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
@@ -71,7 +77,7 @@ bench/go: postgres #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data 
 chaos/delivery: postgres build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
 
-chaos/ha: postgres build nats-server #: NATS and Postgres failovers and a restore (needs pgbouncer; ONLY)
+chaos/ha: postgres build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs

@@ -1,6 +1,7 @@
 // Command bench benchmarks real Apiary processes over real sockets, with durable commits.
 //
 //	bench compare  the cost of writes and queries, compared with another commit and other relays
+//	bench standby  one community's writes with three ingest replicas and a synchronous standby
 //	bench fanout   live delivery, compared with other servers
 //	bench media    media throughput compared with nginx, and memory use for a large file
 //	bench audit    appending to and verifying the audit log
@@ -29,7 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 )
 
-const usage = "usage: bench compare|fanout|hostile|search|media|audit|import [flags]"
+const usage = "usage: bench compare|standby|fanout|hostile|search|media|audit|import [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -69,6 +70,8 @@ func command(ctx context.Context, args []string) error {
 		return m.run(ctx, os.Stdout)
 	case "compare":
 		return compare.Run(ctx, args, os.Stdout)
+	case "standby":
+		return runStandby(ctx, args, os.Stdout)
 	case "search":
 		return search.Run(ctx, args, os.Stdout)
 	case "audit":

@@ -22,12 +22,12 @@ const (
 	processStopTimeout  = time.Minute
 )
 
-// Process is a server that runs outside a cluster and is not restarted.
+// Process is a server that runs outside a cluster and is not restarted automatically.
 type Process struct {
 	// PID stays set after the process has exited.
 	PID int
 
-	name       string
+	spec       supervise.Spec
 	dir        string // temporary; holds the log
 	supervisor *supervise.Supervisor
 }
@@ -51,17 +51,32 @@ func launch(ctx context.Context, cpu int, dir string, spec supervise.Spec) (*Pro
 		spec.Path = "taskset"
 	}
 	p := &Process{
-		name:       spec.Name,
+		spec:       spec,
 		dir:        dir,
 		supervisor: supervise.Open(supervise.Config{Log: slog.New(slog.DiscardHandler)}),
 	}
-	startCtx, cancel := context.WithTimeout(ctx, processStartTimeout)
-	defer cancel()
-	if err := p.supervisor.Start(startCtx, spec); err != nil {
+	if err := p.start(ctx); err != nil {
 		return nil, errors.Join(err, p.release()) //nolint:contextcheck // the process has exited
 	}
-	p.PID = p.supervisor.Statuses()[0].PID
 	return p, nil
+}
+
+func (p *Process) start(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, processStartTimeout)
+	defer cancel()
+	if err := p.supervisor.Start(ctx, p.spec); err != nil {
+		return err
+	}
+	p.PID = p.supervisor.Statuses()[0].PID
+	return nil
+}
+
+// Restart stops the process gracefully and starts it with the same data. It changes PID.
+func (p *Process) Restart(ctx context.Context) error {
+	if err := p.terminate(ctx); err != nil {
+		return err
+	}
+	return p.start(ctx)
 }
 
 // Alive reports whether the process is still running.
@@ -78,7 +93,7 @@ func (p *Process) terminate(ctx context.Context) error {
 	defer cancel()
 	p.supervisor.Stop(ctx)
 	if ctx.Err() != nil {
-		return fmt.Errorf("%s did not exit within %s of SIGTERM", p.name, processStopTimeout)
+		return fmt.Errorf("%s did not exit within %s of SIGTERM", p.spec.Name, processStopTimeout)
 	}
 	return nil
 }

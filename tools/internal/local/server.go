@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 
@@ -25,6 +26,8 @@ type Server struct {
 	*Process
 	// Addr is the gateway's host:port, and Admin is that of the admin listener.
 	Addr, Admin string
+
+	binary string
 }
 
 // StartServer runs "apiary serve" with extra flags and waits until the default community exists. It
@@ -55,7 +58,7 @@ func StartServer(ctx context.Context, cpu int, binary string, flags ...string) (
 	if err != nil {
 		return nil, err
 	}
-	return &Server{Process: process, Addr: addr, Admin: admin}, nil
+	return &Server{Process: process, Addr: addr, Admin: admin, binary: binary}, nil
 }
 
 // URL returns the WebSocket URL.
@@ -64,9 +67,18 @@ func (s *Server) URL() string { return "ws://" + s.Addr }
 // DataDir returns the server's data directory.
 func (s *Server) DataDir() string { return filepath.Join(s.dir, "data") }
 
+// Command runs an operator command, such as "community create", against the server.
+func (s *Server) Command(ctx context.Context, args ...string) error {
+	cmd := exec.CommandContext(ctx, s.binary, append(args, "--data", s.DataDir())...) //nolint:gosec // not user input
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("apiary %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return nil
+}
+
 // Stop is like Process.Stop, but also fails unless the server exits cleanly. It removes the data.
 func (s *Server) Stop(ctx context.Context) error {
-	err := errors.Join(s.terminate(ctx), s.supervisor.ExitError(s.name))
+	err := errors.Join(s.terminate(ctx), s.supervisor.ExitError(s.spec.Name))
 	return errors.Join(err, s.release()) //nolint:contextcheck // the process has exited
 }
 

@@ -1,6 +1,7 @@
 // Package compare measures the cost of writes, queries and deliveries for two builds of Apiary and
 // for other relays. Runs alternate between the relays so that machine noise affects all of them.
-// CPU time includes Postgres and background work.
+// CPU time includes Postgres and background work, and Apiary runs with all its default services.
+// For Apiary, it also counts SQL statements, which do not depend on the machine.
 package compare
 
 import (
@@ -10,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"os/exec"
@@ -17,6 +19,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
 // Rows of the table.
@@ -29,8 +33,19 @@ const (
 	fanoutRate = "fan-out, deliveries/s"
 	fanoutCPU  = "fan-out, CPU ns/delivery"
 	largeRate  = "large ingest, events/s"
-	dbBytes    = "large ingest, stored bytes/event"
+	dbBytes    = "large ingest, other stored bytes/event"
+	auditBytes = "large ingest, audit log bytes/event"
 	walBytes   = "large ingest, WAL bytes/event"
+
+	loneCPU    = "lone message, CPU µs"
+	acrossRate = "ingest into 100 communities, events/s"
+	acrossCPU  = "ingest into 100 communities, CPU µs/event"
+	smallRate  = "2,000 private channels, deliveries/s"
+	smallCPU   = "2,000 private channels, CPU ns/delivery"
+
+	loneStatements = "lone message, statements"
+	idleStatements = "idle, statements/s"
+	reqStatements  = "REQ over 14 channels, statements"
 )
 
 // runTimeout ends a run against a relay that stops responding.
@@ -43,6 +58,8 @@ type candidate struct {
 	peer    bool                 // a failure is reported but does not fail the benchmark
 	samples map[string][]float64 // by row
 	failed  int                  // runs
+	// statements holds the statements behind each row that counts them.
+	statements map[string]counts
 }
 
 // Run runs "bench compare" with the given arguments and writes the results to out.
@@ -51,25 +68,28 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	base := flags.String("base", "bin/base/apiary", "apiary binary to compare with")
 	current := flags.String("apiary", "bin/apiary", "apiary binary to measure")
 	khatru := flags.String("khatru", ".bin/peers/khatru", "khatru binary")
-	only := flags.String("only", "base,new,new+consumers,khatru,strfry", "comma-separated relays to measure")
-	runs := flags.Int("runs", 5, "runs per relay")
+	only := flags.String("only", "base,new,khatru,strfry", "comma-separated relays to measure")
+	runs := flags.Int("runs", 5, "runs per relay that measure speed; 0 leaves only the counts and bytes")
 	events := flags.Int("events", 20_000, "events per run, at least 5000")
 	large := flags.Int("large", 500_000, "events in the single run that measures storage; 0 skips it")
 	core := flags.Int("cpu", 0, "CPU that a relay and its database share; -1 disables pinning")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	apiary := func(name, binary string, consumers bool) *candidate {
-		start := func(ctx context.Context) (*relay, error) { return startApiary(ctx, *core, binary, consumers) }
+	if err := local.RaiseFileLimit(); err != nil {
+		return err
+	}
+	apiary := func(name, binary string) *candidate {
+		start := func(ctx context.Context) (*relay, error) { return startApiary(ctx, *core, binary) }
 		return &candidate{name: name, start: start, samples: map[string][]float64{}}
 	}
 	peer := func(name, binary string, arguments func(addr, dir string) ([]string, error)) *candidate {
 		start := func(ctx context.Context) (*relay, error) { return startPeer(ctx, *core, binary, arguments) }
 		return &candidate{name: name, start: start, peer: true, samples: map[string][]float64{}}
 	}
-	before := apiary("base", *base, false)
-	after := apiary("new", *current, false)
-	all := []*candidate{before, after, apiary("new+consumers", *current, true), peer("khatru", *khatru, khatruArgs)}
+	before := apiary("base", *base)
+	after := apiary("new", *current)
+	all := []*candidate{before, after, peer("khatru", *khatru, khatruArgs)}
 	if path, err := exec.LookPath("strfry"); err == nil {
 		all = append(all, peer("strfry", path, strfryArgs))
 	}
@@ -79,8 +99,17 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	builds := slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return c.peer })
+	if err := round(ctx, "statements", builds, data, (*candidate).countStatements); err != nil {
+		return err
+	}
 	for i := range *runs {
 		if err := round(ctx, fmt.Sprint("run ", i+1), all, data.last(*events), (*candidate).measureSpeed); err != nil {
+			return err
+		}
+	}
+	if *runs > 0 {
+		if err := round(ctx, "small channels", builds, data.last(*events), (*candidate).measureSmallChannels); err != nil {
 			return err
 		}
 	}
@@ -137,15 +166,26 @@ func (c *candidate) measureSpeed(ctx context.Context, r *relay, d *dataset) erro
 		return fmt.Errorf("query by ID: %w", err)
 	}
 	c.record(map[string]float64{queryRate: rate, queryCPU: cpu, pointP50: p50})
-	if rate, cpu, err = r.flood(ctx, n/4); err != nil {
+	if rate, cpu, err = r.floodOneTopic(ctx, n/4); err != nil {
 		return fmt.Errorf("fan-out: %w", err)
 	}
 	c.record(map[string]float64{fanoutRate: rate, fanoutCPU: 1000 * cpu})
+	if c.peer {
+		return nil
+	}
+	lone, err := r.writeAlone(ctx, d)
+	if err != nil {
+		return fmt.Errorf("lone messages: %w", err)
+	}
+	if rate, cpu, err = r.ingestAcross(ctx, d); err != nil {
+		return fmt.Errorf("ingest into many communities: %w", err)
+	}
+	c.record(map[string]float64{loneCPU: lone, acrossRate: rate, acrossCPU: cpu})
 	return nil
 }
 
 func (c *candidate) measureStorage(ctx context.Context, r *relay, d *dataset) error {
-	storedBefore, walBefore, err := r.storage(ctx)
+	before, err := r.storage(ctx)
 	if err != nil {
 		return err
 	}
@@ -153,26 +193,36 @@ func (c *candidate) measureStorage(ctx context.Context, r *relay, d *dataset) er
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
 	}
-	stored, wal, err := r.storage(ctx)
+	after, err := r.storage(ctx)
 	if err != nil {
 		return err
 	}
 	n := float64(len(d.events))
 	c.record(map[string]float64{
-		largeRate: rate, dbBytes: float64(stored-storedBefore) / n, walBytes: float64(wal-walBefore) / n,
+		largeRate: rate, dbBytes: float64(after.other-before.other) / n,
+		auditBytes: float64(after.audit-before.audit) / n, walBytes: float64(after.wal-before.wal) / n,
 	})
 	return nil
 }
 
-// report prints each median with its range, and then the ratios of after to before.
+// report prints the statements behind each count and each median with its range. The RESULT line has
+// the counts and stored bytes of after, and the other figures as ratios of after to before.
 func report(out io.Writer, all []*candidate, before, after *candidate) error {
+	for _, c := range all {
+		for _, row := range slices.Sorted(maps.Keys(c.statements)) {
+			fmt.Fprintf(out, "%s: %s\n", c.name, row)
+			c.statements[row].print(out)
+			fmt.Fprintln(out)
+		}
+	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprint(table, "MEDIAN (RANGE)")
 	for _, c := range all {
 		fmt.Fprint(table, "\t", c.name)
 	}
 	for _, row := range []string{
-		ingestRate, ingestCPU, queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, largeRate, dbBytes, walBytes,
+		loneStatements, idleStatements, reqStatements, loneCPU, ingestRate, ingestCPU, acrossRate, acrossCPU,
+		queryRate, queryCPU, pointP50, fanoutRate, fanoutCPU, smallRate, smallCPU, largeRate, dbBytes, auditBytes, walBytes,
 	} {
 		fmt.Fprint(table, "\n", row)
 		for _, c := range all {
@@ -183,25 +233,35 @@ func report(out io.Writer, all []*candidate, before, after *candidate) error {
 	for _, c := range all {
 		fmt.Fprint(table, "\t", c.failed)
 	}
-	ratios := map[string]float64{}
+	result := map[string]float64{}
 	for key, row := range map[string]string{
-		"ingest_cpu": ingestCPU, "query_cpu": queryCPU, "point_query_p50": pointP50,
-		"wal_bytes": walBytes, "db_bytes": dbBytes, "fanout_cpu": fanoutCPU,
+		"lone_statements": loneStatements, "idle_statements_per_s": idleStatements, "req14_statements": reqStatements,
+		"bytes_per_event": dbBytes,
+	} {
+		if samples := after.samples[row]; len(samples) > 0 {
+			result[key] = math.Round(10*median(samples)) / 10
+		}
+	}
+	for key, row := range map[string]string{
+		"wal_bytes": walBytes, "ingest_cpu": ingestCPU, "lone_cpu": loneCPU, "query_cpu": queryCPU,
+		"point_query_p50": pointP50, "small_channels_cpu": smallCPU,
 	} {
 		b := median(before.samples[row])
 		a := median(after.samples[row])
 		if b > 0 && a > 0 {
-			ratios[key] = math.Round(100*a/b) / 100
+			result[key] = math.Round(100*a/b) / 100
 		}
 	}
 	fmt.Fprint(table, "\nRESULT ")
-	return errors.Join(table.Flush(), json.NewEncoder(out).Encode(ratios))
+	return errors.Join(table.Flush(), json.NewEncoder(out).Encode(result))
 }
 
 func summarize(samples []float64) string {
 	switch {
 	case median(samples) == 0:
 		return "-"
+	case len(samples) == 1 && samples[0] < 100:
+		return fmt.Sprintf("%.1f", samples[0])
 	case len(samples) == 1:
 		return fmt.Sprintf("%.0f", samples[0])
 	}

@@ -32,10 +32,22 @@ func TestRound_FailsOnlyForApiary(t *testing.T) {
 
 	var out strings.Builder
 	require.NoError(t, report(&out, all, all[1], all[2]))
-	require.Regexp(t, ingestCPU+` +50 +400 \(300-900\) +100 \(90-110\)\n`, out.String())
+	require.Regexp(t, ingestCPU+` +50.0 +400 \(300-900\) +100 \(90-110\)\n`, out.String())
 	require.Regexp(t, `\nfailed runs +2 +0 +0\nRESULT {"ingest_cpu":0.25}\n$`, out.String())
 
 	require.ErrorIs(t, run(map[string]float64{"base": 400, "peer": 50}), errReset)
+}
+
+func TestReport_ListsStatementsAndGivesCountsAsTheyAre(t *testing.T) {
+	base := &candidate{name: "base", samples: map[string][]float64{loneStatements: {34}, loneCPU: {4000}}}
+	current := &candidate{
+		name: "new", samples: map[string][]float64{loneStatements: {3.02}, loneCPU: {1000}},
+		statements: map[string]counts{loneStatements: {"audit: SELECT 1": 1, "ingest: SELECT\n  2": 2, "rare": 0.02}},
+	}
+	var out strings.Builder
+	require.NoError(t, report(&out, []*candidate{base, current}, base, current))
+	require.Contains(t, out.String(), "   2.00  ingest: SELECT 2\n   1.00  audit: SELECT 1\n   0.02  all others\n")
+	require.Contains(t, out.String(), `RESULT {"lone_cpu":0.25,"lone_statements":3}`)
 }
 
 func TestCheck_RejectsIncorrectResults(t *testing.T) {

@@ -23,16 +23,30 @@ import (
 type relay struct {
 	addr string
 	pid  int
-	// workspace is true if clients must authenticate and create channels.
-	workspace bool
-	// storage returns the bytes stored and the bytes of WAL written so far.
-	storage func(context.Context) (stored, wal int64, err error)
+	// server and db, a superuser's connection, are nil unless the relay is Apiary. Clients must then
+	// authenticate and create channels.
+	server  *local.Server
+	db      *pgx.Conn
+	storage func(context.Context) (usage, error)
 	stop    func() error
 }
 
-// startApiary starts the all-in-one from any commit. Unless consumers is true, audit and workflow
-// receive no events.
-func startApiary(ctx context.Context, core int, binary string, consumers bool) (*relay, error) {
+// usage is what a relay has written so far, in bytes.
+type usage struct {
+	// audit is the size of the audit log, and other that of all remaining data.
+	audit, other int64
+	wal          int64
+}
+
+const sqlUsage = `
+SELECT a.bytes AS audit, pg_database_size(current_database()) - a.bytes AS other,
+    (pg_current_wal_insert_lsn() - '0/0')::bigint AS wal
+FROM (
+    SELECT sum(pg_total_relation_size(oid))::bigint AS bytes
+    FROM pg_class WHERE relnamespace = 'audit'::regnamespace AND relkind = 'r') AS a`
+
+// startApiary starts the all-in-one from any commit.
+func startApiary(ctx context.Context, core int, binary string) (*relay, error) {
 	server, err := local.StartServer(ctx, core, binary, supportedFlags(ctx, binary)...)
 	if err != nil {
 		return nil, err
@@ -41,17 +55,11 @@ func startApiary(ctx context.Context, core int, binary string, consumers bool) (
 	if err != nil {
 		return nil, errors.Join(err, server.Stop(ctx))
 	}
-	r := &relay{addr: server.Addr, pid: server.PID, workspace: true}
-	r.stop = func() error { return errors.Join(db.Close(context.WithoutCancel(ctx)), server.Stop(ctx)) }
-	r.storage = func(ctx context.Context) (stored, wal int64, err error) {
-		const query = `SELECT pg_database_size(current_database()), (pg_current_wal_insert_lsn() - '0/0')::bigint`
-		err = db.QueryRow(ctx, query).Scan(&stored, &wal)
-		return stored, wal, err
-	}
-	if !consumers {
-		if err := disableConsumers(ctx, db); err != nil {
-			return nil, errors.Join(err, r.stop())
-		}
+	r := &relay{addr: server.Addr, pid: server.PID, server: server, db: db}
+	r.stop = func() error { return errors.Join(r.db.Close(context.WithoutCancel(ctx)), server.Stop(ctx)) }
+	r.storage = func(ctx context.Context) (u usage, err error) {
+		err = r.db.QueryRow(ctx, sqlUsage).Scan(&u.audit, &u.other, &u.wal)
+		return u, err
 	}
 	return r, nil
 }
@@ -71,13 +79,6 @@ func supportedFlags(ctx context.Context, binary string) []string {
 		name, _, _ := strings.Cut(flag, "=")
 		return !strings.Contains(string(help), name+"=")
 	})
-}
-
-func disableConsumers(ctx context.Context, db *pgx.Conn) error {
-	_, err := db.Exec(ctx, `DO $$ BEGIN IF to_regclass('commitlog.consumers') IS NOT NULL THEN
-    UPDATE commitlog.consumers SET wants_envelopes = false WHERE name IN ('audit', 'workflow');
-END IF; END $$`)
-	return err
 }
 
 func khatruArgs(addr, dir string) ([]string, error) { return []string{addr, dir}, nil }
@@ -112,9 +113,9 @@ func startPeer(
 	return &relay{
 		addr: addr, pid: process.PID,
 		stop: func() error { return errors.Join(process.Stop(ctx), os.RemoveAll(dir)) },
-		storage: func(context.Context) (stored, wal int64, err error) {
-			stored, err = diskUsage(dir)
-			return stored, 0, err
+		storage: func(context.Context) (usage, error) {
+			stored, err := diskUsage(dir)
+			return usage{other: stored}, err
 		},
 	}, nil
 }

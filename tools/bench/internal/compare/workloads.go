@@ -26,13 +26,18 @@ const (
 
 // dial connects and authenticates with keys. The connection closes when ctx is done.
 func (r *relay) dial(ctx context.Context, keys ...*nostr.SecretKey) (*rawws.Conn, error) {
+	return r.dialHost(ctx, r.addr, keys...)
+}
+
+// dialHost is like dial, but selects a community.
+func (r *relay) dialHost(ctx context.Context, host string, keys ...*nostr.SecretKey) (*rawws.Conn, error) {
 	tcp, err := new(net.Dialer).DialContext(ctx, "tcp", r.addr)
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { tcp.Close() })
-	conn, err := rawws.Upgrade(tcp, r.addr, "")
-	if err != nil || !r.workspace {
+	conn, err := rawws.Upgrade(tcp, host, "")
+	if err != nil || r.server == nil {
 		return conn, err
 	}
 	return conn, conn.Authenticate(keys...)
@@ -78,7 +83,7 @@ func (r *relay) measure(
 
 // ingest publishes the data set and requires every event to be accepted.
 func (r *relay) ingest(ctx context.Context, d *dataset) (rate, cpu float64, err error) {
-	if r.workspace {
+	if r.server != nil {
 		conn, err := r.dial(ctx, d.keys[0])
 		if err != nil {
 			return 0, 0, err
@@ -91,25 +96,32 @@ func (r *relay) ingest(ctx context.Context, d *dataset) (rate, cpu float64, err 
 		conn.Close()
 	}
 	return r.measure(ctx, len(d.frames), publishers, func(ctx context.Context, client int) error {
-		conn, err := r.dial(ctx, share(d.keys, client)...)
-		frames := share(d.frames, client)
-		sent := 0
-		for acked := 0; err == nil && acked < len(frames); {
-			if sent < min(len(frames), acked+maxInFlight) {
-				err = conn.WriteText(frames[sent])
-				sent++
-			} else {
-				err = conn.ReadOK()
-				acked++
-			}
+		conn, err := r.dial(ctx, share(d.keys, client, publishers)...)
+		if err != nil {
+			return err
 		}
-		return err
+		return publish(conn, share(d.frames, client, publishers), maxInFlight)
 	})
 }
 
-// share returns the elements that belong to one publisher.
-func share[T any](all []T, publisher int) (part []T) {
-	for i := publisher; i < len(all); i += publishers {
+// publish sends frames with at most window of them unacknowledged.
+func publish(conn *rawws.Conn, frames [][]byte, window int) (err error) {
+	sent := 0
+	for acked := 0; err == nil && acked < len(frames); {
+		if sent < min(len(frames), acked+window) {
+			err = conn.WriteText(frames[sent])
+			sent++
+		} else {
+			err = conn.ReadOK()
+			acked++
+		}
+	}
+	return err
+}
+
+// share returns the elements that belong to one of n publishers.
+func share[T any](all []T, publisher, n int) (part []T) {
+	for i := publisher; i < len(all); i += n {
 		part = append(part, all[i])
 	}
 	return part
@@ -165,16 +177,22 @@ func request(conn *rawws.Conn, req []byte) (events [][]byte, err error) {
 	}
 }
 
-// flood publishes n messages to 200 subscribers as fast as they are delivered. It returns
-// deliveries per second and the server's CPU time for one, in microseconds.
-func (r *relay) flood(ctx context.Context, n int) (rate, cpu float64, err error) {
+// floodOneTopic floods a topic that has 200 subscribers.
+func (r *relay) floodOneTopic(ctx context.Context, n int) (rate, cpu float64, err error) {
 	pool, err := pubsub.Connect(ctx, pubsub.Config{
-		Addr: r.addr, Protocol: pubsub.Nostr{Auth: r.workspace}, Subscribers: 200, Topics: 1, PerSubscriber: 1, Publishers: 4,
+		Addr: r.addr, Protocol: pubsub.Nostr{Auth: r.server != nil},
+		Subscribers: 200, Topics: 1, PerSubscriber: 1, Publishers: 4,
 	})
 	if err != nil {
 		return 0, 0, err
 	}
 	defer pool.Close()
+	return r.flood(ctx, pool, n)
+}
+
+// flood publishes n messages as fast as they are delivered. It returns deliveries per second and the
+// server's CPU time for one, in microseconds.
+func (r *relay) flood(ctx context.Context, pool *pubsub.Pool, n int) (rate, cpu float64, err error) {
 	var got pubsub.Result
 	_, cpu, err = r.measure(ctx, 1, 1, func(ctx context.Context, _ int) (err error) {
 		got, err = pool.Flood(ctx, 10*time.Second, 40_000, n)

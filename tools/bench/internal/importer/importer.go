@@ -97,7 +97,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return b.report(ctx, mismatched, importTime, exportTime)
+	return b.report(mismatched, importTime, exportTime)
 }
 
 func (b *bench) command(ctx context.Context, name string, args ...string) *exec.Cmd {
@@ -154,16 +154,7 @@ func (b *bench) rate(from, to int) float64 {
 	return math.Round(float64(last.done-first.done) / last.at.Sub(first.at).Seconds())
 }
 
-func (b *bench) report(ctx context.Context, mismatched int, importTime, exportTime time.Duration) error {
-	db, err := b.server.Database(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = db.Close(ctx) }()
-	var unpartitioned int
-	if err := db.QueryRow(ctx, `SELECT count(*) FROM ingest.events_default`).Scan(&unpartitioned); err != nil {
-		return err
-	}
+func (b *bench) report(mismatched int, importTime, exportTime time.Duration) error {
 	overall := math.Round(float64(b.events) / importTime.Seconds())
 	tenth := b.events / 10
 	first := b.rate(b.samples[0].done, b.samples[0].done+tenth)
@@ -173,15 +164,12 @@ first and last tenth        %.0f and %.0f events/s
 export                      %.0f events/s
 peak memory of the command  %.0f MiB
 peak memory of the server   %.0f MiB after each third
-in the default partition    %d events
 RESULT {"events":%d,"mismatched":%d,"events_per_s":%.0f,"first_tenth_per_s":%.0f,"last_tenth_per_s":%.0f}
-`, overall, first, last, float64(b.events)/exportTime.Seconds(), b.commandMiB, b.serverMiB, unpartitioned,
+`, overall, first, last, float64(b.events)/exportTime.Seconds(), b.commandMiB, b.serverMiB,
 		b.events, mismatched, overall, first, last)
 	switch {
 	case mismatched > 0:
 		return errors.New("the export differs from the expected events")
-	case unpartitioned > 0:
-		return errors.New("events were stored in the default partition")
 	case b.commandMiB > maxCommandMiB, b.serverMiB[2]-b.serverMiB[0] > maxGrowthMiB:
 		return errors.New("memory use is not flat")
 	}

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +26,8 @@ type Config struct {
 	Subscribers, Topics, PerSubscriber int
 	// Publishers is the number of publishing connections.
 	Publishers int
+	// Admit, if set, is called before any client connects, with the keys that will use each topic.
+	Admit func(ctx context.Context, users map[string][]nostr.PubKey) error
 }
 
 func (c Config) subscribersPerTopic() int { return c.Subscribers * c.PerSubscriber / c.Topics }
@@ -79,82 +80,6 @@ type round struct {
 	expected            atomic.Int64 // expected deliveries; 0 until publishing ends
 	done                chan struct{}
 	endOnce             sync.Once
-}
-
-// Connect connects all clients. The caller must close the Pool.
-func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
-	if cfg.Subscribers*cfg.PerSubscriber%cfg.Topics != 0 {
-		return nil, fmt.Errorf("%d subscriptions do not divide evenly among %d topics",
-			cfg.Subscribers*cfg.PerSubscriber, cfg.Topics)
-	}
-	p := &Pool{
-		cfg: cfg, subscribers: make([]*subscriber, cfg.Subscribers),
-		publishers: make([]*Socket, cfg.Publishers),
-	}
-	defer func() {
-		if err != nil {
-			p.Close()
-		}
-	}()
-	for i := range cfg.Topics {
-		p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
-	}
-	group, gctx := errgroup.WithContext(ctx)
-	group.SetLimit(16)
-	for i := range p.subscribers {
-		group.Go(func() error {
-			topics := make([]string, cfg.PerSubscriber)
-			for j := range topics {
-				topics[j] = p.topics[(i*cfg.PerSubscriber+j)%cfg.Topics]
-			}
-			s, err := p.dial(gctx, func(s *Socket) error { return cfg.Protocol.Subscribe(s, topics) })
-			if err == nil {
-				p.subscribers[i] = &subscriber{socket: s}
-			}
-			return err
-		})
-	}
-	for i := range p.publishers {
-		group.Go(func() (err error) {
-			p.publishers[i], err = p.dial(gctx, func(*Socket) error { return nil })
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, err
-	}
-	for _, sub := range p.subscribers {
-		p.readers.Go(func() { p.readDeliveries(sub) })
-	}
-	for _, s := range p.publishers {
-		p.readers.Go(func() { p.readAcks(s) })
-	}
-	return p, nil
-}
-
-// dial connects, logs in and runs setUp, all within 30 seconds.
-func (p *Pool) dial(ctx context.Context, setUp func(*Socket) error) (*Socket, error) {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.cfg.Addr)
-	if err != nil {
-		return nil, err
-	}
-	keepOpen := context.AfterFunc(ctx, func() { conn.Close() })
-	s := &Socket{}
-	if s.Conn, err = rawws.Upgrade(conn, p.cfg.Addr, p.cfg.Path); err != nil {
-		return nil, err
-	}
-	if err := p.cfg.Protocol.Login(s); err != nil {
-		return nil, fmt.Errorf("log in: %w", err)
-	}
-	if err := setUp(s); err != nil {
-		return nil, err
-	}
-	if !keepOpen() {
-		return nil, ctx.Err()
-	}
-	return s, nil
 }
 
 // Disconnected returns the number of subscribers that the server has dropped. The messages they

@@ -41,28 +41,34 @@ const text = "the quick brown fox jumps over the lazy dog, and the dog does not 
 type Nostr struct {
 	// Auth enables NIP-42 authentication.
 	Auth bool
+	// Channels makes each topic a NIP-29 channel instead of a t tag. See Config.Admit.
+	Channels bool
+}
+
+// addressing returns the kind of the messages and the name of the tag that holds their topic.
+func (p Nostr) addressing() (nostr.Kind, byte) {
+	if p.Channels {
+		return nostr.KindChat, 'h'
+	}
+	return nostr.KindText, 't'
 }
 
 // Login implements Protocol.
 func (p Nostr) Login(s *Socket) error {
-	secret, err := nostr.GenerateSecretKey()
-	if err != nil {
-		return err
-	}
-	s.secret = secret
 	if !p.Auth {
 		return nil
 	}
-	return s.Authenticate(secret)
+	return s.Authenticate(s.secret)
 }
 
 // Subscribe implements Protocol with one REQ per topic.
 func (p Nostr) Subscribe(s *Socket, topics []string) error {
 	since := time.Now().Unix() - 60
+	kind, tag := p.addressing()
 	for _, topic := range topics {
 		req := wire.AppendReq(nil, topic, nostr.Filter{
-			Kinds: []nostr.Kind{nostr.KindText}, Since: &since,
-			Tags: []nostr.TagCondition{{Name: 't', Values: []string{topic}}},
+			Kinds: []nostr.Kind{kind}, Since: &since,
+			Tags: []nostr.TagCondition{{Name: tag, Values: []string{topic}}},
 		})
 		if err := s.WriteText(req); err != nil {
 			return err
@@ -80,8 +86,9 @@ func (p Nostr) Subscribe(s *Socket, topics []string) error {
 
 // Message implements Protocol.
 func (p Nostr) Message(s *Socket, n int, topic string) ([]byte, error) {
+	kind, tag := p.addressing()
 	event := nostr.Event{
-		Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{"t", topic}},
+		Kind: kind, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{string(tag), topic}},
 		Content: marker(n) + " " + text,
 	}
 	if err := event.Sign(s.secret); err != nil {

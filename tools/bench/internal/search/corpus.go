@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 // The shape of the generated community.
@@ -23,13 +23,12 @@ const (
 	followsPerUser = 25
 	channels       = 100 // every fourth is private and hidden from the reader
 	months         = 36
-	copyBatch      = 10_000
+	appendBatch    = 10_000
 )
 
 // corpus is a generated community and what the reader should find in it.
 type corpus struct {
 	rng       *rand.Rand
-	community int64
 	channels  []int64
 	words     []string       // in order of decreasing frequency
 	visible   map[string]int // number of readable messages that contain each word
@@ -37,7 +36,7 @@ type corpus struct {
 	followers map[nostr.PubKey][]nostr.PubKey
 	textBytes int
 
-	ids, events, tags [][]any // rows that are waiting for flush
+	log eventlog.Log // holds the events that are waiting for flush
 }
 
 func newCorpus() *corpus {
@@ -62,12 +61,12 @@ func userKey(n int) nostr.PubKey { return sha256.Sum256(fmt.Append(nil, "user", 
 
 func isHidden(channel int) bool { return channel%4 == 3 }
 
-// load writes unsigned events directly to ingest's tables, which is much faster than publishing
+// load writes unsigned events directly to the log, which is much faster than publishing
 // them.
 func (c *corpus) load(ctx context.Context, db *pgx.Conn, messages int) error {
 	now := time.Now()
 	start := now.AddDate(0, -months, 0)
-	if err := c.createChannels(ctx, db, start); err != nil {
+	if err := c.createChannels(ctx, db); err != nil {
 		return err
 	}
 	for i := range users {
@@ -78,12 +77,12 @@ func (c *corpus) load(ctx context.Context, db *pgx.Conn, messages int) error {
 			c.follows[e.PubKey] = append(c.follows[e.PubKey], key)
 			c.followers[key] = append(c.followers[key], e.PubKey)
 		}
-		c.add(e, nil)
+		c.add(e, 0)
 	}
 	zipf := rand.NewZipf(c.rng, 1.1, 2, vocabularySize-1)
 	for i := range messages {
 		c.addMessage(zipf, start.Unix()+(now.Unix()-start.Unix())*int64(i)/int64(messages))
-		if len(c.ids) == copyBatch || i == messages-1 {
+		if len(c.log.Events) == appendBatch || i == messages-1 {
 			if err := c.flush(ctx, db); err != nil {
 				return err
 			}
@@ -94,15 +93,20 @@ func (c *corpus) load(ctx context.Context, db *pgx.Conn, messages int) error {
 	return err
 }
 
-func (c *corpus) createChannels(ctx context.Context, db *pgx.Conn, start time.Time) error {
+func (c *corpus) createChannels(ctx context.Context, db *pgx.Conn) error {
 	b := &pgx.Batch{}
-	b.Queue(`SELECT ingest.ensure_event_partitions($1, $2)`, start, months+1)
+	b.Queue(`SELECT id, index_salt FROM ingest.communities`).QueryRow(func(row pgx.Row) error {
+		var salt []byte
+		err := row.Scan(&c.log.Community, &salt)
+		copy(c.log.Salt[:], salt)
+		return err
+	})
 	c.channels = make([]int64, channels)
 	for i := range channels {
 		b.Queue(`INSERT INTO ingest.channels (community_id, h, visibility, created_by, snapshot_due)
 			SELECT id, $1, CASE WHEN $2 THEN 'private' ELSE 'open' END, sha256(''), false FROM ingest.communities
-			RETURNING community_id, id`, strconv.Itoa(i), isHidden(i),
-		).QueryRow(func(row pgx.Row) error { return row.Scan(&c.community, &c.channels[i]) })
+			RETURNING id`, strconv.Itoa(i), isHidden(i),
+		).QueryRow(func(row pgx.Row) error { return row.Scan(&c.channels[i]) })
 	}
 	return db.SendBatch(ctx, b).Close()
 }
@@ -125,35 +129,24 @@ func (c *corpus) addMessage(zipf *rand.Zipf, at int64) {
 		e.Tags = append(e.Tags, nostr.Tag{"p", c.randomUser().String()})
 	}
 	c.textBytes += len(e.Content)
-	c.add(e, &c.channels[channel])
+	c.add(e, c.channels[channel])
 }
 
-func (c *corpus) add(e *nostr.Event, channel *int64) {
+func (c *corpus) add(e *nostr.Event, channel int64) {
 	e.ID = e.ComputeID()
-	row := func(rest ...any) []any { return append([]any{c.community, e.CreatedAt, e.ID[:]}, rest...) }
-	c.ids = append(c.ids, row())
-	c.events = append(c.events, row(int32(e.Kind), e.PubKey[:], channel, e.AppendJSON(nil)))
-	for tag := range e.Tags.All("p") {
-		c.tags = append(c.tags, row(int32(e.Kind), "p", postgres.TagKey(tag.Value())))
-	}
+	c.log.Events = append(c.log.Events, eventlog.Event{Event: e, JSON: e.AppendJSON(nil), ChannelID: channel})
 }
 
+// flush appends the waiting events. It then moves the consumers past them, so that only the timed
+// rebuild indexes them.
 func (c *corpus) flush(ctx context.Context, db *pgx.Conn) error {
-	for _, t := range []struct {
-		name, columns string
-		rows          [][]any
-	}{
-		{"event_ids", "", c.ids},
-		{"events", "kind pubkey channel_id raw", c.events},
-		{"event_tags", "kind name value", c.tags},
-	} {
-		columns := strings.Fields("community_id created_at id " + t.columns)
-		if _, err := db.CopyFrom(ctx, pgx.Identifier{"ingest", t.name}, columns, pgx.CopyFromRows(t.rows)); err != nil {
-			return fmt.Errorf("copy to %s: %w", t.name, err)
-		}
+	b := &pgx.Batch{}
+	b.Queue(`SELECT FROM commitlog.heads FOR NO KEY UPDATE`)
+	(&eventlog.Append{Logs: []*eventlog.Log{&c.log}, Imported: true}).Queue(b)
+	b.Queue(`UPDATE commitlog.cursors c SET seq = h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id`)
+	if err := db.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("append events: %w", err)
 	}
-	c.ids = nil
-	c.events = nil
-	c.tags = nil
+	c.log.Events = nil
 	return nil
 }

@@ -1,0 +1,121 @@
+package pubsub
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/tools/bench/internal/rawws"
+)
+
+// Connect connects all clients. The caller must close the Pool.
+func Connect(ctx context.Context, cfg Config) (_ *Pool, err error) {
+	if cfg.Subscribers*cfg.PerSubscriber%cfg.Topics != 0 {
+		return nil, fmt.Errorf("%d subscriptions do not divide evenly among %d topics",
+			cfg.Subscribers*cfg.PerSubscriber, cfg.Topics)
+	}
+	p := &Pool{
+		cfg: cfg, subscribers: make([]*subscriber, cfg.Subscribers),
+		publishers: make([]*Socket, cfg.Publishers),
+	}
+	defer func() {
+		if err != nil {
+			p.Close()
+		}
+	}()
+	for i := range cfg.Topics {
+		p.topics = append(p.topics, fmt.Sprintf("topic-%d-%d", time.Now().UnixNano(), i))
+	}
+	keys, err := p.admit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	// Each reader starts at once, because connecting all clients can outlast the server's ping timeout.
+	group, gctx := errgroup.WithContext(ctx)
+	group.SetLimit(16)
+	for i := range p.subscribers {
+		group.Go(func() error {
+			s, err := p.dial(gctx, keys[i], func(s *Socket) error { return cfg.Protocol.Subscribe(s, p.topicsOf(i)) })
+			if err == nil {
+				p.subscribers[i] = &subscriber{socket: s}
+				p.readers.Go(func() { p.readDeliveries(p.subscribers[i]) })
+			}
+			return err
+		})
+	}
+	for i := range p.publishers {
+		group.Go(func() error {
+			s, err := p.dial(gctx, keys[cfg.Subscribers+i], func(*Socket) error { return nil })
+			if err == nil {
+				p.publishers[i] = s
+				p.readers.Go(func() { p.readAcks(s) })
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// topicsOf returns the topics of a client. Subscribers are numbered first, and then publishers.
+func (p *Pool) topicsOf(client int) []string {
+	if client >= p.cfg.Subscribers {
+		return p.topics
+	}
+	topics := make([]string, p.cfg.PerSubscriber)
+	for i := range topics {
+		topics[i] = p.topics[(client*p.cfg.PerSubscriber+i)%p.cfg.Topics]
+	}
+	return topics
+}
+
+// admit generates a key for each client and passes them to Config.Admit.
+func (p *Pool) admit(ctx context.Context) ([]*nostr.SecretKey, error) {
+	var keys []*nostr.SecretKey
+	users := map[string][]nostr.PubKey{}
+	for client := range p.cfg.Subscribers + p.cfg.Publishers {
+		key, err := nostr.GenerateSecretKey()
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, key)
+		for _, topic := range p.topicsOf(client) {
+			users[topic] = append(users[topic], key.PubKey())
+		}
+	}
+	if p.cfg.Admit == nil {
+		return keys, nil
+	}
+	return keys, p.cfg.Admit(ctx, users)
+}
+
+// dial connects, logs in and runs setUp, all within 30 seconds.
+func (p *Pool) dial(ctx context.Context, key *nostr.SecretKey, setUp func(*Socket) error) (*Socket, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", p.cfg.Addr)
+	if err != nil {
+		return nil, err
+	}
+	keepOpen := context.AfterFunc(ctx, func() { conn.Close() })
+	s := &Socket{secret: key}
+	if s.Conn, err = rawws.Upgrade(conn, p.cfg.Addr, p.cfg.Path); err != nil {
+		return nil, err
+	}
+	if err := p.cfg.Protocol.Login(s); err != nil {
+		return nil, fmt.Errorf("log in: %w", err)
+	}
+	if err := setUp(s); err != nil {
+		return nil, err
+	}
+	if !keepOpen() {
+		return nil, ctx.Err()
+	}
+	return s, nil
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+)
+
+// standbyResult is the entry for one number of writers in the RESULT line of bench standby.
+type standbyResult struct {
+	Writers   int     `json:"writers"`
+	PerSecond float64 `json:"events_per_s"`
+	P50       float64 `json:"p50_ms"`
+	P99       float64 `json:"p99_ms"`
+}
+
+// runStandby measures the writes of one community, which commit serially, when every commit waits
+// for a synchronous standby and three gateways can choose among three ingest replicas.
+func runStandby(ctx context.Context, args []string, out io.Writer) (err error) {
+	cfg := local.Config{HA: true, Replicas: map[string]int{"gateway": 3, "ingest": 3}, Environment: []string{
+		"APIARY_GATEWAY_EVENT_RATE=0", "APIARY_GATEWAY_READ_RATE=0", "APIARY_GATEWAY_IP_READ_RATE=0",
+		"APIARY_GATEWAY_IP_REQUEST_RATE=0", "APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0",
+	}}
+	flags := flag.NewFlagSet("bench standby", flag.ContinueOnError)
+	flags.StringVar(&cfg.Bin, "bin", "bin", "directory of the service binaries")
+	flags.StringVar(&cfg.NATSServer, "nats-server", ".bin/nats-server", "path to nats-server")
+	duration := flags.Duration("duration", 10*time.Second, "duration of each round")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	cluster, err := local.StartTemporary(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "WRITERS\tEVENTS/S\tp50\tp99")
+	var results []standbyResult
+	for _, writers := range []int{1, 16, 256} {
+		res, err := measureWriters(ctx, cluster.GatewayHosts(), writers, *duration)
+		if err != nil {
+			return fmt.Errorf("%d writers: %w", writers, err)
+		}
+		fmt.Fprintf(table, "%d\t%.0f\t%.1f ms\t%.1f ms\n", writers, res.PerSecond, res.P50, res.P99)
+		results = append(results, res)
+	}
+	return finish(out, table, results)
+}
+
+// measureWriters spreads writers over the gateways. Each waits for its OK before it writes again.
+func measureWriters(ctx context.Context, hosts []string, writers int, duration time.Duration) (standbyResult, error) {
+	users := make([]*user, writers)
+	for i := range users {
+		u, err := connect(ctx, "ws://"+hosts[i%len(hosts)])
+		if err != nil {
+			return standbyResult{}, err
+		}
+		defer u.Close()
+		users[i] = u
+	}
+	latencies := make([]samples, writers)
+	start := time.Now()
+	group, ctx := errgroup.WithContext(ctx)
+	for i, u := range users {
+		group.Go(func() error {
+			for n := 0; time.Since(start) < duration; n++ {
+				latency, err := u.timeWrite(ctx, sampleEvent(n))
+				if err != nil {
+					return err
+				}
+				latencies[i].add(latency)
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	all := slices.Concat(latencies...)
+	return standbyResult{
+		Writers: writers, PerSecond: float64(len(all)) / time.Since(start).Seconds(),
+		P50: all.quantile(0.5), P99: all.quantile(0.99),
+	}, err
+}
+
+// timeWrite signs and publishes an event, and returns the time from sending it to its OK.
+func (u *user) timeWrite(ctx context.Context, event nostr.Event) (time.Duration, error) {
+	if err := event.Sign(u.secret); err != nil {
+		return 0, err
+	}
+	start := time.Now()
+	if err := u.Write(ctx, wire.AppendClientEvent(nil, event.AppendJSON(nil))); err != nil {
+		return 0, err
+	}
+	ok, err := u.Expect(ctx, wire.LabelOK)
+	if err == nil && !ok.OK {
+		err = fmt.Errorf("event %s rejected: %s", ok.EventID, ok.Message)
+	}
+	return time.Since(start), err
+}
