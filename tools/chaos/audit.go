@@ -14,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
-// redeliveryWait exceeds a commit log lease. After it, the batches of a killed replica have been
-// redelivered and any duplicates are visible.
+// redeliveryWait exceeds the time for which a frozen replica can hold a cursor. After it, another
+// replica has taken over and any duplicates are visible.
 const redeliveryWait = 12 * time.Second
 
 // checkAudit fails unless the audit log verifies and has each change in log exactly once. It checks

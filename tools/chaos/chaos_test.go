@@ -115,7 +115,7 @@ func TestRun_DetectsInjectedViolations(t *testing.T) {
 	t.Log(out.String())
 	require.ErrorIs(t, err, errViolations)
 	r := parseResult(t, out.String())
-	r.Events, r.Ephemeral, r.Deliveries, r.LongestPause = 0, 0, 0, 0
+	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.LongestPause = 0, 0, 0, 0, 0
 	require.Equal(t, result{Missed: 1, Duplicated: 1, Forbidden: 1, UnexplainedClose: 1}, r)
 	for _, want := range []string{
 		"quiet: missed: ", "quiet: duplicated: ", "quiet: forbidden: ", "quiet: unexplained: CLOSED ",

@@ -19,8 +19,8 @@
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
 //
-// A run fails on a violation or if a scenario cannot be executed. Pause times are only reported,
-// and are comparable only between runs on the same machine.
+// A run fails on a violation or if a scenario cannot be executed. Pause times are only reported
+// unless the scenario limits them, and are comparable only between runs on the same machine.
 package main
 
 import (

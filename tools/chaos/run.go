@@ -91,6 +91,9 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 			continue
 		}
 		t.add(s.Name, r)
+		if s.MaxPause > 0 && r.Longest > s.MaxPause {
+			failed = append(failed, fmt.Errorf("%s: a pause exceeded %s: %s", s.Name, s.MaxPause, r.LongestDetail))
+		}
 	}
 	failed = append(failed, t.finish())
 	if !t.passed() {

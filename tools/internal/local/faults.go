@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"syscall"
 	"time"
@@ -32,18 +31,6 @@ func (c *Cluster) Kill(name string) error {
 		return ErrNoPrivatePostgres
 	}
 	return c.postgres.Kill()
-}
-
-// WipeNATS simulates losing the NATS host by deleting its data and killing it. The process is
-// paused first so that it cannot react to the deletion.
-func (c *Cluster) WipeNATS() error {
-	const name = "nats"
-	if err := c.Pause(name); err != nil {
-		return err
-	}
-	// Rename first, because an in-flight write could create a file during RemoveAll.
-	lost := c.Plan.NATSData + ".lost"
-	return errors.Join(os.Rename(c.Plan.NATSData, lost), c.Kill(name), os.RemoveAll(lost))
 }
 
 // Pause freezes a process (SIGSTOP) until Resume.

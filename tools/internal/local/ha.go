@@ -67,9 +67,9 @@ func (c *Cluster) CreateCommunity(ctx context.Context, host string) error {
 	return err
 }
 
-// AwaitStreams waits until both streams of a high-availability cluster are current on all NATS
-// nodes. It returns the names of the nodes, starting with the leader of the event stream.
-func (c *Cluster) AwaitStreams(ctx context.Context) ([]string, error) {
+// AwaitPresence waits until the presence bucket of a high-availability cluster is current on all NATS
+// nodes. It returns the names of the nodes, starting with the bucket's leader.
+func (c *Cluster) AwaitPresence(ctx context.Context) ([]string, error) {
 	conn, err := nats.Connect(c.Plan.NATSURL)
 	if err != nil {
 		return nil, fmt.Errorf("connect to NATS: %w", err)
@@ -80,10 +80,7 @@ func (c *Cluster) AwaitStreams(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	return backoff.Retry(ctx, func() ([]string, error) {
-		if _, err := currentNodes(ctx, js, subject.StreamEphemeral); err != nil {
-			return nil, err
-		}
-		return currentNodes(ctx, js, subject.StreamEvents)
+		return currentNodes(ctx, js, "KV_"+subject.BucketPresence)
 	}, backoff.WithBackOff(backoff.NewConstantBackOff(time.Second/4)), backoff.WithMaxElapsedTime(readyTimeout))
 }
 

@@ -150,7 +150,7 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	if c.cfg.HA {
-		if _, err := c.AwaitStreams(ctx); err != nil {
+		if _, err := c.AwaitPresence(ctx); err != nil {
 			return err
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/internal/supervise"
 )
 
-// NATSNodes is the size of a NATS cluster, and the replica count of its streams.
+// NATSNodes is the size of a NATS cluster, and the replica count of the presence bucket.
 const NATSNodes = 3
 
 // nats plans the nats-server processes.
@@ -25,11 +25,10 @@ func (p *planner) nats(ctx context.Context, plan *Plan) error {
 	if path, err = filepath.Abs(path); err != nil {
 		return err
 	}
-	plan.NATSData = filepath.Join(p.cfg.Data, "nats")
 	if !p.cfg.NATSCluster {
 		return p.natsNode(ctx, plan, path, "nats", "")
 	}
-	p.env = append(p.env, "APIARY_INGEST_STREAM_REPLICAS="+strconv.Itoa(NATSNodes))
+	p.env = append(p.env, "APIARY_INGEST_PRESENCE_REPLICAS="+strconv.Itoa(NATSNodes))
 	routes := make([]string, NATSNodes)
 	for i := range routes {
 		if routes[i], err = ReserveAddress(ctx); err != nil {
@@ -57,14 +56,12 @@ func (p *planner) natsNode(ctx context.Context, plan *Plan, path, name, extra st
 	if err != nil {
 		return err
 	}
-	// A message holds a whole batch, which can exceed the default max_payload of 1 MiB. The store
-	// limits are explicit because their defaults depend on free disk and memory, and can be smaller
-	// than the streams reserve.
+	// A message holds a whole batch, which can exceed the default max_payload of 1 MiB.
 	config := extra + "listen: " + strconv.Quote(address) + "\n" +
 		"http: " + strconv.Quote(monitor) + "\n" +
 		"max_payload: 8MB\n" +
 		"jetstream { store_dir: " + strconv.Quote(filepath.Join(p.cfg.Data, name)) +
-		", max_file_store: 10GB, max_memory_store: 512MB, sync_interval: always }\n"
+		", max_memory_store: 512MB }\n"
 	file := filepath.Join(p.cfg.Data, name+".conf")
 	if err := datadir.Replace(file, []byte(config)); err != nil {
 		return err

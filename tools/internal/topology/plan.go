@@ -59,10 +59,8 @@ type Plan struct {
 	URL, Balancer string
 	Backends      []string
 	NATSURL       string
-	// NATSData is the JetStream storage directory.
 	// OperatorKey is the path of the key for operator commands.
 	OperatorKey string
-	NATSData    string
 	// Migrate runs once before the services, Community once before the gateways.
 	Migrate, Community supervise.Spec
 	// Infrastructure holds the NATS servers and any connection pooler. They start first.

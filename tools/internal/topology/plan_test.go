@@ -68,7 +68,7 @@ func TestNew_ConnectsPeers(t *testing.T) {
 	require.Contains(t, strings.Join(findProcess(t, p, "gateway-1").Spec.Args, " "), "--gateway.relay-pubkey=")
 	require.Contains(t, strings.Join(findProcess(t, p, "ingest-1").Spec.Env, " "), "APIARY_INGEST_RELAY_KEY_FILE=")
 	require.Contains(t, findProcess(t, p, "gateway-1").Spec.Args, "--media.targets="+findProcess(t, p, "media-1").Address)
-	require.Contains(t, findProcess(t, p, "media-1").Spec.Args, "--data="+filepath.Dir(p.NATSData))
+	require.Contains(t, findProcess(t, p, "media-1").Spec.Args, "--data="+filepath.Dir(filepath.Dir(p.OperatorKey)))
 	require.Equal(t, []string{findProcess(t, p, "gateway-1").Address, findProcess(t, p, "gateway-2").Address}, p.Backends)
 }
 

@@ -28,7 +28,7 @@ type Report struct {
 	Events, Ephemeral, Deliveries int
 	// Missed, Duplicated, Forbidden and Stray count violations per subscription and event.
 	Missed, Duplicated, Forbidden, Stray int
-	// Excused counts ephemeral deliveries that a fault may legitimately have lost.
+	// Excused counts the ephemeral deliveries that were lost.
 	Excused int
 	// UnexplainedCloses counts both CLOSED frames and disconnects.
 	UnexplainedCloses int
@@ -174,24 +174,14 @@ func (c *check) missed(s *Subscription, r access, firstArrival map[int]time.Dura
 		if _, arrived := firstArrival[i]; arrived {
 			continue
 		}
-		if e.ephemeral {
-			required, excused := c.requiredEphemeral(s, r, e)
-			if excused {
-				c.report.Excused++
-			}
-			if !required {
-				continue
-			}
-		} else if !c.required(s, r, e) {
-			continue
+		switch {
+		case e.ephemeral && c.expectedEphemeral(s, r, e):
+			c.report.Excused++
+		case !e.ephemeral && c.required(s, r, e):
+			c.report.Missed++
+			c.example("missed", "%s on %s never received an event sent at %s and acknowledged at %s",
+				s.reader, s.topic, formatTime(e.sent), formatTime(e.acked))
 		}
-		c.report.Missed++
-		what := "an event"
-		if e.ephemeral {
-			what = "an ephemeral event"
-		}
-		c.example("missed", "%s on %s never received %s sent at %s and acknowledged at %s",
-			s.reader, s.topic, what, formatTime(e.sent), formatTime(e.acked))
 	}
 }
 

@@ -342,54 +342,20 @@ func TestCheck_Pauses(t *testing.T) {
 }
 
 // An ephemeral event is sent at 10, acknowledged at 11, and never delivered live.
-func TestCheck_LostEphemeralEvent(t *testing.T) {
+func TestCheck_ExcusesLostEphemeralEvent(t *testing.T) {
 	for name, c := range map[string]struct {
 		inject  func(*timeline, *Period)
-		missed  int
 		excused int
 	}{
-		"no fault":               {missed: 1},
-		"disconnect":             {func(_ *timeline, p *Period) { p.Ended(sec(12)) }, 0, 1},
-		"disconnect before send": {func(_ *timeline, p *Period) { p.Ended(sec(9)) }, 0, 0},
-		"disconnect after TTL":   {func(_ *timeline, p *Period) { p.Ended(sec(72)) }, 1, 0},
-		"disconnect after a later event arrived": {func(s *timeline, p *Period) {
-			s.ephemeral(2, "lobby", 11.5, 12)
-			p.Event(id(2), sec(12))
-			p.Ended(sec(13))
-		}, 1, 0},
-		"disconnect after a concurrent event arrived": {func(s *timeline, p *Period) {
-			s.ephemeral(2, "lobby", 10.5, 12)
-			p.Event(id(2), sec(12))
-			p.Ended(sec(13))
-		}, 0, 1},
-		"disconnect after a later stored event arrived": {func(s *timeline, p *Period) {
-			s.event(2, "lobby", 11.5, 12)
-			p.Event(id(2), sec(12))
-			p.Ended(sec(13))
-		}, 0, 1},
-		"NATS is killed":           {func(s *timeline, _ *Period) { s.addFault(Kill, "nats", 12, 12.1) }, 0, 1},
-		"NATS stops during send":   {func(s *timeline, _ *Period) { s.addFault(Leave, "nats", 9.5, 10.5) }, 0, 1},
-		"NATS stopped earlier":     {func(s *timeline, _ *Period) { s.addFault(Leave, "nats", 9, 9.9) }, 1, 0},
-		"NATS killed after TTL":    {func(s *timeline, _ *Period) { s.addFault(Kill, "nats", 72, 72.1) }, 1, 0},
-		"NATS is paused":           {func(s *timeline, _ *Period) { s.addFault(Other, "nats", 10.5, 15) }, 1, 0},
-		"ingest loses NATS":        {func(s *timeline, _ *Period) { s.addFault(Other, "ingest to nats", 9, 15) }, 1, 0},
-		"a fan-out node is killed": {func(s *timeline, _ *Period) { s.addFault(Kill, "fanout-1", 10.5, 10.5) }, 1, 0},
-		"NATS killed after a later event arrived": {func(s *timeline, p *Period) {
-			s.ephemeral(2, "lobby", 11.5, 12)
-			p.Event(id(2), sec(12))
-			s.addFault(Kill, "nats", 13, 13.1)
-		}, 1, 0},
-		"later event arrives after NATS was killed": {func(s *timeline, p *Period) {
-			s.addFault(Kill, "nats", 12, 12.1)
-			s.ephemeral(2, "lobby", 13, 14)
-			p.Event(id(2), sec(14))
-		}, 0, 1},
+		"no fault":               {excused: 1},
+		"disconnect":             {func(_ *timeline, p *Period) { p.Ended(sec(12)) }, 1},
+		"disconnect before send": {func(_ *timeline, p *Period) { p.Ended(sec(9)) }, 0},
 		"delivered before EOSE": {func(s *timeline, p *Period) {
 			p.Ended(sec(12))
 			later := p.sub.request("gateway-1", 0, 0, sec(13))
 			later.Event(id(1), sec(13))
 			later.EOSE(sec(14))
-		}, 0, 1},
+		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTimeline(t)
@@ -399,10 +365,18 @@ func TestCheck_LostEphemeralEvent(t *testing.T) {
 				c.inject(s, p)
 			}
 			r := s.check(100)
-			require.Equal(t, []int{c.missed, c.excused}, []int{r.Missed, r.Excused})
+			require.Equal(t, []int{0, c.excused}, []int{r.Missed, r.Excused})
 			require.Equal(t, name == "delivered before EOSE", r.Stray == 1)
 		})
 	}
+}
+
+func TestCheck_NoFaultExcusesStoredEvent(t *testing.T) {
+	s := newTimeline(t)
+	s.period(s.Subscribe("bob", "lobby", false), 1)
+	s.event(1, "lobby", 10, 11)
+	s.addFault(Kill, "nats", 10.5, 90)
+	s.require(violations{missed: 1}, 100)
 }
 
 func TestCheck_EphemeralOptionalForLateOrRemovedReader(t *testing.T) {

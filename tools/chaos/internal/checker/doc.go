@@ -9,7 +9,7 @@
 //
 // # Missed
 //
-// An acknowledged event must arrive in some period if either condition holds:
+// An acknowledged stored event must arrive in some period if either condition holds:
 //
 //   - The reader had access from before the event was sent until the end of the run.
 //   - The event was acknowledged before a REQ that covers it, and the reader had access
@@ -20,10 +20,9 @@
 //
 // # Excused
 //
-// Ephemeral events are held only in NATS memory, for one minute. One must arrive if the
-// subscription was live when it was sent and the reader kept access. Its loss is excused if the
-// subscription, the connection or NATS ended between the send and one minute after the OK. The
-// excuse does not apply if a later ephemeral event arrived first, because the stream is ordered.
+// Ephemeral events are best effort. One that a live subscription with access never received is counted,
+// but is not a violation. The only other excuse that the relay claims is for an event that is deleted or
+// replaced before its delivery, and the clients publish no such events.
 //
 // # Duplicated
 //

@@ -110,7 +110,6 @@ func (m *model) serve(s *Subscription, at, end time.Duration) *Period {
 	snapshot := at + m.upTo(500*time.Millisecond)
 	eose := snapshot + m.upTo(500*time.Millisecond)
 	var live []delivery
-	var lastEphemeral time.Duration
 	for _, c := range m.commits {
 		switch {
 		case c.topic != s.topic:
@@ -120,10 +119,6 @@ func (m *model) serve(s *Subscription, at, end time.Duration) *Period {
 			}
 		default:
 			arrives := max(eose, c.at) + m.upTo(3*time.Second)
-			if c.ephemeral { // the ephemeral stream is ordered
-				arrives = max(arrives, lastEphemeral)
-				lastEphemeral = arrives
-			}
 			if arrives < end && m.canRead(s.reader, s.topic, c.at) && m.canRead(s.reader, s.topic, arrives) {
 				live = append(live, delivery{id: id(c.number), at: arrives})
 			}

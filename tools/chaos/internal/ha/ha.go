@@ -129,7 +129,7 @@ func (r *run) execute(ctx context.Context, s Scenario) (err error) {
 	}
 	defer r.clients.Close()
 	stepCtx, stop := context.WithTimeout(ctx, scenarioTimeout)
-	err = steps(stepCtx, r.awaitStreams, r.clients.Prepare, func(ctx context.Context) error { return s.script(r, ctx) })
+	err = steps(stepCtx, r.awaitPresence, r.clients.Prepare, func(ctx context.Context) error { return s.script(r, ctx) })
 	stop()
 	if err := errors.Join(err, r.background.Wait()); err != nil {
 		return err

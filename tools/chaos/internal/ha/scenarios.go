@@ -24,6 +24,7 @@ func scenarios() []Scenario {
 		{"sync-failover", (*run).syncFailover, 0},
 		{"async-failover", (*run).asyncFailover, 0},
 		{"restore", (*run).restore, 0},
+		{"freeze-head", (*run).freezeHead, 0},
 		{"kill-leader", func(r *run, ctx context.Context) error { return r.killNATS(ctx, 1) }, 1},
 		{"freeze-leader", (*run).freezeLeader, 1},
 		{"lose-quorum", func(r *run, ctx context.Context) error { return r.killNATS(ctx, 2) }, 1},
@@ -126,19 +127,12 @@ func (r *run) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	writer, err := r.joinNewCommunity(ctx, "new.localhost", key)
+	other, err := r.joinNewCommunity(ctx, "new.localhost", key)
 	if err != nil {
 		return err
 	}
-	defer writer.Close()
-	note := &nostr.Event{Kind: nostr.KindText, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{}}
-	if err := note.Sign(key); err != nil {
-		return err
-	}
-	if err := retry(ctx, func(ctx context.Context) error {
-		_, err := writer.Publish(ctx, note)
-		return err
-	}); err != nil {
+	defer other.Close()
+	if err := (writer{Client: other, key: key}).publish(ctx, nostr.KindText); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, steadyTime)
@@ -160,12 +154,12 @@ func (r *run) joinNewCommunity(ctx context.Context, host string, key *nostr.Secr
 	return c, err
 }
 
-// killNATS kills n nodes, including the leader of the event stream, and restarts them later.
+// killNATS kills n nodes, including the leader of the presence bucket, and restarts them later.
 func (r *run) killNATS(ctx context.Context, n int) error {
 	if err := r.startLoad(ctx); err != nil {
 		return err
 	}
-	nodes, err := r.Cluster.AwaitStreams(ctx)
+	nodes, err := r.Cluster.AwaitPresence(ctx)
 	if err != nil {
 		return err
 	}
@@ -182,14 +176,14 @@ func (r *run) killNATS(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	return steps(ctx, r.awaitStreams, sleep(steadyTime))
+	return steps(ctx, r.awaitPresence, sleep(steadyTime))
 }
 
 func (r *run) freezeLeader(ctx context.Context) error {
 	if err := r.startLoad(ctx); err != nil {
 		return err
 	}
-	nodes, err := r.Cluster.AwaitStreams(ctx)
+	nodes, err := r.Cluster.AwaitPresence(ctx)
 	if err != nil {
 		return err
 	}
@@ -203,7 +197,7 @@ func (r *run) freezeLeader(ctx context.Context) error {
 	return sleep(steadyTime)(ctx)
 }
 
-func (r *run) awaitStreams(ctx context.Context) error {
-	_, err := r.Cluster.AwaitStreams(ctx)
+func (r *run) awaitPresence(ctx context.Context) error {
+	_, err := r.Cluster.AwaitPresence(ctx)
 	return err
 }

@@ -26,7 +26,6 @@ const (
 // Cluster controls the cluster's processes. local.Cluster implements it.
 type Cluster interface {
 	Kill(name string) error
-	WipeNATS() error
 	Pause(name string) error
 	Resume(name string) error
 	Leave(ctx context.Context, name string) error
@@ -118,9 +117,6 @@ func (inj *Injector) step(ctx context.Context, s *scenario.Step) error {
 			defer inj.log.BeginFault(checker.Kill, name)()
 			return inj.cluster.Kill(name)
 		})
-	case scenario.Wipe:
-		defer inj.log.BeginFault(checker.Kill, s.Target().Process)()
-		return inj.cluster.WipeNATS()
 	case scenario.Pause:
 		return inj.pause(ctx, inj.processes(s.Target()), s.For)
 	}

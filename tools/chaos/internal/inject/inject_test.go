@@ -39,7 +39,6 @@ func (fake *fakeCluster) record(action, name string) error {
 }
 
 func (fake *fakeCluster) Kill(name string) error   { return fake.record("kill", name) }
-func (fake *fakeCluster) WipeNATS() error          { return fake.record("wipe", "nats") }
 func (fake *fakeCluster) Pause(name string) error  { return fake.record("pause", name) }
 func (fake *fakeCluster) Resume(name string) error { return fake.record("resume", name) }
 

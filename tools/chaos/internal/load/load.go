@@ -39,8 +39,7 @@ type Config struct {
 	Gateways []Gateway
 	Host     string
 	// Restarts means that processes may be replaced without the checker's knowledge. Close code 1012
-	// is then expected. Ephemeral events are not published, because an unseen NATS restart could
-	// legitimately lose them.
+	// is then expected.
 	Restarts bool
 	// Load sets the number of clients and their rates.
 	Load scenario.Load

@@ -62,8 +62,7 @@ func (l *Load) runPublisher(ctx context.Context, n int) error {
 		index := int(number) % len(l.topics)
 		t := l.topics[index]
 		kind := t.kind()
-		if t.name != global && !l.cfg.Restarts && !l.cfg.Load.Resume &&
-			(int(number)/len(l.topics)+index)%ephemeralEvery == 0 {
+		if t.name != global && !l.cfg.Load.Resume && (int(number)/len(l.topics)+index)%ephemeralEvery == 0 {
 			kind = nostr.KindTyping
 		}
 		inFlight.Go(func() error {

@@ -109,11 +109,15 @@ func (t *test) faults(ctx context.Context) []fault {
 		alerts:    []string{"ApiaryConsumerLagging:audit", "ApiaryDependencyFailing:audit", "ApiaryServiceDown:audit"},
 		diagnosis: "no response from audit",
 	}, {
-		name:      "NATS quorum loss",
-		inject:    func() error { return errors.Join(t.Leave(ctx, "nats-1"), t.Leave(ctx, "nats-2")) },
-		heal:      func() error { return errors.Join(t.Join(ctx, "nats-1"), t.Join(ctx, "nats-2")) },
-		alerts:    []string{"ApiaryDeliveryStalled", "ApiaryNATSFailing:nats"},
-		diagnosis: "quorum",
+		name: "NATS outage",
+		inject: func() error {
+			return errors.Join(t.Leave(ctx, "nats-1"), t.Leave(ctx, "nats-2"), t.Leave(ctx, "nats-3"))
+		},
+		heal: func() error {
+			return errors.Join(t.Join(ctx, "nats-1"), t.Join(ctx, "nats-2"), t.Join(ctx, "nats-3"))
+		},
+		alerts:    []string{"ApiaryNATSFailing:nats"},
+		diagnosis: "--nats.url",
 	}, {
 		name:      "full Postgres disk",
 		inject:    func() error { return fill(ballast) },

@@ -2,6 +2,7 @@
 //
 //	about: Fan-out nodes are killed one at a time.
 //	load: {subscribers: 500, rate: 36}      # see Load for the defaults
+//	max-pause: 5s                           # optional
 //	steps:
 //	  - {every: 5s, kill: next fanout}
 //	  - {at: 10s, pause: fanout-1, for: 10s}
@@ -11,7 +12,6 @@
 // publishing. Steps may overlap, and any fault still active when the run ends is lifted.
 //
 //	kill      send SIGKILL; the process restarts immediately
-//	wipe      kill NATS and restart it without its data
 //	pause     send SIGSTOP, then SIGCONT after the "for" duration
 //	roll      restart each process gracefully and wait until it is ready
 //	add       start a spare fan-out node or a removed process

@@ -15,7 +15,6 @@ type Action string
 // The package documentation describes each action.
 const (
 	Kill   Action = "kill"
-	Wipe   Action = "wipe"
 	Pause  Action = "pause"
 	Roll   Action = "roll"
 	Add    Action = "add"
@@ -35,7 +34,6 @@ type Step struct {
 
 	// Exactly one action is set.
 	Kill   Target `yaml:"kill"`
-	Wipe   Target `yaml:"wipe"`
 	Pause  Target `yaml:"pause"`
 	Roll   Target `yaml:"roll"`
 	Add    Target `yaml:"add"`
@@ -105,7 +103,7 @@ func (s *Step) Action() Action { return s.actions()[0] }
 
 // Target returns the affected processes, or the zero Target for Cut and Hold.
 func (s *Step) Target() Target {
-	for _, t := range []Target{s.Kill, s.Wipe, s.Pause, s.Roll, s.Add, s.Remove} {
+	for _, t := range []Target{s.Kill, s.Pause, s.Roll, s.Add, s.Remove} {
 		if t != (Target{}) {
 			return t
 		}
@@ -136,7 +134,6 @@ func (s *Step) actions() []Action {
 		set    bool
 	}{
 		{Kill, s.Kill != Target{}},
-		{Wipe, s.Wipe != Target{}},
 		{Pause, s.Pause != Target{}},
 		{Roll, s.Roll != Target{}},
 		{Add, s.Add != Target{}},
@@ -154,7 +151,7 @@ func (s *Step) actions() []Action {
 func (s *Step) check() error {
 	set := s.actions()
 	if len(set) != 1 {
-		return errors.New("set exactly one action: kill, wipe, pause, roll, add, remove, cut or hold")
+		return errors.New("set exactly one action: kill, pause, roll, add, remove, cut or hold")
 	}
 	hasDuration := set[0] == Pause || set[0] == Cut || set[0] == Hold
 	switch {
@@ -168,8 +165,6 @@ func (s *Step) check() error {
 		return fmt.Errorf(`%s does not accept "for"`, set[0])
 	case s.Every > 0 && s.For >= s.Every:
 		return errors.New(`"for" must be shorter than "every"`)
-	case set[0] == Wipe && s.Wipe.Service != "nats":
-		return errors.New("only nats can be wiped")
 	case s.Target().Service == "postgres" && set[0] != Kill:
 		return errors.New("postgres can only be killed")
 	}
