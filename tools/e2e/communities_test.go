@@ -391,11 +391,12 @@ func testDeleteCommunity(t *testing.T, c *e2e.Cluster) {
 func TestOperatorAPI_AuditsOperatorKey(t *testing.T) {
 	t.Parallel()
 	c, db := e2e.New(t), pgtest.New(t)
+	c.Kill(t, "audit-1") // keeps the record in its queue
 	callOperator(t, c, 0, http.StatusOK, http.MethodPost, "",
 		fmt.Sprintf(`{"host":"audited.example","initial_owner_pubkey":%q}`, pubkeyHex(t, "owner")))
 	var data []byte
 	require.NoError(t, db.QueryRow(t.Context(),
-		`SELECT audit FROM commitlog.batches WHERE position('audited.example'::bytea IN audit) > 0`).Scan(&data))
+		`SELECT records FROM commitlog.audit_records WHERE position('audited.example'::bytea IN records) > 0`).Scan(&data))
 	var batch busv1.AuditBatch
 	require.NoError(t, proto.Unmarshal(data, &batch))
 	operator := nostrtest.PubKey(e2e.OperatorKey)

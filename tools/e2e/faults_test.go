@@ -4,13 +4,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -66,7 +64,7 @@ func requireNoLoss(t *testing.T, c *e2e.Cluster, url func() string, subscriber i
 		got = append(got, s.Next().ID.String())
 	}
 	require.ElementsMatch(t, accepted, got, "delivered events")
-	last := bob.Sign(nostrtest.Kind(20_001)) // an ephemeral marker that follows any duplicates
+	last := bob.Sign(nostrtest.Content("a marker that follows any duplicates"))
 	mark := bob.Subscribe(byAuthor(user(t, "bob")))
 	_, err := bob.PublishWithRetry(func() string { return c.Gateway(subscriber) }, last)
 	require.NoError(t, err)
@@ -130,35 +128,34 @@ func TestCluster_SurvivesNATSRestart(t *testing.T) {
 	})
 }
 
-func TestCluster_SurvivesNATSDataLoss(t *testing.T) {
+func TestCluster_DeliversWhileNATSIsDown(t *testing.T) {
 	t.Parallel()
-	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
-	requireNoLoss(t, c, func() string { return c.Gateway(0) }, 1, func() { c.NATS().Stop(t) }, func() {
-		c.NATS().RestartEmpty(t)
-	})
+	c := e2e.New(t)
+	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
+	bob := e2e.Dial(t, c.Gateway(0), user(t, "bob"))
+	earlier := bob.Subscribe(byAuthor(user(t, "alice")))
+	require.Equal(t, alice.MustPublish(nostrtest.Content("before")).ID, earlier.Next().ID)
+
+	c.NATS().Stop(t)
+	later := bob.Subscribe(byAuthor(user(t, "alice")))
+	event := alice.MustPublish(nostrtest.Content("during"))
+	require.Equal(t, event.ID, earlier.Next().ID)
+	require.Equal(t, event.ID, later.Next().ID)
 }
 
-// NATS loses an event before any fan-out node has consumed it.
-func TestCluster_RecoversLostEventsFromPostgres(t *testing.T) {
+// No fan-out node is running when the first event is published.
+func TestCluster_DeliversMissedEventsFromLog(t *testing.T) {
 	t.Parallel()
-	c, db := e2e.New(t), pgtest.New(t)
-	await := func(condition string) {
-		require.Eventually(t, func() (ok bool) {
-			return db.QueryRow(t.Context(), condition).Scan(&ok) == nil && ok
-		}, time.Minute, 10*time.Millisecond, condition)
-	}
-	await(`SELECT epoch > 0 FROM ingest.journal_state`)
+	c := e2e.New(t)
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
 	s := e2e.Dial(t, c.Gateway(0), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
 	require.Equal(t, alice.MustPublish(nostrtest.Content("before")).ID, s.Next().ID)
 
 	c.Kill(t, "fanout-1")
-	lost := alice.MustPublish(nostrtest.Content("lost by NATS"))
-	await(`SELECT count(*) = 0 FROM ingest.outbox`)
-	c.NATS().RestartEmpty(t)
-	after := alice.MustPublish(nostrtest.Content("after"))
+	missed := alice.MustPublish(nostrtest.Content("missed"))
 	c.Restart(t, "fanout-1")
-	require.Equal(t, lost.ID, s.Next().ID)
+	after := alice.MustPublish(nostrtest.Content("after"))
+	require.Equal(t, missed.ID, s.Next().ID)
 	require.Equal(t, after.ID, s.Next().ID)
 	s.RequireEmpty()
 }

@@ -50,8 +50,6 @@ func testConfig() apiary.Config {
 	cfg.Audit.SigningKey = config.NewSecret(nostrtest.Key("audit").Hex())
 	cfg.Gateway.AccessLogInterval = time.Second
 	cfg.Ingest.PresenceTTL = presenceTTL
-	cfg.Ingest.OutboxAge = time.Second
-	cfg.Ingest.OutboxInterval = 250 * time.Millisecond
 	cfg.Ingest.CommitTimeout = slowTimeout
 	cfg.Gateway.SubmitTimeout = slowTimeout + 5*time.Second
 	cfg.Gateway.RPCTimeout = slowTimeout

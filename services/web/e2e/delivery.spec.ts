@@ -89,14 +89,20 @@ test("unsent messages survive a reload, and an unusable cursor reloads history",
 /** Inserts older copies of a message, ten per second. Signing this many would take minutes. */
 function insertHistory(messageId: string, count: number) {
   const sql = `
-    INSERT INTO ingest.events (community_id, channel_id, pubkey, kind, id, created_at, raw)
-    SELECT community_id, channel_id, pubkey, kind, copy.id, copy.at, convert_to((
-      convert_from(raw, 'UTF8')::jsonb ||
-      jsonb_build_object('id', encode(copy.id, 'hex'), 'created_at', copy.at, 'content', n::text)
-    )::text, 'UTF8')
-    FROM ingest.events e, generate_series(1, ${count}) n,
-      LATERAL (SELECT decode(lpad(to_hex(n), 64, '0'), 'hex') AS id, e.created_at - 1 - n / 10 AS at) copy
-    WHERE e.id = '\\x${messageId}'`;
+    WITH original AS (SELECT * FROM ingest.events WHERE id = '\\x${messageId}'),
+    head AS (
+      UPDATE commitlog.heads h SET seq = h.seq + ${count} FROM original e
+      WHERE h.community_id = e.community_id RETURNING h.seq)
+    INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at,
+      channel_id, kind, size, in_thread, imported, id, pubkey, body)
+    SELECT e.community_id, head.seq + 1 - n, ingest.ord(copy.at, copy.id), e.author_key, copy.at,
+      now(), e.channel_id, e.kind, length(sent.body), false, true, copy.id, e.pubkey, sent.body
+    FROM original e, head, generate_series(1, ${count}) n,
+      LATERAL (SELECT decode(lpad(to_hex(n), 64, '0'), 'hex') AS id, e.created_at - 1 - n / 10 AS at) copy,
+      LATERAL (SELECT convert_to((
+        (SELECT ingest.unpack(body)::jsonb FROM original) ||
+        jsonb_build_object('id', encode(copy.id, 'hex'), 'created_at', copy.at, 'content', n::text)
+      )::text, 'UTF8') AS body) sent`;
   const binaries = dirname(realpathSync(`${run("tools/setup/postgres.sh", "--check")}/postgres`));
   expect(run(`${binaries}/psql`, "-Xc", sql, cluster().database_url)).toBe(`INSERT 0 ${count}`);
 }

@@ -83,7 +83,7 @@ func (r *Report) plots() (plots []plot) {
 			add(charts, "CPU (cores)", name, u.Cores)
 			add(charts, "Memory (MiB)", name, u.MemoryMiB)
 			add(charts, "Goroutines", name, u.Goroutines)
-			add(charts, "Outbox (rows)", name, u.OutboxRows)
+			add(charts, "Consumer lag (s)", name, u.ConsumerLag)
 		}
 		start = s.End
 	}

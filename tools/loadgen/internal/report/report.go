@@ -9,8 +9,6 @@ import (
 	"os"
 	"slices"
 	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
 // Version identifies the JSON format. It changes when a field is removed or changes its meaning.
@@ -70,7 +68,8 @@ type Usage struct {
 	Cores      float64 `json:"cpu_cores"`
 	MemoryMiB  float64 `json:"memory_mib"`
 	Goroutines float64 `json:"goroutines,omitempty"`
-	OutboxRows float64 `json:"outbox_rows,omitempty"`
+	// ConsumerLag is the sum over the log's consumers, in seconds.
+	ConsumerLag float64 `json:"consumer_lag_s,omitempty"`
 	// Deliveries is the number of live deliveries per second of a gateway or fanout replica.
 	Deliveries float64 `json:"deliveries_per_sec,omitempty"`
 }

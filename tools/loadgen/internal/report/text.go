@@ -93,7 +93,7 @@ func mean(samples []Usage) (m Usage) {
 		m.Cores += u.Cores / n
 		m.MemoryMiB += u.MemoryMiB / n
 		m.Goroutines += u.Goroutines / n
-		m.OutboxRows += u.OutboxRows / n
+		m.ConsumerLag += u.ConsumerLag / n
 		m.Deliveries += u.Deliveries / n
 	}
 	return m
@@ -104,7 +104,7 @@ func lastThird(samples []Usage) Usage { return mean(samples[2*len(samples)/3:]) 
 
 // usageTable shows growth from the middle third of the hold to the last. The first is warm-up.
 func (r *Report) usageTable(s Step) table {
-	t := table{{"PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "OUTBOX ROWS"}}
+	t := table{{"PROCESS", "CPU CORES", "MEMORY MIB", "GOROUTINES", "CONSUMER LAG S"}}
 	usage := r.holdUsage(s)
 	for _, name := range slices.Sorted(maps.Keys(usage)) {
 		all := usage[name]
@@ -112,7 +112,7 @@ func (r *Report) usageTable(s Step) table {
 		middle := mean(all[n/3 : max(1, 2*n/3)])
 		last := lastThird(all)
 		t.addf("%s\t%.3f\t%.0f -> %.0f\t%.0f -> %.0f\t%.0f -> %.0f", name, mean(all).Cores,
-			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.OutboxRows, last.OutboxRows)
+			middle.MemoryMiB, last.MemoryMiB, middle.Goroutines, last.Goroutines, middle.ConsumerLag, last.ConsumerLag)
 	}
 	return t
 }

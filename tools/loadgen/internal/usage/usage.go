@@ -55,7 +55,7 @@ func Metrics(url string) Source {
 		}
 		return report.Usage{
 			MemoryMiB: sum("process_resident_memory_bytes") / mib, Goroutines: sum("go_goroutines"),
-			OutboxRows: sum("apiary_ingest_outbox_backlog_rows"),
+			ConsumerLag: sum("apiary_ingest_log_consumer_lag_seconds"),
 			// The all-in-one counts each delivery in both metrics.
 			Deliveries: max(sum("apiary_fanout_delivered_total"), sum("apiary_gateway_live_deliveries_total")),
 		}, sum("process_cpu_seconds_total"), nil

@@ -21,8 +21,8 @@ func TestMetrics_ReadsProcessMetrics(t *testing.T) {
 process_cpu_seconds_total 1.5
 # TYPE process_resident_memory_bytes gauge
 process_resident_memory_bytes 2097152
-# TYPE apiary_ingest_outbox_backlog_rows gauge
-apiary_ingest_outbox_backlog_rows{scope="a b"} 3
+# TYPE apiary_ingest_log_consumer_lag_seconds gauge
+apiary_ingest_log_consumer_lag_seconds{scope="a b"} 3
 # TYPE apiary_fanout_delivered_total counter
 apiary_fanout_delivered_total 7
 `)
@@ -31,7 +31,7 @@ apiary_fanout_delivered_total 7
 	defer server.Close()
 	u, cpu, err := Metrics(server.URL + "/metrics")(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, report.Usage{MemoryMiB: 2, OutboxRows: 3, Deliveries: 7}, u)
+	require.Equal(t, report.Usage{MemoryMiB: 2, ConsumerLag: 3, Deliveries: 7}, u)
 	require.InDelta(t, 1.5, cpu, 0)
 	_, _, err = Metrics(server.URL)(t.Context())
 	require.ErrorContains(t, err, "no process metrics")
