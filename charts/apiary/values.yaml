@@ -23,8 +23,6 @@ image:
 
 # Settings that must be identical in every service.
 cluster:
-  # -- Number of event stream partitions. Cannot be changed after installation.
-  partitions: 64
   # -- Maximum number of stored events returned per filter.
   maxLimit: 1000
   # -- Maximum size of an event's content, in bytes or with a unit.
@@ -54,8 +52,8 @@ nats:
   credentialsKey: ""
   # -- Secret key of an optional CA bundle for verifying the NATS server.
   caKey: ""
-  # -- Replicas of each JetStream stream. Use 3 for a NATS cluster and 1 for a single server.
-  streamReplicas: 3
+  # -- Replicas of the presence bucket. Use 3 for a NATS cluster and 1 for a single server.
+  presenceReplicas: 3
 
 auth:
   # -- Secret with the files from apiary auth keygen. Required unless evaluation.enabled is set.
@@ -378,7 +376,7 @@ keda:
 evaluation:
   # -- Deploy the bundled Postgres and NATS.
   enabled: false
-  # -- Storage class for the Postgres and NATS volumes. Empty uses the cluster's default.
+  # -- Storage class for the Postgres volume. Empty uses the cluster's default.
   storageClassName: ""
   # -- Node selector.
   nodeSelector: {}
@@ -402,8 +400,6 @@ evaluation:
     image: nats:2.12-alpine
     # -- Password of the NATS user apiary.
     password: evaluation
-    # -- Volume size per NATS server. Cannot be changed after installation.
-    storage: 4Gi
     # -- Resource requests and limits per NATS server.
     resources:
       requests: {cpu: 50m, memory: 128Mi}

@@ -38,7 +38,6 @@ services:
   postgres:
     image: postgres:17-bookworm
     restart: unless-stopped
-    command: [-c, max_locks_per_transaction=512]
     environment: {POSTGRES_USER: apiary, POSTGRES_PASSWORD: trial, POSTGRES_DB: apiary}
     volumes: ["postgres:/var/lib/postgresql/data"]
     healthcheck: {test: [CMD, pg_isready, -q, -h, 127.0.0.1, -U, apiary], interval: 2s, timeout: 3s, retries: 30}
@@ -46,8 +45,8 @@ services:
   nats:
     image: nats:2.12-alpine
     restart: unless-stopped
-    command: [--jetstream, --store_dir, /data]
-    volumes: ["nats:/data"]
+    # JetStream holds only presence, in memory.
+    command: [--jetstream]
 
   migrate:
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, args: {SERVICE: apiary}}
@@ -126,4 +125,4 @@ services:
     environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on: {ingest: {condition: service_healthy}}
 
-volumes: {postgres: {}, nats: {}, media: {}}
+volumes: {postgres: {}, media: {}}

@@ -31,7 +31,7 @@ type Descriptor struct {
 	// Callers lists the gRPC methods that each other service, or the operator, may call. All other
 	// calls are denied, except for HTTP requests from the gateway.
 	Callers rpc.Callers
-	// NATS lists the subjects and streams that the service uses.
+	// NATS lists the subjects and buckets that the service uses.
 	NATS bus.Permissions
 	// Stats selects the metrics that "apiary status" shows.
 	Stats clusterstatus.Stats

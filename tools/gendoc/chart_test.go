@@ -104,7 +104,7 @@ func TestChart_SetsOnlyKnownVariables(t *testing.T) {
 func TestSettings_ExcludesChartManaged(t *testing.T) {
 	known := committedSettings(t)
 	require.Contains(t, known.configurable("gateway"), "gateway.max-subscriptions")
-	require.NotContains(t, known.configurable("gateway"), "partitions")
+	require.NotContains(t, known.configurable("gateway"), "max-limit")
 	require.NotContains(t, known.configurable("ingest"), "ingest.relay-key")
 	require.Contains(t, known.common(), "log.level")
 	require.NotContains(t, known.common(), "gateway.max-subscriptions")

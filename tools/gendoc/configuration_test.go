@@ -18,7 +18,7 @@ func TestReference_IsUpToDate(t *testing.T) {
 	bin, out := programs.Bin(t), t.TempDir()
 	// The environment must not affect the output.
 	t.Setenv("APIARY_GATEWAY_LISTEN", "elsewhere:1")
-	t.Setenv("APIARY_PARTITIONS", "many")
+	t.Setenv("APIARY_MAX_LIMIT", "many")
 	t.Setenv("DATABASE_URL", "postgres://me:hunter2@db/apiary")
 	var stderr bytes.Buffer
 	require.Zero(t, run(t.Context(), []string{"--bin", bin, "--root", "../..", "-o", out}, &stderr), stderr.String())

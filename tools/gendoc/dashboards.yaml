@@ -44,21 +44,21 @@ writes:
     - {title: Events per ingest replica, rate: apiary_ingest_events_total, by: instance}
     - {title: Signature verification, quantiles: apiary_ingest_verify_duration_seconds}
     - {title: Postgres commit, quantiles: apiary_ingest_commit_duration_seconds}
-    - {title: NATS publish, quantiles: apiary_ingest_publish_duration_seconds}
     - {title: Transactions, rate: apiary_ingest_commit_duration_seconds_count, by: outcome}
     - {title: Events per transaction, quantiles: apiary_ingest_batch_events, unit: short}
     - {title: Postgres connections in use, expr: "sum by (job) (pgxpool_acquired_connections{})", by: job}
-    - {title: NATS messages, rate: apiary_bus_published_messages_total, by: outcome}
-    - {title: Outbox rows, expr: "max(apiary_ingest_outbox_backlog_rows{})"}
-    - title: Oldest outbox row
-      help: Grows while stored events cannot reach NATS. They are delivered after it recovers.
-      expr: "max(apiary_ingest_outbox_oldest_age_seconds{})"
-      unit: s
+    - title: Events authorized from the cache
+      help: These take one statement per batch. Commands and replies read their state first.
+      rate: apiary_ingest_cached_events_total
+    - title: Batches not sent to NATS
+      help: Fanout reads them from the log instead, about a second later.
+      expr: "sum(rate(apiary_ingest_unpublished_batches_total{}[])) or vector(0)"
+      unit: ops
 delivery:
   title: Delivery
   panels:
     - title: Commit to delivery
-      help: Has no samples while delivery is stopped. See the outbox on the write path dashboard.
+      help: Has no samples while delivery is stopped. Rises to about a second while NATS is down.
       quantiles: apiary_fanout_commit_to_delivery_seconds
     - {title: Deliveries per gateway, rate: apiary_gateway_live_deliveries_total, by: instance}
     - {title: Sent to clients, rate: apiary_gateway_sent_bytes_total, unit: Bps}

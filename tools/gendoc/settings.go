@@ -18,8 +18,8 @@ var chartManaged = []string{
 	"audit.targets", "audit.signing-key", "workflow.targets",
 	"media.targets", "data", "media.s3.bucket", "media.s3.endpoint", "media.s3.region",
 	"media.s3.access-key", "media.s3.secret-key",
-	"gateway.relay-pubkey", "ingest.relay-key", "ingest.stream-replicas",
-	"partitions", "max-limit", "max-content-size", "max-clock-skew", "auth.key", "auth.trusted-keys",
+	"gateway.relay-pubkey", "ingest.relay-key", "ingest.presence-replicas",
+	"max-limit", "max-content-size", "max-clock-skew", "auth.key", "auth.trusted-keys",
 }
 
 // settings is the content of settings.json.

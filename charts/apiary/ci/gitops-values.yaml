@@ -1,6 +1,6 @@
 # GitOps setup: no Helm hooks, an HTTPRoute, a ServiceMonitor and one pod per component.
 postgres: {existingSecret: apiary-postgres}
-nats: {existingSecret: apiary-nats, streamReplicas: 1}
+nats: {existingSecret: apiary-nats, presenceReplicas: 1}
 auth: {existingSecret: apiary-auth}
 communities:
   - {host: open.example, access: open}

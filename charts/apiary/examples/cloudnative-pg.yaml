@@ -8,7 +8,7 @@ spec:
   storage: {size: 100Gi}
   postgresql:
     # Each replica of ingest, search, audit, workflow and media opens up to 10 connections.
-    parameters: {max_connections: "300", max_locks_per_transaction: "512", wal_compression: lz4}
+    parameters: {max_connections: "300", wal_compression: lz4}
     # Without a synchronous standby, a failover can lose acknowledged events.
     synchronous: {method: any, number: 1}
   bootstrap:

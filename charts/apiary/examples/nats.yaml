@@ -3,10 +3,12 @@ config:
   cluster: {enabled: true, replicas: 3}
   jetstream:
     enabled: true
+    # Only the cluster's metadata is on disk, and a new pod gets it from the others.
     fileStore:
-      pvc: {size: 20Gi}
-    # Ephemeral events and presence need the memory store, which is off by default.
-    memoryStore: {enabled: true, maxSize: 512Mi}
+      maxSize: 64Mi
+      pvc: {enabled: false}
+    # Presence needs the memory store, which is off by default.
+    memoryStore: {enabled: true, maxSize: 256Mi}
   merge:
     authorization:
       users$include: ../nats-users/nats-users.conf

@@ -131,9 +131,9 @@ groups:
       - alert: ApiaryNATSFailing
         expr: apiary:dependency_up:avg2m{relay!="", dependency="nats"} < 0.6
         for: 1m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
-          summary: "NATS is unreachable, out of disk space or without a quorum."
+          summary: "NATS is unreachable, so delivery is late and presence fails."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarynatsfailing
       - alert: ApiaryDependencyFailing
         expr: apiary:dependency_up:avg2m{relay!="", dependency!~"postgres|nats"} < 0.6

@@ -116,14 +116,10 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- range .component.calls -}}
 {{- $_ := set $env (include "apiary.env" (printf "%s.targets" .)) (include "apiary.target" (dict "root" $.root "name" . "port" (index $.all . "port"))) -}}
 {{- end -}}
-{{- $shared := dict "partitions" $c.partitions "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
-{{- if eq .name "ingest" }}{{ $_ := set $shared "ingest.stream-replicas" .root.Values.nats.streamReplicas }}{{ end -}}
+{{- $shared := dict "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
+{{- if eq .name "ingest" }}{{ $_ := set $shared "ingest.presence-replicas" .root.Values.nats.presenceReplicas }}{{ end -}}
 {{- range $flag, $value := $shared -}}
 {{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}
-{{- end -}}
-{{- if and (eq .name "ingest") .root.Values.evaluation.enabled -}}
-{{- /* Sized for the bundled NATS. */ -}}
-{{- $_ := merge $env (dict "APIARY_INGEST_EVENT_STREAM_SIZE" "2GiB" "APIARY_INGEST_EPHEMERAL_STREAM_SIZE" "64MiB" "APIARY_INGEST_PRESENCE_BUCKET_SIZE" "16MiB") -}}
 {{- end -}}
 {{- range $flag, $value := .settings.config -}}
 {{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}

@@ -72,7 +72,7 @@ spec:
         - name: postgres
           image: {{ $e.postgres.image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args: [-c, max_connections=200, -c, max_locks_per_transaction=512]
+          args: [-c, max_connections=200]
           securityContext:
             {{- include "apiary.containerSecurity" . | nindent 12 }}
           env:
@@ -101,7 +101,13 @@ spec:
         - {name: tmp, emptyDir: {}}
         - {name: shm, emptyDir: {medium: Memory, sizeLimit: 256Mi}}
   volumeClaimTemplates:
-    - {{- include "apiary.evaluationClaim" (dict "root" . "storage" $e.postgres.storage) | nindent 6 }}
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $e.storageClassName }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources: {requests: {storage: {{ $e.postgres.storage }}}}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -188,8 +194,7 @@ spec:
       volumes:
         - {name: config, configMap: {name: {{ $full }}-nats}}
         - {name: tmp, emptyDir: {}}
-  volumeClaimTemplates:
-    - {{- include "apiary.evaluationClaim" (dict "root" . "storage" $e.nats.storage) | nindent 6 }}
+        - {name: data, emptyDir: {}}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
@@ -238,16 +243,6 @@ spec:
 {{- end }}
 {{- end }}
 
-{{- define "apiary.evaluationClaim" -}}
-metadata: {name: data}
-spec:
-  accessModes: [ReadWriteOnce]
-  {{- with .root.Values.evaluation.storageClassName }}
-  storageClassName: {{ . | quote }}
-  {{- end }}
-  resources: {requests: {storage: {{ .storage }}}}
-{{- end -}}
-
 {{- /* Escapes a password for a URL's userinfo, where + does not mean a space. */ -}}
 {{- define "apiary.userinfo" -}}{{ . | urlquery | replace "+" "%20" }}{{- end -}}
 
@@ -258,9 +253,6 @@ http: 8222
 jetstream {
   store_dir: /data
   max_mem: 256M
-  max_file: 3G
-  # Sync each message to disk before acknowledging it.
-  sync_interval: always
 }
 authorization { user: apiary, password: $NATS_PASSWORD }
 cluster {

@@ -58,8 +58,8 @@
 {{- $errors = append $errors "gateway.service.externalTrafficPolicy requires type NodePort or LoadBalancer" -}}
 {{- end -}}
 {{- end -}}
-{{- if and $v.evaluation.enabled (gt (int $v.nats.streamReplicas) 3) -}}
-{{- $errors = append $errors "nats.streamReplicas must be at most 3 with evaluation.enabled" -}}
+{{- if and $v.evaluation.enabled (gt (int $v.nats.presenceReplicas) 3) -}}
+{{- $errors = append $errors "nats.presenceReplicas must be at most 3 with evaluation.enabled" -}}
 {{- end -}}
 {{- if and $v.serviceMonitor.enabled $v.networkPolicy.enabled (not $v.networkPolicy.metricsFrom) -}}
 {{- $errors = append $errors "networkPolicy.metricsFrom must select your Prometheus when serviceMonitor.enabled is set" -}}

@@ -292,7 +292,6 @@ func arguments(cfg Config, pgdata, socketDir string) []string {
 	settings := []string{
 		"listen_addresses=", "port=" + port, "unix_socket_directories=" + socketDir, "unix_socket_permissions=0700",
 		"max_connections=" + strconv.Itoa(cfg.MaxConns),
-		"max_locks_per_transaction=512", // a query locks every monthly partition and its indexes
 		"log_destination=stderr", "logging_collector=off", "log_line_prefix=",
 		// Statements can contain user content, so keep them out of the log.
 		"log_min_error_statement=panic",

@@ -1,2 +1,2 @@
-# wants: additional properties 'partitions' not allowed
-ingest: {config: {partitions: 32}}
+# wants: additional properties 'max-limit' not allowed
+ingest: {config: {max-limit: 32}}

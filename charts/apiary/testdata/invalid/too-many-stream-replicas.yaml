@@ -1,2 +1,0 @@
-# wants: nats.streamReplicas must be at most 3
-nats: {streamReplicas: 5}

@@ -1,0 +1,2 @@
+# wants: /nats/presenceReplicas
+nats: {presenceReplicas: 2}

@@ -1,2 +1,0 @@
-# wants: /nats/streamReplicas
-nats: {streamReplicas: 2}
