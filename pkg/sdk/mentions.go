@@ -20,17 +20,29 @@ type Inbox struct {
 	Channels map[string]Position `json:"channels,omitempty"`
 }
 
+// MentionOptions configures [Client.Mentions]. The zero value is valid.
+type MentionOptions struct {
+	// Inbox, if set, is where the iteration continues. In the loop body, it includes the current
+	// message and no later one.
+	Inbox *Inbox
+	// Owner, unless zero, is a user whose every message is delivered, whether or not it is a mention.
+	Owner nostr.PubKey
+}
+
 // Mentions iterates over other users' messages that mention the user or arrive in a direct message
 // conversation. It watches the channels that the user is a member of, including those joined later,
 // with one subscription each. Delivery and errors are as for [Client.Subscribe].
 //
-// inbox may be nil. In the loop body, it includes the current message and no later one.
-func (c *Client) Mentions(ctx context.Context, inbox *Inbox) iter.Seq2[Event, error] {
+// Anyone can add the user to channels, so there can be more of them than the relay allows
+// subscriptions. The rest then wait for a free one. A channel in which opts.Owner posts or has a
+// workflow takes the place of another within seconds, and misses no message.
+func (c *Client) Mentions(ctx context.Context, opts MentionOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		m := &mentions{
-			client: c, inbox: cmp.Or(inbox, &Inbox{}), yield: yield,
+			client: c, inbox: cmp.Or(opts.Inbox, &Inbox{}), owner: opts.Owner, yield: yield,
 			steps: make(chan func() error), watched: map[string]context.CancelFunc{},
+			waiting: map[string]bool{}, ownerActiveAt: map[string]int64{},
 		}
 		defer m.running.Wait()
 		defer cancel()
@@ -38,8 +50,9 @@ func (c *Client) Mentions(ctx context.Context, inbox *Inbox) iter.Seq2[Event, er
 		if m.inbox.Channels == nil {
 			m.inbox.Channels = map[string]Position{}
 		}
+		err := m.readCapacity(ctx)
 		m.running.Go(func() { m.followMemberships(ctx) })
-		var err error
+		m.running.Go(func() { m.keepRebalancing(ctx) })
 		for err == nil {
 			select {
 			case step := <-m.steps:
@@ -55,7 +68,7 @@ func (c *Client) Mentions(ctx context.Context, inbox *Inbox) iter.Seq2[Event, er
 }
 
 // mentions merges subscriptions. Their goroutines send steps to the iterating goroutine, which owns
-// inbox, yield and watched.
+// all fields except client, owner, steps and running.
 type mentions struct {
 	client  *Client
 	inbox   *Inbox
@@ -63,6 +76,13 @@ type mentions struct {
 	watched map[string]context.CancelFunc // by channel ID
 	steps   chan func() error
 	running sync.WaitGroup
+
+	owner    nostr.PubKey
+	capacity int             // maximum size of watched
+	waiting  map[string]bool // joined channels that are not watched
+	// ownerActiveAt holds the time of the owner's latest event in each channel, as of polledAt.
+	ownerActiveAt map[string]int64
+	polledAt      int64
 }
 
 // do runs step on the iterating goroutine, unless ctx is done by then.
@@ -119,6 +139,7 @@ func (m *mentions) watchJoined(ctx context.Context, lists nostr.Filter) error {
 }
 
 func (m *mentions) unwatch(channel string) {
+	delete(m.waiting, channel)
 	if cancel := m.watched[channel]; cancel != nil {
 		cancel()
 		delete(m.watched, channel)
@@ -126,6 +147,11 @@ func (m *mentions) unwatch(channel string) {
 }
 
 func (m *mentions) watch(ctx context.Context, channel string) {
+	if len(m.watched) >= m.capacity {
+		m.waiting[channel] = true
+		return
+	}
+	delete(m.waiting, channel)
 	ctx, m.watched[channel] = context.WithCancel(ctx)
 	position := m.inbox.Channels[channel]
 	position.Since = cmp.Or(position.Since, m.inbox.Since)
@@ -146,11 +172,16 @@ func (m *mentions) followChannel(ctx context.Context, id string, position *Posit
 	if err != nil {
 		return err
 	}
-	filter := Tagged('h', []string{id}, messageKinds...)
+	filters := []nostr.Filter{Tagged('h', []string{id}, messageKinds...)}
 	if !channel.IsDM() {
-		filter.Tags = append(filter.Tags, m.client.addressedToUser().Tags...)
+		filters[0].Tags = append(filters[0].Tags, m.client.addressedToUser().Tags...)
 	}
-	for event, err := range m.client.Subscribe(ctx, filter, SubscribeOptions{Position: position}) {
+	if !channel.IsDM() && !m.owner.IsZero() {
+		fromOwner := Tagged('h', []string{id}, messageKinds...)
+		fromOwner.Authors = []nostr.PubKey{m.owner}
+		filters = append(filters, fromOwner)
+	}
+	for event, err := range m.client.subscribe(ctx, filters, SubscribeOptions{Position: position}) {
 		if err != nil {
 			return err
 		}

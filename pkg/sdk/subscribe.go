@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -38,9 +39,14 @@ var errStopped = errors.New("iteration stopped")
 // began, and kinds that can be backdated by more than 15 minutes. Ephemeral events are never
 // replayed.
 func (c *Client) Subscribe(ctx context.Context, filter nostr.Filter, opts SubscribeOptions) iter.Seq2[Event, error] {
+	return c.subscribe(ctx, []nostr.Filter{filter}, opts)
+}
+
+// subscribe is like Subscribe for the events that match any of the filters.
+func (c *Client) subscribe(ctx context.Context, filters []nostr.Filter, opts SubscribeOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		s := &subscription{
-			client: c, filter: filter, opts: opts, yield: yield,
+			client: c, filters: filters, opts: opts, yield: yield,
 			position: newTracker(cmp.Or(opts.Position, &Position{})), delays: newBackoff(),
 		}
 		err := c.retry(ctx, s.delays, s.canRetry, func() error { return s.run(ctx) })
@@ -53,7 +59,7 @@ func (c *Client) Subscribe(ctx context.Context, filter nostr.Filter, opts Subscr
 // subscription holds the state that survives reconnects.
 type subscription struct {
 	client   *Client
-	filter   nostr.Filter
+	filters  []nostr.Filter
 	opts     SubscribeOptions
 	yield    func(Event, error) bool
 	position *tracker
@@ -83,18 +89,20 @@ func (s *subscription) run(ctx context.Context) error {
 }
 
 func (s *subscription) request(ctx context.Context, conn *client.Client, resumable bool) (err error) {
-	filter := s.filter
+	filters := slices.Clone(s.filters)
 	began := time.Now()
 	resumed := s.position.Cursor != ""
-	filter.Limit = new(0)
-	if s.position.Since == 0 {
-		filter.Limit = &s.opts.History
+	for i := range filters {
+		filters[i].Limit = new(0)
+		if s.position.Since == 0 {
+			filters[i].Limit = &s.opts.History
+		}
 	}
 	var sub *client.Subscription
 	if resumable {
-		sub, err = conn.Resume(ctx, s.position.Cursor, filter)
+		sub, err = conn.Resume(ctx, s.position.Cursor, filters...)
 	} else {
-		sub, err = conn.Subscribe(ctx, filter)
+		sub, err = conn.Subscribe(ctx, filters...)
 	}
 	if err != nil {
 		return err
@@ -127,16 +135,20 @@ func (s *subscription) request(ctx context.Context, conn *client.Client, resumab
 }
 
 // catchUp delivers the stored events that precede sub's live events.
-func (s *subscription) catchUp(ctx context.Context, sub *client.Subscription, began time.Time) (err error) {
+func (s *subscription) catchUp(ctx context.Context, sub *client.Subscription, began time.Time) error {
 	stored := sub.Stored
 	if s.position.Since == 0 {
 		s.position.Since = began.Unix()
 	} else {
-		missed := s.filter
-		missed.Limit = nil
-		missed.Since = new(s.position.Since)
-		if stored, err = Collect(s.client.Events(ctx, missed)); err != nil {
-			return err
+		stored = nil
+		for _, missed := range s.filters {
+			missed.Limit = nil
+			missed.Since = new(s.position.Since)
+			events, err := Collect(s.client.Events(ctx, missed))
+			if err != nil {
+				return err
+			}
+			stored = append(stored, events...)
 		}
 	}
 	SortChronologically(stored)
@@ -150,7 +162,8 @@ func (s *subscription) catchUp(ctx context.Context, sub *client.Subscription, be
 }
 
 func (s *subscription) deliver(event Event) error {
-	if matches(&s.filter, event.Event) && s.position.record(event.Event) && !s.yield(event, nil) {
+	wanted := slices.ContainsFunc(s.filters, func(f nostr.Filter) bool { return matches(&f, event.Event) })
+	if wanted && s.position.record(event.Event) && !s.yield(event, nil) {
 		return errStopped
 	}
 	return nil

@@ -28,6 +28,8 @@ type Trigger struct {
 	ParentID string `json:"parent_message_id,omitempty"`
 	// Inputs holds the fields of a webhook request or manual trigger.
 	Inputs map[string]string `json:"inputs,omitempty"`
+	// AgentReply is the value of the event's kind.AgentReplyTag, if that is an event ID.
+	AgentReply string `json:"agent_reply,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
 	// Chain is shared by all runs that one original trigger causes. It is nil if the run starts

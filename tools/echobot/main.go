@@ -23,7 +23,7 @@ func main() {
 	defer bot.Close()
 
 	fmt.Println("waiting for mentions")
-	for message, err := range bot.Mentions(ctx, nil) {
+	for message, err := range bot.Mentions(ctx, sdk.MentionOptions{}) {
 		if err == nil {
 			_, err = bot.Publish(ctx, sdk.Reply(message.Event, "You said: "+message.Content))
 		}

@@ -70,7 +70,12 @@ test('ACP: an agent answers through the harness', async (t) => {
   await t.test('MCP server', async () => assert.ok((await w.ask('channels')).includes(w.channel)))
   await t.test('permission policy', async () => {
     assert.equal(await w.ask('permission read'), 'allow_once')
-    assert.equal(await w.ask('permission execute'), 'reject_once')
+    for (const [answer, option] of [['!deny', 'reject_once'], ['!approve', 'allow_once']]) {
+      const message = await w.mention(`permission execute ${answer}`)
+      const [, code] = (await w.replyTo(message)).match(/!approve (\w+)/)
+      await w.publish(9, `${answer} ${code}`, [['h', w.channel]])
+      await until(option, () => w.events.some((e) => answers(e, message) && e.content === option))
+    }
   })
   await t.test('other users and other harnesses are ignored', async () => {
     const other = new User()

@@ -80,6 +80,14 @@ const (
 // trigger workflows.
 const WorkflowTag = "apiary:workflow"
 
+// PromptTag names a key that a workflow's definition itself addresses, as opposed to text from its
+// trigger. An agent takes only such a message as a prompt from the workflow's owner.
+const PromptTag = "apiary:prompt"
+
+// AgentReplyTag marks an agent's reply, and the events of the workflow runs that it causes. Agents
+// ignore them, so neither two agents nor an agent and a workflow can loop.
+const AgentReplyTag = "agent-reply"
+
 // Values of Rules.MaxAge.
 const (
 	// AnyAge is for events that stay valid, such as replaceable state and deletion requests.

@@ -20,14 +20,13 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
 const (
 	// maxQueued is the number of unanswered messages beyond which only the owner's are accepted.
 	maxQueued = 1000
-	// replyTag marks a runner's replies. Runners ignore them, so two agents cannot loop.
-	replyTag = "agent-reply"
 	// noticeTimeout limits the publication of an event that may be dropped, and a name lookup.
 	noticeTimeout = 3 * time.Second
 )
@@ -35,7 +34,7 @@ const (
 // Config configures Run.
 type Config struct {
 	Agent ProcessConfig
-	// Owner can prompt the agent and send !cancel and !shutdown.
+	// Owner can prompt the agent, answer its permission requests and send !cancel and !shutdown.
 	Owner nostr.PubKey
 	// RespondsTo reports whether another user can prompt the agent.
 	RespondsTo func(nostr.PubKey) bool
@@ -45,7 +44,13 @@ type Config struct {
 	MaxTurns int
 	// TurnTimeout limits one turn.
 	TurnTimeout time.Duration
-	Log         *slog.Logger
+	// DailyTurns is the maximum number of turns per UTC day, or 0 for no limit. Only the owner's own
+	// messages can use the last tenth.
+	DailyTurns int
+	// PermissionTimeout is how long the owner has to answer a permission request that Agent.Allow does
+	// not cover. If it is 0, such requests are denied without asking.
+	PermissionTimeout time.Duration
+	Log               *slog.Logger
 }
 
 type runner struct {
@@ -55,6 +60,7 @@ type runner struct {
 	agents  *pool
 	slots   chan struct{} // semaphore for MaxTurns
 	workers *errgroup.Group
+	pending pendingRequests
 }
 
 var errShutdown = errors.New("the owner requested a shutdown")
@@ -101,7 +107,7 @@ func (r *runner) serve(ctx context.Context, inbox *sdk.Inbox) error {
 		return nil
 	})
 	r.workers.Go(func() error {
-		for message, err := range r.relay.Mentions(ctx, inbox) {
+		for message, err := range r.relay.Mentions(ctx, sdk.MentionOptions{Inbox: inbox, Owner: r.Owner}) {
 			if err == nil {
 				err = r.receive(ctx, message, inbox)
 			}
@@ -115,7 +121,8 @@ func (r *runner) serve(ctx context.Context, inbox *sdk.Inbox) error {
 }
 
 // controlPattern matches a command, optionally preceded by a mention.
-var controlPattern = regexp.MustCompile(`^\s*(?:(?:@([^\n!]+?)|nostr:\S+)\s+)?(!cancel|!shutdown)\s*$`)
+var controlPattern = regexp.MustCompile(
+	`^\s*(?:(?:@([^\n!]+?)|nostr:\S+)\s+)?(!cancel|!shutdown|!(?:approve|deny) +\w+)\s*$`)
 
 // command returns the command that content consists of, or "" if it is a prompt.
 func (r *runner) command(ctx context.Context, content string) string {
@@ -141,15 +148,25 @@ func (r *runner) command(ctx context.Context, content string) string {
 // receive queues or obeys a message and saves the position after it. Ignoring a message saves
 // nothing, because any user can send one and it is harmless to receive it again.
 func (r *runner) receive(ctx context.Context, message sdk.Event, inbox *sdk.Inbox) error {
-	fromOwner := message.PubKey == r.Owner
-	allowed := message.Tags.Count(replyTag) == 0 && (fromOwner || r.RespondsTo(message.PubKey))
+	j, err := r.accept(ctx, message)
+	if err != nil {
+		return err
+	}
+	fromOwner := message.PubKey == r.Owner // a workflow cannot send commands
 	var command string
-	if allowed {
+	if j != nil {
 		command = r.command(ctx, message.Content)
 	}
 	switch {
-	case !allowed, !fromOwner && command != "":
+	case j == nil && fromOwner:
+		return nil // the owner is talking to someone else
+	case j == nil, !fromOwner && command != "":
 		r.Log.InfoContext(ctx, "message ignored", slog.Any("message", message.Event))
+		return nil
+	case isAnswer(command):
+		if !r.pending.answer(command) {
+			r.Log.InfoContext(ctx, "answer matches no open permission request", slog.Any("message", message.Event))
+		}
 		return nil
 	case command == "!shutdown":
 		return cmp.Or(r.queue.skip(inbox), errShutdown)
@@ -159,7 +176,6 @@ func (r *runner) receive(ctx context.Context, message sdk.Event, inbox *sdk.Inbo
 		r.notify(ctx, markReply(sdk.Reply(message.Event, "I have too many requests. Please ask again later."), message))
 		return r.queue.skip(inbox)
 	default:
-		j := &job{Message: message}
 		first, err := r.queue.push(j, inbox)
 		if first && err == nil {
 			r.startWorker(ctx, j)
@@ -188,7 +204,7 @@ func (r *runner) notify(ctx context.Context, event *nostr.Event) {
 }
 
 func markReply(reply *nostr.Event, to sdk.Event) *nostr.Event {
-	reply.Tags = append(reply.Tags, nostr.Tag{replyTag, to.ID.String()})
+	reply.Tags = append(reply.Tags, nostr.Tag{kind.AgentReplyTag, to.ID.String()})
 	return sdk.Mention(reply, to.PubKey)
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/coder/acp-go-sdk"
 	"github.com/stretchr/testify/require"
@@ -21,8 +22,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
 )
 
-// The interop suite tests the runner with a real agent and relay. These tests cover what it cannot
-// trigger reliably.
+// TestRun and the interop suite test the runner with a real relay. These tests cover what they
+// cannot trigger reliably.
 
 var discard = slog.New(slog.DiscardHandler)
 
@@ -85,7 +86,7 @@ func TestPrompt_KillsAgentThatIgnoresCancel(t *testing.T) {
 		_, _ = prompted.Read(make([]byte, 1))
 		cancel(errCanceled)
 	}()
-	_, err = a.prompt(ctx, "background", "hello")
+	_, err = a.prompt(ctx, "background", "hello", nil)
 	require.ErrorIs(t, err, errCanceled)
 	require.True(t, a.hasExited())
 }
@@ -123,7 +124,7 @@ func TestReadUpdates_SurvivesLargeMessages(t *testing.T) {
 			var rest bytes.Buffer
 			require.NoError(t, s.readUpdates(strings.NewReader(tc.line+answer), &rest))
 			require.Equal(t, "done", strings.TrimSpace(s.end()))
-			require.Equal(t, tc.kind, s.tools["t"])
+			require.Equal(t, tc.kind, s.tools["t"].Kind)
 			require.Equal(t, tc.forwarded, json.Valid(rest.Bytes()))
 		})
 	}
@@ -134,7 +135,7 @@ func TestSession_GrantsPermissionOnlyDuringTurn(t *testing.T) {
 	request := acp.RequestPermissionRequest{Options: []acp.PermissionOption{{Kind: acp.PermissionOptionKindAllowOnce}}}
 	s, canceled := newSession([]string{"all"}, discard), make(chan struct{})
 	require.Nil(t, s.decide(t.Context(), request).Selected)
-	s.begin(canceled)
+	s.begin(canceled, nil)
 	require.NotNil(t, s.decide(t.Context(), request).Selected)
 	close(canceled)
 	require.Nil(t, s.decide(t.Context(), request).Selected)
@@ -163,6 +164,8 @@ func TestCommand_AllowsOnlyMentionAsPrefix(t *testing.T) {
 		{"nostr:npub1x explain !shutdown", ""},
 		{"@Helper !shutdown means what?", ""},
 		{"@Code Helper !shutdown", "!shutdown"},
+		{"@Helper !approve AB12", "!approve AB12"},
+		{"@Helper do not !approve AB12", ""},
 	} {
 		require.Equal(t, tt.want, r.command(t.Context(), tt.content), tt.content)
 	}
@@ -176,4 +179,34 @@ func TestReceive_DoesNotSaveForIgnoredMessage(t *testing.T) {
 	}
 	require.NoError(t, r.receive(t.Context(), sdk.Event{Event: nostrtest.Event(t, "alice")}, &sdk.Inbox{}))
 	require.NoFileExists(t, r.queue.path)
+}
+
+func TestSpendTurn_SurvivesRestartAndRenewsDaily(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "queue.json")
+	spend := func(now time.Time) bool {
+		q, _, err := openQueue(file)
+		require.NoError(t, err)
+		ok, err := q.spendTurn(now, 1)
+		require.NoError(t, err)
+		return ok
+	}
+	midnight := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	require.True(t, spend(midnight))
+	require.False(t, spend(midnight.Add(23*time.Hour)))
+	require.True(t, spend(midnight.Add(24*time.Hour)))
+}
+
+func TestDescribe_ShowsEveryCharacterInOneCodeBlock(t *testing.T) {
+	t.Parallel()
+	text, ok := describe(toolCall{Title: "ls\n```\nharmless", Arguments: json.RawMessage("\"a && b\u202e\"")})
+	require.True(t, ok)
+	require.NotContains(t, text, "\n```")
+	require.Contains(t, text, `"a && b\u202e"`)
+}
+
+func TestDescribe_RefusesToTruncate(t *testing.T) {
+	t.Parallel()
+	_, ok := describe(toolCall{Arguments: json.RawMessage(`"` + strings.Repeat("x", maxReplyBytes) + `"`)})
+	require.False(t, ok)
 }

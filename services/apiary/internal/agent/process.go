@@ -120,11 +120,11 @@ func (a *agent) openSession(ctx context.Context, mcpCommand []string) error {
 
 // prompt runs one turn and returns the agent's text, which may be partial if there is an error.
 // When ctx is done, it cancels the turn and waits for it to end, so that turns never overlap.
-func (a *agent) prompt(ctx context.Context, background, message string) (string, error) {
+func (a *agent) prompt(ctx context.Context, background, message string, ask askFunc) (string, error) {
 	if err := context.Cause(ctx); err != nil {
 		return "", err
 	}
-	a.session.begin(ctx.Done())
+	a.session.begin(ctx.Done(), ask)
 	detached := context.WithoutCancel(ctx)
 	ended := make(chan struct{})
 	var canceler sync.WaitGroup

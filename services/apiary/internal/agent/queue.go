@@ -19,6 +19,8 @@ import (
 // job is an accepted message whose reply has not been acknowledged.
 type job struct {
 	Message sdk.Event `json:"message"`
+	// Workflow is set if a workflow sent the message.
+	Workflow *workflowOrigin `json:"workflow,omitempty"`
 	// Reply is set when the turn has ended.
 	Reply    *sdk.Event `json:"reply,omitempty"`
 	Canceled bool       `json:"canceled,omitempty"`
@@ -36,6 +38,9 @@ type queue struct {
 	Inbox json.RawMessage `json:"inbox"`
 	// Jobs holds each channel's jobs, oldest first. A channel has a worker while it has an entry.
 	Jobs map[string][]*job `json:"jobs"`
+	// Turns is the number of turns that started on Day, a UTC date.
+	Day   string `json:"day,omitempty"`
+	Turns int    `json:"turns,omitempty"`
 }
 
 func openQueue(file string) (*queue, *sdk.Inbox, error) {
@@ -102,6 +107,21 @@ func (q *queue) pop(j *job) (next *job, err error) {
 
 func (q *queue) setReply(j *job, reply *nostr.Event) error {
 	return q.update(nil, func() { j.Reply = &sdk.Event{Event: reply} })
+}
+
+// spendTurn counts a turn and returns true, unless limit turns have started on now's UTC date.
+func (q *queue) spendTurn(now time.Time, limit int) (ok bool, err error) {
+	err = q.update(nil, func() {
+		if day := now.UTC().Format(time.DateOnly); day != q.Day {
+			q.Day = day
+			q.Turns = 0
+		}
+		ok = q.Turns < limit
+		if ok {
+			q.Turns++
+		}
+	})
+	return ok, err
 }
 
 // cancel cancels the oldest unfinished turn in a channel.

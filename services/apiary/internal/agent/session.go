@@ -26,18 +26,20 @@ type session struct {
 
 	mu       sync.Mutex      // guards the state of the current turn, below
 	canceled <-chan struct{} // nil between turns
+	ask      askFunc
 	text     []byte
-	tools    map[acp.ToolCallId]acp.ToolKind
+	tools    map[acp.ToolCallId]toolCall
 }
 
 func newSession(allow []string, log *slog.Logger) *session {
-	return &session{allow: allow, log: log, tools: map[acp.ToolCallId]acp.ToolKind{}}
+	return &session{allow: allow, log: log, tools: map[acp.ToolCallId]toolCall{}}
 }
 
-func (s *session) begin(canceled <-chan struct{}) {
+func (s *session) begin(canceled <-chan struct{}, ask askFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.canceled = canceled
+	s.ask = ask
 	s.text = nil
 	clear(s.tools)
 }
@@ -89,13 +91,31 @@ func (s *session) apply(u acp.SessionUpdate) {
 	case u.AgentMessageChunk != nil && u.AgentMessageChunk.Content.Text != nil && len(s.text) <= maxReplyBytes:
 		s.text = append(s.text, u.AgentMessageChunk.Content.Text.Text...)
 	case u.ToolCall != nil:
-		s.tools[u.ToolCall.ToolCallId] = u.ToolCall.Kind
+		s.tools[u.ToolCall.ToolCallId] = toolCall{u.ToolCall.Title, u.ToolCall.Kind, u.ToolCall.RawInput}
 		s.text = append(bytes.TrimRight(s.text, "\n"), "\n\n"...) // later text is a new paragraph
 	case u.ToolCallUpdate != nil:
-		if toolKind, ok := u.ToolCallUpdate.Kind.Value(); ok {
-			s.tools[u.ToolCallUpdate.ToolCallId] = toolKind
+		update := u.ToolCallUpdate
+		s.tools[update.ToolCallId] = s.tools[update.ToolCallId].patched(update.Title, update.Kind, update.RawInput)
+		if status, _ := update.Status.Value(); status == acp.ToolCallStatusCompleted || status == acp.ToolCallStatusFailed {
+			delete(s.tools, update.ToolCallId) // its arguments can be large
 		}
 	}
+}
+
+// patched returns c with the fields that an update sets.
+func (c toolCall) patched(
+	title acp.Patch[string], toolKind acp.Patch[acp.ToolKind], arguments acp.Patch[json.RawMessage],
+) toolCall {
+	if value, ok := title.Value(); ok {
+		c.Title = value
+	}
+	if value, ok := toolKind.Value(); ok {
+		c.Kind = value
+	}
+	if value, ok := arguments.Value(); ok {
+		c.Arguments = value
+	}
+	return c
 }
 
 // handle serves the agent's requests. The runner offers no file system or terminal.
@@ -110,22 +130,29 @@ func (s *session) handle(ctx context.Context, method string, params json.RawMess
 	return acp.RequestPermissionResponse{Outcome: s.decide(ctx, request)}, nil
 }
 
-// decide applies the permission policy. It never selects an "always" option, which the agent could
-// remember after the policy has changed.
+// decide grants what the policy allows, and asks the owner about the rest. It never selects an
+// "always" option, which the agent could remember after the policy has changed.
 func (s *session) decide(ctx context.Context, request acp.RequestPermissionRequest) acp.RequestPermissionOutcome {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	toolKind, _ := request.ToolCall.Kind.Value()
-	toolKind = cmp.Or(toolKind, s.tools[request.ToolCall.ToolCallId], acp.ToolKindOther)
-	want := acp.PermissionOptionKindRejectOnce
-	if slices.Contains(s.allow, "all") || slices.Contains(s.allow, string(toolKind)) {
-		want = acp.PermissionOptionKindAllowOnce
+	update := request.ToolCall
+	call := s.tools[update.ToolCallId].patched(update.Title, update.Kind, update.RawInput)
+	canceled := s.canceled
+	ask := s.ask
+	s.mu.Unlock()
+	call.Kind = cmp.Or(call.Kind, acp.ToolKindOther)
+	inTurn := func() bool { return canceled != nil && !isClosed(canceled) }
+	option := func(want acp.PermissionOptionKind) int {
+		return slices.IndexFunc(request.Options, func(o acp.PermissionOption) bool { return o.Kind == want })
 	}
-	i := slices.IndexFunc(request.Options, func(o acp.PermissionOption) bool { return o.Kind == want })
-	decided := i >= 0 && s.canceled != nil && !isClosed(s.canceled)
-	title, _ := request.ToolCall.Title.Value()
-	s.log.InfoContext(ctx, "permission requested", slog.String("tool", title), slog.String("kind", string(toolKind)),
-		slog.Bool("granted", decided && want == acp.PermissionOptionKindAllowOnce))
+	allowed := slices.Contains(s.allow, "all") || slices.Contains(s.allow, string(call.Kind))
+	i := option(acp.PermissionOptionKindAllowOnce)
+	granted := i >= 0 && inTurn() && (allowed || ask(call))
+	if !granted {
+		i = option(acp.PermissionOptionKindRejectOnce)
+	}
+	decided := i >= 0 && inTurn()
+	s.log.InfoContext(ctx, "permission requested", slog.String("tool", call.Title), slog.String("kind", string(call.Kind)),
+		slog.Bool("granted", decided && granted))
 	if !decided {
 		return acp.NewRequestPermissionOutcomeCancelled()
 	}

@@ -49,20 +49,24 @@ type runCmd struct {
 	command.ClientFlags `embed:""`
 	Command             []string `arg:"" help:"Agent program and its arguments, after --."`
 
-	Owner           command.PubKey   `help:"User who controls the agent, in hex or as npub. Default: the signer of --attestation." env:"-" placeholder:"PUBKEY"`
-	RespondTo       []command.PubKey `help:"Other users who can prompt the agent." env:"-" placeholder:"PUBKEY"`
-	RespondToAnyone bool             `help:"Let every user prompt the agent, and so use its tools and its access." env:"-"`
-	Allow           []string         `help:"Tool kinds for which permission requests are granted: ${enum}. By default, all requests are denied." enum:"read,search,think,fetch,edit,move,delete,execute,switch_mode,other,all" env:"-" placeholder:"KIND"`
-	ReadOnly        bool             `help:"Give the agent only the MCP tools that change nothing." env:"-"`
-	MaxTurns        int              `help:"Maximum number of channels in which turns run concurrently." default:"4" env:"-"`
-	TurnTimeout     time.Duration    `help:"Maximum duration of one turn." default:"30m" env:"-"`
-	State           string           `help:"Directory for the position and the unanswered messages. Default: agent-state next to the key file." env:"-" placeholder:"DIR"`
+	Owner             command.PubKey   `help:"User who controls the agent, in hex or as npub. Default: the signer of --attestation." env:"-" placeholder:"PUBKEY"`
+	RespondTo         []command.PubKey `help:"Other users who can prompt the agent." env:"-" placeholder:"PUBKEY"`
+	RespondToAnyone   bool             `help:"Let every user prompt the agent, and so use its tools and its access." env:"-"`
+	Allow             []string         `help:"Tool kinds for which permission requests are granted: ${enum}. The owner is asked about the others." enum:"read,search,think,fetch,edit,move,delete,execute,switch_mode,other,all" env:"-" placeholder:"KIND"`
+	ReadOnly          bool             `help:"Give the agent only the MCP tools that change nothing." env:"-"`
+	MaxTurns          int              `help:"Maximum number of channels in which turns run concurrently." default:"4" env:"-"`
+	TurnTimeout       time.Duration    `help:"Maximum duration of one turn." default:"30m" env:"-"`
+	DailyTurns        int              `help:"Maximum number of turns per UTC day, of which the last tenth is reserved for the owner. 0 means no limit." default:"0" env:"-"`
+	PermissionTimeout time.Duration    `help:"Time for the owner to answer a permission request before it is denied. 0 denies without asking." default:"10m" env:"-"`
+	State             string           `help:"Directory for the position and the unanswered messages. Default: agent-state next to the key file." env:"-" placeholder:"DIR"`
 }
 
 func (c *runCmd) Run(ctx context.Context, env command.Env) error {
 	switch {
 	case c.MaxTurns < 1 || c.TurnTimeout <= 0:
 		return command.Usagef("--max-turns and --turn-timeout must be positive")
+	case c.DailyTurns < 0 || c.PermissionTimeout < 0:
+		return command.Usagef("--daily-turns and --permission-timeout must not be negative")
 	case c.Owner.Key.IsZero() && c.Attestation == "":
 		return command.Usagef("the agent needs an owner; set --owner or --attestation")
 	}
@@ -108,5 +112,6 @@ func (c *runCmd) config(env command.Env, self nostr.PubKey) (agent.Config, error
 		RespondsTo: func(user nostr.PubKey) bool { return c.RespondToAnyone || slices.Contains(others, user) },
 		StateDir:   filepath.Join(state, relay.Hostname()+"-"+self.String()[:16]),
 		MaxTurns:   c.MaxTurns, TurnTimeout: c.TurnTimeout, Log: slog.New(handler),
+		DailyTurns: c.DailyTurns, PermissionTimeout: c.PermissionTimeout,
 	}, nil
 }

@@ -177,6 +177,10 @@ func (e *Engine) eventTrigger(ctx context.Context, src source, ev *nostr.Event) 
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
+	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
+	if id, err := nostr.ParseID(repliedTo); err == nil {
+		t.AgentReply = id.String()
+	}
 	if src.on == workflow.OnReaction {
 		t.Emoji = ev.Content
 		for tag := range ev.Tags.All("e") {

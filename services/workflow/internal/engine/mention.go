@@ -31,7 +31,7 @@ var (
 func hasMentions(text string) bool { return mentionStart.MatchString(text) }
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
-// agents are notified only by p tags.
+// agents are notified only by p tags. It also sets r.Prompts.
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
 	var key string
@@ -47,6 +47,8 @@ func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error
 		return fmt.Errorf("read member profiles: %w", err)
 	}
 	r.Mentions = findMentions(strings.ToLower(text), keysByName)
+	written := findMentions(strings.ToLower(r.step().Source()), keysByName)
+	r.Prompts = slices.DeleteFunc(written, func(key string) bool { return !slices.Contains(r.Mentions, key) })
 	return nil
 }
 

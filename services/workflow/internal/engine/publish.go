@@ -90,6 +90,9 @@ func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1
 	d.Tags = append(d.Tags, nostr.Tag{
 		kind.WorkflowTag, r.workflowID.String(), r.id.String(), r.step().ID, strconv.Itoa(r.trigger.Depth + 1),
 	})
+	if r.trigger.AgentReply != "" && kind.Of(d.Kind).Triggers {
+		d.Tags = append(d.Tags, nostr.Tag{kind.AgentReplyTag, r.trigger.AgentReply})
+	}
 	results, err := e.publish(ctx, r.community, r.owner, d)
 	if err != nil {
 		return nil, err
@@ -127,7 +130,18 @@ func (e *Engine) sendMessage(ctx context.Context, r *run, args workflow.Args) (f
 	for _, key := range r.Mentions {
 		tags = append(tags, nostr.Tag{"p", key})
 	}
-	return e.post(ctx, r, r.trigger.Channel, args.Text, tags)
+	return e.post(ctx, r, r.trigger.Channel, args.Text, append(tags, r.promptTags(r.Prompts...)...))
+}
+
+// promptTags leaves out the trigger's author. An agent could otherwise prompt itself with a message
+// or reaction from one of its tools, which has no kind.AgentReplyTag.
+func (r *run) promptTags(keys ...string) (tags nostr.Tags) {
+	for _, key := range keys {
+		if key != r.trigger.Author {
+			tags = append(tags, nostr.Tag{kind.PromptTag, key})
+		}
+	}
+	return tags
 }
 
 // sendDM posts to the conversation between the workflow's owner and the recipient.
@@ -142,6 +156,9 @@ func (e *Engine) sendDM(ctx context.Context, r *run, args workflow.Args) (fields
 	}
 	if json.Unmarshal([]byte(strings.TrimPrefix(result.GetMessage(), "response:")), &opened) != nil {
 		return nil, &failure{Code: "event_rejected", Message: "the conversation no longer exists"}
+	}
+	if key, ok := r.step().LiteralRecipient(); ok {
+		recipient = append(recipient, r.promptTags(key.String())...)
 	}
 	return e.post(ctx, r, opened.Channel, args.Text, recipient)
 }

@@ -49,6 +49,8 @@ type state struct {
 	WakeAt time.Time `json:"wake_at,omitzero"`
 	// Mentions holds the keys that the current step's message mentions. It is nil until resolved.
 	Mentions []string `json:"mentions,omitzero"`
+	// Prompts holds those of Mentions that the definition itself names.
+	Prompts []string `json:"prompts,omitempty"`
 	// LastMessageAt is the created_at of the run's previous message.
 	LastMessageAt int64    `json:"last_message_at,omitempty"`
 	Failure       *failure `json:"failure,omitempty"`
@@ -159,6 +161,7 @@ func (r *run) failStep(f *failure) {
 func (r *run) nextStep() {
 	r.Step++
 	r.Mentions = nil
+	r.Prompts = nil
 	switch {
 	case r.Step == len(r.definition.Steps):
 		r.end(workflow.Completed, nil)

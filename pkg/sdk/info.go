@@ -1,0 +1,24 @@
+package sdk
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Info is part of the relay's information document (NIP-11).
+type Info struct {
+	// Self is the key that signs the relay's events, or zero if it has none.
+	Self       nostr.PubKey `json:"self"`
+	Limitation struct {
+		// MaxSubscriptions is the limit per connection, or 0 if it is unknown.
+		MaxSubscriptions int `json:"max_subscriptions"`
+	} `json:"limitation"`
+}
+
+// Info returns the relay's information document.
+func (c *Client) Info(ctx context.Context) (info Info, err error) {
+	err = c.Call(ctx, http.MethodGet, "/info", nil, &info)
+	return info, err
+}
