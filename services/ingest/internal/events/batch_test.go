@@ -205,7 +205,7 @@ func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
 func TestCommit_ConstraintViolationIsPermanent(t *testing.T) {
 	f := storetest.New(t)
 	_, err := f.Admin.Exec(t.Context(),
-		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (raw NOT LIKE '%poison%'::bytea)`)
+		`ALTER TABLE ingest.events ADD CONSTRAINT no_poison CHECK (body NOT LIKE '%poison%'::bytea)`)
 	require.NoError(t, err)
 	good, bad := f.Candidate("alice", nostrtest.Content("good")), f.Candidate("alice", nostrtest.Content("poison"))
 	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{good, bad})

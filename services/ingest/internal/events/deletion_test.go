@@ -23,7 +23,7 @@ func TestDeletion_ByID(t *testing.T) {
 		f.Submit(f.Candidate("alice", storetest.Deletion(storetest.E(kept), storetest.E(other))...)))
 	v, row := f.Execute(f.Candidate("alice", storetest.Deletion(storetest.E(early))...))
 	require.Zero(t, v)
-	require.Nil(t, row, "a request with a missing target is not published")
+	require.Empty(t, storetest.Envelopes(row), "a request with a missing target is not published")
 	request := f.Candidate("alice", storetest.Deletion(storetest.E(mine))...)
 	f.MustAccept(request)
 	f.RequireStored(kept, other, request)

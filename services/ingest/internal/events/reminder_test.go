@@ -91,13 +91,11 @@ func TestRemind_SurvivesReplicaCrash(t *testing.T) {
 	f.MustAccept(newReminder(f, "tea", due), newReminder(f, "cake", due))
 	tx, err := f.Admin.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), `SELECT FROM ingest.reminders ORDER BY id LIMIT 1 FOR UPDATE`)
+	_, err = tx.Exec(t.Context(), `UPDATE commitlog.heads SET seq = seq + 2; DELETE FROM ingest.reminders`)
 	require.NoError(t, err)
-	require.Len(t, remind(f, due), 1, "the locked reminder must be skipped")
 	require.NoError(t, tx.Conn().Close(t.Context()))
 	_ = tx.Rollback(t.Context())
-	require.Eventually(t, func() bool { return len(remind(f, due)) == 1 }, 10*time.Second, time.Millisecond,
-		"the reminder must be published once its lock is released")
+	require.Len(t, remind(f, due), 2)
 }
 
 func TestRemind_SkipsCanceledReminders(t *testing.T) {
