@@ -1,6 +1,8 @@
 package apiary_test
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
@@ -20,12 +22,17 @@ func TestNATSUsers_RestrictSubjects(t *testing.T) {
 	require.ErrorContains(t, err, "Authorization Violation")
 
 	for _, tc := range []struct{ publish, subscribe, allowed string }{
-		{publish: subject.Events(0), allowed: "ingest"},
+		{publish: subject.Log(1), allowed: "ingest"},
+		{publish: subject.Ephemeral(1), allowed: "ingest"},
+		{publish: subject.Committed, allowed: "ingest"},
 		{publish: subject.Control(1), allowed: "ingest"},
-		{publish: "$JS.API.CONSUMER.CREATE.EVENTS.name", allowed: "fanout"},
-		{publish: "$JS.API.STREAM.MSG.GET.EVENTS"},
-		{publish: "$JS.API.STREAM.DELETE.EVENTS"},
-		{subscribe: subject.AllEvents},
+		{publish: "$JS.API.CONSUMER.CREATE.KV_presence.name", allowed: "ingest"},
+		{publish: "$JS.API.STREAM.MSG.GET.KV_presence"},
+		{publish: "$JS.API.STREAM.DELETE.KV_presence"},
+		{publish: "$JS.API.STREAM.CREATE.OTHER"},
+		{subscribe: subject.Log(1), allowed: "fanout"},
+		{subscribe: subject.Ephemeral(1), allowed: "fanout"},
+		{subscribe: subject.Committed, allowed: "search audit workflow"},
 		{subscribe: subject.Inbox("fanout") + ".>", allowed: "fanout"},
 	} {
 		for _, d := range apiary.Services(&apiary.Config{}) {
@@ -43,7 +50,8 @@ func TestNATSUsers_RestrictSubjects(t *testing.T) {
 			}
 			require.NoError(t, err)
 			require.NoError(t, conn.Flush())
-			require.Equal(t, d.Name == tc.allowed, conn.LastError() == nil, "%s: %+v", d.Name, tc)
+			allowed := slices.Contains(strings.Fields(tc.allowed), d.Name)
+			require.Equal(t, allowed, conn.LastError() == nil, "%s: %+v", d.Name, tc)
 			conn.Close()
 		}
 	}

@@ -9,10 +9,12 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
 // Version identifies the JSON format. It changes when a field is removed or changes its meaning.
-const Version = 1
+const Version = 2
 
 // OpLag is the pseudo-operation that measures how late the generator starts scheduled work.
 const OpLag = "generator_lag"
