@@ -82,36 +82,24 @@ func BenchmarkQuery(b *testing.B) {
 }
 
 // BenchmarkTopLevel reads 50 top-level events from a channel whose newest 10,000 events are
-// replies, with and without the in_thread flag.
+// replies.
 func BenchmarkTopLevel(b *testing.B) {
 	s, db := newService(b, DefaultConfig())
 	s.now = func() time.Time { return time.Unix(fixture.End, 0) }
 	seedEvents(b, db)
 	c := serve(b, s)
-	db.Exec(b, `WITH hot AS (
-	INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw, in_thread)
-	SELECT 1, sha256(('hot' || n)::bytea), sha256('author1'), 9, $1 - 1 - n, 2, convert_to(repeat('x', 400), 'UTF8'), true
-	FROM generate_series(1, 10000) n RETURNING id, pubkey, created_at)
-INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
-SELECT 1, id, sha256('event50'), sha256('event50'), 1, false, pubkey, created_at FROM hot`, fixture.End)
+	db.Load(b, fixture.Seeded, `
+SELECT sha256(('hot' || n)::bytea), sha256('hot'), 9, $2::bigint - n, 2, '{}'::bytea
+FROM generate_series(1, 10000) n`, fixture.End)
+	db.Exec(b, `UPDATE ingest.events SET in_thread = true WHERE pubkey = sha256('hot')`)
 	req := queryFor(fixture.Seeded, principal(fixture.Author(1)), nostr.Filter{
 		Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c2"}}}, Limit: limit(50),
 	})
 	req.Paging = []*searchv1.Paging{{TopLevel: true}}
-	for _, bm := range []struct {
-		name    string
-		flagged bool
-	}{{"flagged", true}, {"unflagged", false}} {
-		db.Exec(b, `UPDATE ingest.events SET in_thread = $1 WHERE channel_id = 2 AND created_at >= $2 AND in_thread <> $1`,
-			bm.flagged, fixture.End-10_001)
-		db.Exec(b, `ANALYZE ingest.events`)
-		b.Run(bm.name, func(b *testing.B) {
-			for b.Loop() {
-				responses, err := collect(c.Query(b.Context(), req))
-				require.NoError(b, err)
-				require.Len(b, responses[0].GetEvents(), 50)
-			}
-		})
+	for b.Loop() {
+		responses, err := collect(c.Query(b.Context(), req))
+		require.NoError(b, err)
+		require.Len(b, responses[0].GetEvents(), 50)
 	}
 }
 

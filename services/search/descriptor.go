@@ -23,7 +23,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				searchv1.DirectoryService_ListCommunities_FullMethodName,
 			},
 			"fanout": {
-				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.JournalService_ReadJournal_FullMethodName,
+				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.LogService_ServiceDesc.ServiceName,
 			},
 			"audit": {searchv1.SearchService_CheckAccess_FullMethodName},
 			serviceauth.Operator: {

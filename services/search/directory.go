@@ -95,6 +95,7 @@ func (s *Service) CheckAccess(
 		resp.Agents = append(resp.Agents, &searchv1.Agent{Pubkey: a.Key[:], Owner: a.Owner[:], Provisional: a.Provisional})
 	}
 	if topic.Channel != nil {
+		resp.ChannelId = topic.Channel.ID
 		resp.ChannelAclVersion = topic.Channel.Version
 	}
 	return resp, nil

@@ -6,8 +6,9 @@
 //
 // # Guarantees
 //
-//   - All filters in a query run in one Postgres snapshot, which is returned with the events. The
-//     gateway uses it to join history and live delivery without gaps or duplicates.
+//   - All filters in a query run in one Postgres snapshot. The end of the log in that snapshot is
+//     returned with the events, and the gateway uses it to join history and live delivery without
+//     gaps or duplicates.
 //   - Access is checked in the same statement that reads the events. A hidden channel and a
 //     nonexistent one produce identical responses.
 //   - Host lookups and access checks have their own concurrency limits and reserved database

@@ -49,8 +49,8 @@ func (m *model) index(ctx context.Context, t *rapid.T, s *Service, r access.Read
 			docs = append(docs, e)
 		}
 	}
-	require.NoError(t, s.store.Index(ctx, r.Community, docs...))
-	require.NoError(t, s.store.Index(ctx, r.Community, docs...), "indexing must be idempotent")
+	require.NoError(t, s.store.Index(ctx, r.Community, "", docs...))
+	require.NoError(t, s.store.Index(ctx, r.Community, "", docs...), "indexing must be idempotent")
 }
 
 // drawQuery generates a query and its parsed form: an OR of groups, each an AND of terms.
@@ -171,8 +171,8 @@ func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 		message(4, "bees"), message(5, "bees")
 	db.Insert(t, community, best, good, plain, deleted)
 	db.Insert(t, other, foreign)
-	require.NoError(t, s.store.Index(t.Context(), community, best, good, plain, deleted))
-	require.NoError(t, s.store.Index(t.Context(), other, foreign))
+	require.NoError(t, s.store.Index(t.Context(), community, "", best, good, plain, deleted))
+	require.NoError(t, s.store.Index(t.Context(), other, "", foreign))
 	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
 
 	require.Equal(t, rawJSON(best, good, plain),
@@ -214,7 +214,7 @@ func TestFullText_IndexesLargeTexts(t *testing.T) {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Content(text),
 			nostrtest.CreatedAt(nostrtest.Epoch+int64(i)))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), community, e))
+		require.NoError(t, s.store.Index(t.Context(), community, "", e))
 	}
 	_, found, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 		[]*nostr.Filter{{Search: `"é é end"`}}, nil)
@@ -230,7 +230,7 @@ func TestFullText_Prefix(t *testing.T) {
 		e := nostrtest.Event(t, "alice", nostrtest.Kind(30023), nostrtest.CreatedAt(int64(100-i)), nostrtest.Tag("d", text),
 			nostrtest.Content(text))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), community, e))
+		require.NoError(t, s.store.Index(t.Context(), community, "", e))
 	}
 	for search, want := range map[string][]string{
 		"bee":             {texts[0], texts[1], texts[3]},

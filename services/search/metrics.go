@@ -25,7 +25,8 @@ const (
 	callName       = "name"
 	callAccess     = "access"
 	callModeration = "moderation"
-	callJournal    = "journal"
+	callHeads      = "heads"
+	callLog        = "log"
 	callList       = "list"
 )
 
@@ -73,7 +74,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	}
 	for _, call := range []string{
 		callQuery, callText, callGraph, callCount, callIDs,
-		callResolve, callName, callAccess, callModeration, callJournal, callList,
+		callResolve, callName, callAccess, callModeration, callHeads, callLog, callList,
 	} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -283,9 +284,37 @@ func TestQuery_AgreesWithModel(t *testing.T) {
 			}
 			m.check(t.Context(), rt, s, r, filters)
 			m.checkPages(t.Context(), rt, s, r, filters[0])
+			m.checkResume(t.Context(), rt, s, r, filters)
 		}
 		m.checkAccess(t.Context(), rt, s, r)
 	})
+}
+
+// checkResume resumes from a random position and expects what live delivery would have sent.
+func (m *model) checkResume(ctx context.Context, t *rapid.T, s *Service, r access.Reader, filters []*nostr.Filter) {
+	t.Helper()
+	head, _, _, err := s.query(ctx, r, nil, nil)
+	require.NoError(t, err)
+	seq := rapid.IntRange(0, len(m.events)).Draw(t, "resume after")
+	var want, got [][]byte
+	for _, e := range m.events[seq:] {
+		_, inChannel := fixture.ChannelOf(e)
+		global := !inChannel || kind.Of(e.Kind).Scope == kind.State
+		if m.visible(e, r) && slices.ContainsFunc(filters, func(f *nostr.Filter) bool {
+			_, scoped := f.Tag('h')
+			return matches(f, e) && (scoped || global)
+		}) {
+			want = append(want, e.AppendJSON(nil))
+		}
+	}
+	page := store.Resumed{Position: eventlog.Position{History: head.History, Seq: int64(seq)}, More: true}
+	for page.More {
+		page, err = s.resume(ctx, r, filters, page.Position)
+		require.NoError(t, err)
+		got = append(got, page.Events...)
+	}
+	require.Equal(t, want, got)
+	require.Equal(t, head, page.Position)
 }
 
 // checkPages pages through f by cursor or by offset and checks for gaps and duplicates.

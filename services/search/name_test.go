@@ -38,7 +38,7 @@ func TestResolveName(t *testing.T) {
 		t.Helper()
 		e := nostrtest.Event(t, name, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), community, e))
+		require.NoError(t, s.store.Index(t.Context(), community, "", e))
 	}
 	profile(community, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
 	profile(community, "bob", `{"name":"Bob","nip05":"bob@acme.example"}`)
@@ -117,7 +117,7 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 		events = append(events, e)
 	}
 	db.Insert(t, community, events...)
-	require.NoError(t, s.store.Index(t.Context(), community, events...))
+	require.NoError(t, s.store.Index(t.Context(), community, "", events...))
 	resp, err := c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "bob", Host: "acme.example"})
 	require.NoError(t, err)

@@ -143,7 +143,7 @@ func TestQuery_StatementTimeout(t *testing.T) {
 	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout must not close the connection")
 }
 
-// A query can deadlock with ingest creating a partition. The client must not see the error.
+// A query can deadlock with a migration. The client must not see the error.
 func TestQuery_RetriesDeadlock(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -32,17 +33,44 @@ func (s *Service) Query(
 	if err != nil {
 		return err
 	}
+	if req.GetAfter() != nil {
+		page, err := s.resume(ctx, reader, filters, eventlog.PositionOf(req.GetAfter()))
+		if err != nil {
+			return err
+		}
+		return send(stream, &searchv1.QueryResponse{Position: page.Position.Proto(), Truncated: page.More}, page.Events)
+	}
 	pages, err := parsePaging(req.GetPaging(), filters)
 	if err != nil {
 		return err
 	}
-	snapshot, ranked, results, err := s.query(ctx, reader, filters, pages)
+	position, ranked, results, err := s.query(ctx, reader, filters, pages)
 	if err != nil {
 		return err
 	}
 	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
-	return send(stream, &searchv1.QueryResponse{Snapshot: snapshot.Proto(), Truncated: truncated},
-		join(ranked, merge(results)))
+	var events [][]byte
+	for e := range join(ranked, merge(results)) {
+		events = append(events, e.Raw)
+	}
+	return send(stream, &searchv1.QueryResponse{Position: position.Proto(), Truncated: truncated}, events)
+}
+
+// resumeEntries is the number of log entries that one page of a resume scans.
+const resumeEntries = 8192
+
+// resume returns the next page of what a subscription at after would have received.
+func (s *Service) resume(
+	ctx context.Context, r access.Reader, filters []*nostr.Filter, after eventlog.Position,
+) (store.Resumed, error) {
+	w := plan.Window{After: after, Entries: resumeEntries, Rows: s.cfg.MaxLimit, Bytes: s.bytesPerFilter(len(filters))}
+	var plans []plan.Plan
+	for _, f := range filters {
+		if p, ok := plan.Resume(f, r, w); ok {
+			plans = append(plans, p)
+		}
+	}
+	return s.store.Resume(ctx, r.Community, w, plans, s.metrics.queryObserver(ctx))
 }
 
 // query runs filters in one snapshot and returns a result list for each filter that can match.
@@ -50,7 +78,7 @@ func (s *Service) Query(
 // must be empty or parallel to filters.
 func (s *Service) query(
 	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
-) (snap store.Snapshot, ranked, results [][]store.Event, err error) {
+) (position eventlog.Position, ranked, results [][]store.Event, err error) {
 	budget := s.bytesPerFilter(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
@@ -69,11 +97,11 @@ func (s *Service) query(
 			others = append(others, p)
 		}
 	}
-	snap, results, err = s.store.Query(ctx, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
+	position, results, err = s.store.Query(ctx, r.Community, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
 	if err != nil {
-		return store.Snapshot{}, nil, nil, err
+		return eventlog.Position{}, nil, nil, err
 	}
-	return snap, results[:len(searches)], results[len(searches):], nil
+	return position, results[:len(searches)], results[len(searches):], nil
 }
 
 // bytesPerFilter splits the response size limit evenly among the given number of filters.
@@ -165,19 +193,19 @@ func merge(results [][]store.Event) iter.Seq[*store.Event] {
 // send streams events in chunks of about rpc.BatchBytes. resp is the first chunk and is sent even
 // if there are no events.
 func send(
-	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events iter.Seq[*store.Event],
+	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events [][]byte,
 ) error {
 	size := 0
-	for e := range events {
-		if size > 0 && size+len(e.Raw) > rpc.BatchBytes {
+	for _, raw := range events {
+		if size > 0 && size+len(raw) > rpc.BatchBytes {
 			if err := stream.Send(resp); err != nil {
 				return fault.Wrap(fault.Canceled, "", err)
 			}
 			resp = &searchv1.QueryResponse{}
 			size = 0
 		}
-		resp.Events = append(resp.Events, e.Raw)
-		size += len(e.Raw)
+		resp.Events = append(resp.Events, raw)
+		size += len(raw)
 	}
 	if err := stream.Send(resp); err != nil {
 		return fault.Wrap(fault.Canceled, "", err)

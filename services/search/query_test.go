@@ -35,7 +35,7 @@ func TestQuery_ChunksResponses(t *testing.T) {
 	require.Less(t, len(responses), len(events)/4)
 	seen := 0
 	for i, resp := range responses {
-		require.Equal(t, i == 0, resp.GetSnapshot() != nil, "only the first response has the snapshot")
+		require.Equal(t, i == 0, resp.GetPosition() != nil, "only the first response has the position")
 		if len(resp.GetEvents()) > 1 {
 			require.LessOrEqual(t, proto.Size(resp), 32<<10, "response must fit grpc-go's pooled buffer")
 		}
@@ -210,7 +210,7 @@ func TestQuery_HiddenEqualsMissing(t *testing.T) {
 			responses, err := collect(c.Query(t.Context(), req))
 			require.NoError(t, err)
 			require.Len(t, responses, 1)
-			responses[0].Snapshot = nil // varies between queries
+			responses[0].Position = nil // never reaches a client
 			require.Empty(t, cmp.Diff(&searchv1.QueryResponse{}, responses[0], protocmp.Transform()))
 			n, err := c.Count(t.Context(), &searchv1.CountRequest{
 				Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: req.GetFilters(),
@@ -321,15 +321,6 @@ func TestQuery_TopLevel(t *testing.T) {
 	root, reply, deep, broadcast, deepBroadcast, late := event(1, "lobby"), event(2, "lobby"), event(3, "lobby"),
 		event(4, "lobby"), event(5, "lobby"), event(6, "lobby")
 	event(7, "secret")
-	for _, r := range []struct {
-		e         *nostr.Event
-		depth     int
-		broadcast bool
-	}{{reply, 1, false}, {deep, 2, false}, {broadcast, 1, true}, {deepBroadcast, 2, true}} {
-		db.Exec(t, `INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
-			VALUES ($1, $2, $3, $3, $4, $5, $6, $7)`,
-			int64(community), r.e.ID[:], root.ID[:], r.depth, r.broadcast, alice[:], r.e.CreatedAt)
-	}
 	query := func(channel string, limit int, paging *searchv1.Paging, mutate func(*nostr.Filter)) []string {
 		f := nostr.Filter{Limit: &limit, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{channel}}}}
 		mutate(&f)
@@ -338,8 +329,8 @@ func TestQuery_TopLevel(t *testing.T) {
 		req.Paging = []*searchv1.Paging{paging}
 		return queryEvents(t, c, req)
 	}
-	// Flag only one reply, so the others exercise the lookup in the replies table.
-	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id = $1`, reply.ID[:])
+	db.Exec(t, `UPDATE ingest.events SET in_thread = true WHERE id IN ($1, $2, $3)`,
+		reply.ID[:], deep.ID[:], deepBroadcast.ID[:])
 	for _, mutate := range []func(*nostr.Filter){
 		func(*nostr.Filter) {},
 		func(f *nostr.Filter) { f.Kinds = []nostr.Kind{9} },

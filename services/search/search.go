@@ -47,7 +47,7 @@ type Deps struct {
 type Service struct {
 	searchv1.UnimplementedSearchServiceServer
 	searchv1.UnimplementedDirectoryServiceServer
-	searchv1.UnimplementedJournalServiceServer
+	searchv1.UnimplementedLogServiceServer
 	searchv1.UnimplementedIndexServiceServer
 	searchv1.UnimplementedModerationServiceServer
 
@@ -110,7 +110,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
 	searchv1.RegisterDirectoryServiceServer(r, s)
 	searchv1.RegisterIndexServiceServer(r, s)
-	searchv1.RegisterJournalServiceServer(r, s)
+	searchv1.RegisterLogServiceServer(r, s)
 	searchv1.RegisterModerationServiceServer(r, s)
 }
 
@@ -168,7 +168,7 @@ func (s *Service) beginRequest(ctx context.Context, call string) (end func(error
 	start := time.Now()
 	slots := s.querySlots
 	switch call {
-	case callAccess, callJournal:
+	case callAccess, callHeads, callLog:
 		slots = s.accessSlots
 	case callResolve:
 		slots = s.resolveSlots

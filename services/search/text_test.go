@@ -41,7 +41,7 @@ func (c corpus) add(ctx context.Context, t fixture.T, events ...*nostr.Event) {
 		e.ID = e.ComputeID()
 	}
 	c.db.Insert(t, c.id, events...)
-	require.NoError(t, c.s.store.Index(ctx, c.id, events...))
+	require.NoError(t, c.s.store.Index(ctx, c.id, "", events...))
 }
 
 func (c corpus) request(query string) *searchv1.SearchTextRequest {
@@ -203,7 +203,7 @@ func TestSearchText_ContinuesPastOrderedScan(t *testing.T) {
 		c.add(t.Context(), t, chatAt(testNow-i*1000, want[i]))
 	}
 	c.db.Exec(t, `INSERT INTO search.documents
-		SELECT $1, $2, NULL, 9, 0, int4send(-n), NULL, '' FROM generate_series(1, 50000) n`, c.id, testNow-15_500)
+		SELECT $1, $2::bigint << 30, -n, NULL, 9, 0, NULL, '' FROM generate_series(1, 50000) n`, c.id, testNow-15_500)
 	req := c.request("bees")
 	req.Recent = true
 	require.Equal(t, want, c.page(t, req))

@@ -250,12 +250,11 @@ func TestQueryThread_SkipsFilteredReplies(t *testing.T) {
 	}
 	db.Exec(t, `INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, 1000000, $2)`,
 		int64(community), vanished[:])
-	db.Exec(t, `
-INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
-SELECT $1, sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END,
+	db.Load(t, community, `
+SELECT sha256(n::text::bytea), CASE n % 3 WHEN 1 THEN $2::bytea ELSE $3 END,
     CASE n % 3 WHEN 0 THEN 45003 WHEN 1 THEN 45001 ELSE 9 END, n,
-    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}' FROM generate_series(2, 5000) AS n`,
-		int64(community), vanished[:], alice[:])
+    (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = 'lobby'), '{}'::bytea
+FROM generate_series(2, 5000) AS n`, vanished[:], alice[:])
 	db.Exec(t, `
 INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 SELECT e.community_id, e.id, $2, $2, CASE e.kind WHEN 9 THEN 7 ELSE 1 END, false, e.pubkey, e.created_at

@@ -57,7 +57,8 @@ func testSearchCurrentText(t *testing.T, c *e2e.Cluster) {
 	require.NoError(t, err)
 	defer db.Close(t.Context())
 	require.Eventually(t, func() bool {
-		tag, err := db.Exec(t.Context(), `SELECT FROM search.documents WHERE id IN ($1, $2)`, message.ID[:], profile.ID[:])
+		tag, err := db.Exec(t.Context(), `SELECT FROM search.documents WHERE (community_id, seq) NOT IN (
+			SELECT community_id, seq FROM ingest.events WHERE id NOT IN ($1, $2))`, message.ID[:], profile.ID[:])
 		return err == nil && tag.RowsAffected() == 0
 	}, 30*time.Second, 50*time.Millisecond, "deleted text must leave the index")
 }

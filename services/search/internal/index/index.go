@@ -22,7 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
@@ -32,7 +31,7 @@ const (
 	linger = 100 * time.Millisecond
 
 	// pollInterval is how often an idle replica checks for deletions and rebuilds.
-	pollInterval = time.Second
+	pollInterval = 2500 * time.Millisecond
 	// retryInterval is the delay after a failure.
 	retryInterval = 5 * time.Second
 
@@ -52,7 +51,7 @@ type Index struct {
 // New returns an Index. db must be the pool that s uses. b may be nil; see commitlog.Consumer.
 func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter metric.Meter) (*Index, error) {
 	added, err := meter.Int64Counter("apiary_search_indexed_documents",
-		metric.WithDescription("Documents submitted to the full-text index, including duplicates."))
+		metric.WithDescription("Documents submitted to the full-text index."))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +63,7 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 	x := &Index{store: s, log: log, added: added, removed: removed}
 	x.consumer = &commitlog.Consumer{
 		Name: "search", DB: db, Bus: b, Log: log, Linger: linger,
-		Handle: x.handle, Purge: x.purge, OnGap: x.onGap,
+		Kinds: append(fulltext.Kinds(), nostr.KindMessageEdit), Handle: x.handle, Purge: x.purge,
 	}
 	return x, nil
 }
@@ -77,11 +76,15 @@ func (x *Index) Run(ctx context.Context, ready func()) error {
 	return x.consumer.Run(ctx, ready)
 }
 
-func (x *Index) handle(ctx context.Context, messages []*commitlog.Message) error {
-	events := map[tenant.ID][]*nostr.Event{}
-	for _, m := range messages {
-		header := m.Envelope.GetHeader()
-		if k := nostr.Kind(header.GetKind()); !fulltext.IsIndexed(k) && k != nostr.KindMessageEdit {
+func (x *Index) handle(ctx context.Context, b *commitlog.Batch) error {
+	if b.Gap {
+		if err := x.store.RequestRebuild(ctx, b.Community); err != nil {
+			return err
+		}
+	}
+	var events []*nostr.Event
+	for _, m := range b.Messages {
+		if m.Removed {
 			continue
 		}
 		e, err := wire.DecodeEvent(m.Envelope.GetRaw(), wire.Limits{})
@@ -89,15 +92,12 @@ func (x *Index) handle(ctx context.Context, messages []*commitlog.Message) error
 			m.DeadLetter(fmt.Errorf("decode event: %w", err))
 			continue
 		}
-		community := tenant.ID(header.GetCommunity())
-		events[community] = append(events[community], e)
+		events = append(events, e)
 	}
-	for community, list := range events {
-		if err := x.store.Index(ctx, community, list...); err != nil {
-			return err
-		}
-		x.added.Add(ctx, int64(len(list)))
+	if err := x.store.Index(ctx, b.Community, b.Move(), events...); err != nil {
+		return err
 	}
+	x.added.Add(ctx, int64(len(events)))
 	return nil
 }
 
@@ -108,8 +108,6 @@ func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err er
 	deleted, err := x.store.PurgeDocuments(ctx, p.Community, pageDocuments)
 	return deleted == 0, err
 }
-
-func (x *Index) onGap(ctx context.Context, _ int64) error { return x.store.RequestRebuild(ctx, 0) }
 
 // maintain applies deletions and runs rebuilds until ctx is done.
 func (x *Index) maintain(ctx context.Context) {
@@ -133,6 +131,9 @@ func (x *Index) maintain(ctx context.Context) {
 }
 
 func (x *Index) step(ctx context.Context) (worked bool, err error) {
+	if pending, err := x.store.NeedsMaintenance(ctx); err != nil || !pending {
+		return false, err
+	}
 	removed, err := x.store.ApplyDeletions(ctx, pageEvents)
 	if err != nil {
 		return false, fmt.Errorf("apply deletions: %w", err)

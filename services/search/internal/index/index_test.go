@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -19,8 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
@@ -67,25 +64,6 @@ func run(t *testing.T, service lifecycle.Service) {
 	})
 }
 
-// commit appends a batch with the given events to the commit log. A nil event is malformed.
-func commit(t *testing.T, db *fixture.DB, community tenant.ID, events ...*nostr.Event) {
-	t.Helper()
-	m := &busv1.EnvelopeBatch{}
-	for _, e := range events {
-		envelope := &commonv1.Envelope{Header: &commonv1.Header{Kind: uint32(nostr.KindChat), Community: int64(community)}}
-		if e != nil {
-			envelope.Header.Kind, envelope.Raw = uint32(e.Kind), nostrtest.Raw(e)
-		}
-		m.Envelopes = append(m.Envelopes, envelope)
-	}
-	data, err := proto.Marshal(m)
-	require.NoError(t, err)
-	db.Exec(t, `
-	WITH batch AS (INSERT INTO commitlog.batches DEFAULT VALUES RETURNING id),
-	    message AS (INSERT INTO commitlog.messages SELECT id, 0, $1 FROM batch)
-	INSERT INTO commitlog.deliveries SELECT 'search', id FROM batch`, data)
-}
-
 // awaitRows waits until a table has n rows.
 func awaitRows(t *testing.T, pool *pgxpool.Pool, table string, n int) {
 	t.Helper()
@@ -98,7 +76,9 @@ func awaitRows(t *testing.T, pool *pgxpool.Pool, table string, n int) {
 // documents returns the ids that are indexed, newest first.
 func documents(t *testing.T, pool *pgxpool.Pool) []nostr.ID {
 	t.Helper()
-	rows, err := pool.Query(t.Context(), `SELECT id FROM search.documents ORDER BY created_at DESC, id`)
+	rows, err := pool.Query(t.Context(), `
+SELECT coalesce(e.id, sha256('orphan')) FROM search.documents d LEFT JOIN ingest.events e USING (community_id, seq)
+ORDER BY d.ord DESC`)
 	require.NoError(t, err)
 	ids, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (id nostr.ID, err error) {
 		var b []byte
@@ -123,11 +103,12 @@ func TestIndex_IndexesSearchableStoredEvents(t *testing.T) {
 
 	first, second, deleted := chat(t, 1, "bees"), chat(t, 2, "wax\x00"), chat(t, 3, "gone")
 	wrap := nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindGiftWrap), nostrtest.Content("secret"))
-	db.Insert(t, community, first, second, wrap)
-	commit(t, db, community, first, nil, wrap, deleted)
-	commit(t, db, community, second, first)
+	corrupt := chat(t, 4, "corrupt")
+	db.Insert(t, community, first, corrupt, wrap, deleted, second)
+	db.Exec(t, `UPDATE ingest.events SET body = '{' WHERE id = $1`, corrupt.ID[:])
+	db.Exec(t, `DELETE FROM ingest.events WHERE id = $1`, deleted.ID[:])
 	run(t, x.consumer)
-	awaitRows(t, pool, "commitlog.deliveries", 0)
+	awaitRows(t, pool, "commitlog.cursors WHERE consumer = 'search' AND seq = 5", 1)
 	awaitRows(t, pool, "commitlog.dead_letters", 1)
 	require.Equal(t, []nostr.ID{second.ID, first.ID}, documents(t, pool))
 }
@@ -138,7 +119,6 @@ func TestIndex_PurgesDeletedCommunity(t *testing.T) {
 	pool := pgtest.New(t)
 	community, kept := db.Community(t, "open"), chat(t, 2, "wax")
 	db.Insert(t, community, kept)
-	commit(t, db, community, kept)
 	db.Exec(t, insertOrphans, []int64{77})
 	b := &pgx.Batch{}
 	commitlog.Purge{Community: community, PubKey: &kept.PubKey, Until: kept.CreatedAt - 1}.Queue(b)
@@ -153,8 +133,10 @@ func TestIndex_PurgesDeletedCommunity(t *testing.T) {
 func TestIndex_RebuildsAfterGap(t *testing.T) {
 	t.Parallel()
 	x, db := newIndex(t)
-	db.Insert(t, db.Community(t, "open"), chat(t, 1, "bees"))
-	db.Exec(t, `UPDATE commitlog.consumers SET dropped_batches = 1`)
+	community := db.Community(t, "open")
+	db.Insert(t, community, chat(t, 1, "bees"))
+	db.Exec(t, `UPDATE commitlog.cursors SET seq = 1`)
+	db.Exec(t, `INSERT INTO commitlog.gaps VALUES ('search', $1, 1)`, community)
 	run(t, x)
 	awaitRows(t, pgtest.New(t), "search.documents", 1)
 }
@@ -192,8 +174,8 @@ func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 	}
 	first, second, forged := edit("alice", 1, "tuesday"), edit("alice", 2, "friday"), edit("mallory", 3, "never")
 	db.Insert(t, community, message, first, second, forged)
-	for _, e := range []*nostr.Event{second, message, forged, first} { // deliveries can be reordered
-		require.NoError(t, x.store.Index(t.Context(), community, e))
+	for _, e := range []*nostr.Event{second, message, forged, first} { // a requeued dead letter comes late
+		require.NoError(t, x.store.Index(t.Context(), community, "", e))
 		requireWords("friday")
 	}
 	db.Exec(t, `UPDATE search.documents SET words = 'outdated'`)
@@ -205,14 +187,14 @@ func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 	requireWords("monday")
 	remove(message)
 	requireWords("")
-	require.NoError(t, x.store.Index(t.Context(), community, message, first))
+	require.NoError(t, x.store.Index(t.Context(), community, "", message, first))
 	requireWords("")
 
 	// The trigger's list of kinds must cover the registry's.
 	for _, k := range fulltext.Kinds() {
 		e := nostrtest.Event(t, "bob", nostrtest.Kind(k), nostrtest.Content("secret"))
 		db.Insert(t, community, e)
-		require.NoError(t, x.store.Index(t.Context(), community, e))
+		require.NoError(t, x.store.Index(t.Context(), community, "", e))
 		require.Len(t, documents(t, pool), 1)
 		remove(e)
 		requireWords("")
@@ -221,8 +203,8 @@ func TestIndex_FollowsEditsAndDeletions(t *testing.T) {
 
 // insertOrphans gives each community more than a page of documents that have no events.
 const insertOrphans = `
-INSERT INTO search.documents (community_id, id, author, created_at, kind, words)
-SELECT c, sha256(n::text::bytea), 0, n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`
+INSERT INTO search.documents (community_id, seq, author, ord, kind, words)
+SELECT c, -n, 0, n, 9, '' FROM generate_series(1, 1500) n, unnest($1::bigint[]) c`
 
 func TestRebuild_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 	t.Parallel()
@@ -243,7 +225,9 @@ func TestRebuild_AddsMissingAndRemovesOrphanedDocuments(t *testing.T) {
 	db.Exec(t, insertOrphans, []int64{int64(communities[1])})
 
 	for range 2 {
-		require.NoError(t, x.store.RequestRebuild(t.Context(), 0))
+		for _, c := range communities {
+			require.NoError(t, x.store.RequestRebuild(t.Context(), c))
+		}
 		_, err := x.step(t.Context())
 		require.NoError(t, err)
 		scanned, done, err := x.store.RebuildProgress(t.Context(), communities[0])

@@ -30,32 +30,32 @@ func TestRows_ChoosesShape(t *testing.T) {
 		want   string
 		filter nostr.Filter
 	}{
-		{"ids+tag+channel/rows", nostr.Filter{
+		{"ids+tags+channel/rows", nostr.Filter{
 			IDs: []nostr.ID{{1}}, Authors: keys(1), Kinds: []nostr.Kind{0}, Tags: tags(h, e),
 		}},
 		{"address/rows", nostr.Filter{Kinds: []nostr.Kind{0, 10002, 30023}, Authors: keys(3)}},
-		{"address+tag/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
+		{"address+tags/rows", nostr.Filter{Kinds: []nostr.Kind{30023}, Authors: keys(3), Tags: tags(tag('d', "x"))}},
 		{"authors/rows", nostr.Filter{Kinds: []nostr.Kind{0, 1}, Authors: keys(3)}},
 		{"authors.stepped/rows", nostr.Filter{Kinds: []nostr.Kind{0}, Authors: keys(maxAddresses + 1)}},
 		{"tag+audience/rows", nostr.Filter{Tags: tags(e)}},
-		{"tag+tag+audience/rows", nostr.Filter{Tags: tags(p2, e)}},
+		{"tag+tags+audience/rows", nostr.Filter{Tags: tags(p2, e)}},
 		{"tag+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9}, Authors: keys(1), Tags: tags(k, p2, e, h)}},
 		{"tag.many+channel+audience/rows", nostr.Filter{Tags: tags(p2, h)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{1}, Tags: tags(tag('e', "x", "x"))}},
 		{"action/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(tag('p', "x"))}},
-		{"action+tag+channel/rows", nostr.Filter{Kinds: []nostr.Kind{46010, 40007}, Tags: tags(h, k, tag('p', "x"))}},
+		{"action+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{46010, 40007}, Tags: tags(h, k, tag('p', "x"))}},
 		{"tag.many/rows", nostr.Filter{Kinds: []nostr.Kind{40007}, Tags: tags(p2)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{40007, 9}, Tags: tags(tag('p', "x"))}},
 		{"channel+channel+audience/rows", nostr.Filter{Authors: keys(1), Tags: tags(h)}},
-		{"channel+tag+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
+		{"channel+tags+channel/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k, h)}},
 		{"channel+channel/rows", nostr.Filter{Kinds: []nostr.Kind{9, 39002}, Tags: tags(h)}},
-		{"authors+tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
+		{"authors+tags/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Authors: keys(1), Tags: tags(k)}},
 		{"tag/rows", nostr.Filter{Kinds: []nostr.Kind{7}, Tags: tags(k)}},
 		{"kinds+audience/rows", nostr.Filter{Kinds: []nostr.Kind{1, 1059}}},
 		{"address+audience/rows", nostr.Filter{Kinds: []nostr.Kind{30175, 30300}, Authors: []nostr.PubKey{{1}}}},
 		{"time+audience/rows", nostr.Filter{}},
 		{"text+audience/rows", nostr.Filter{Search: "bees"}},
-		{"text+tag+channel/rows", nostr.Filter{
+		{"text+tags+channel/rows", nostr.Filter{
 			IDs: []nostr.ID{{1}}, Kinds: []nostr.Kind{9}, Tags: tags(h, e), Search: "bees",
 		}},
 	} {

@@ -15,17 +15,22 @@
 //
 //	driver   filter has                            indexes
 //	text     a NIP-50 query                        documents_time, documents_words (GIN)
-//	ids      IDs                                   event_ids_pkey, events_time
-//	address  authors, and only replaceable or      addresses_pkey, events_time
+//	ids      IDs                                   events_id
+//	address  authors, and only replaceable or      addresses_pkey, events_id
 //	         addressable kinds
-//	action   one #p, and only needs-action kinds   event_tags_action, events_time
-//	tag      a selective tag other than #h         event_tags_value, events_time
+//	action   one #p, and only needs-action kinds   event_tags_action, events_pkey
+//	tag      a selective tag other than #h         event_tags_key, events_pkey
 //	channel  #h                                    channels_h_key, events_channel
-//	         #h, top-level events only             channels_h_key, events_timeline
 //	authors  authors                               events_author
-//	tag      an unselective tag (#k, #l)           event_tags_value, events_time
+//	tag      an unselective tag (#k, #l)           event_tags_key, events_pkey
 //	kinds    kinds                                 events_kind
 //	time     none of the above                     events_time
+//
+// A resume always has the driver log, which scans a range of events_pkey in commit order.
+//
+// The indexes are ordered by ord (see package eventlog), so a scan stops at the limit even if many
+// events share a second. It reads on only through events that also share the first 30 bits of their
+// ID, each of which costs its author about a billion hashes.
 //
 // A driver with several values uses a LATERAL join to read up to limit candidates per value, and
 // keeps the newest overall. If that could read many rows, the statement is stepped: it tries the
@@ -33,8 +38,8 @@
 //
 // # Planner control
 //
-// Each statement has only one good plan, and statistics for the current month's partition are
-// always outdated. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a
+// Each statement has only one good plan, and statistics describe neither a new table nor a single
+// community. OFFSET 0 stops Postgres from flattening a subquery, which keeps it a
 // per-candidate lookup. Package store also disables the other join and scan methods. It enables
 // bitmap scans only for full-text search, because GIN indexes require them.
 //
@@ -48,6 +53,6 @@
 //
 // Without a search query, a plan selects the stored events that satisfy nostr.Filter.Match and the
 // rules in package access. The exception is #h, which matches the event's channel, as in live
-// delivery. Additional h tags and h tags on non-channel events are ignored. Long tag values are
-// compared by SHA-256 digest (see postgres.TagKey).
+// delivery. Additional h tags and h tags on non-channel events are ignored. Other tags are
+// compared by eventlog.IndexKey.
 package plan

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -28,6 +29,9 @@ const maxAddresses = 4096
 
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
 // JSON size to maxBytes or more. It returns false if nothing can match.
+//
+// Each row has whether the server is a standby, the history and seq of the community's head, and an
+// event's created_at, ID and body. If no event matches, there is one row whose last three are NULL.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
@@ -87,91 +91,109 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 	if page != nil {
 		limit += page.Offset
 	}
-	if f.MatchesNothing || limit <= 0 || (f.Since != nil && f.Until != nil && *f.Since > *f.Until) {
-		return Plan{}, false
-	}
-	channels, ok := channelsOf(f)
+	s, a, ok := prepare(f, r, limit, maxBytes)
 	if !ok {
 		return Plan{}, false
 	}
 	tags := tagsOf(f)
-	driver := chooseDriver(f, channels, tags)
-	s := Shape{
-		Driver: driver, Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds),
-		Paged: page != nil, out: out,
+	s.Driver = chooseDriver(f, a["channels"].([]string), tags)
+	s.out = out
+	if page != nil {
+		s.Paged = true
+		s.TopLevel = page.TopLevel
+		a.addPage(page, rows)
 	}
-	a := arguments{
+	switch s.Driver {
+	case DriverText:
+		if !a.addText(f, r, page, out) {
+			return Plan{}, false
+		}
+	case DriverTag, DriverAction:
+		s.MultiValue = len(tags[0].values) > 1
+		a["value"] = tags[0].values[0]
+		a["values"] = tags[0].values
+		tags = tags[1:]
+	case DriverChannel:
+		a["threads"] = []bool{false, true}
+		if s.TopLevel {
+			a["threads"] = []bool{false}
+		}
+	case DriverAuthors:
+		a["authorkeys"] = authorKeys(a["authors"].([][]byte))
+	default:
+	}
+	s.Tags = a.addTags(tags)
+	a.addRange("", a["since"].(int64), a["until"].(int64))
+	if out == outRows && s.Driver.canStep() && !s.TopLevel && a.driverValues(s.Driver)*limit >= stepThreshold {
+		s.Stepped = true
+		a.addSteps(r.Now)
+	}
+	return a.bind(s), true
+}
+
+// prepare returns the parts of the shape and the arguments that do not depend on the driver. It
+// returns false if nothing can match.
+func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape, arguments, bool) {
+	channels, ok := channelsOf(f)
+	unsatisfiable := slices.ContainsFunc(f.Tags, func(c nostr.TagCondition) bool { return len(c.Values) == 0 })
+	if !ok || unsatisfiable || f.MatchesNothing || limit <= 0 || (f.Since != nil && f.Until != nil && *f.Since > *f.Until) {
+		return Shape{}, nil, false
+	}
+	return Shape{Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds)}, arguments{
 		"community": int64(r.Community),
 		"keys":      keysOf(r.Keys),
 		"now":       r.Now,
 		"since":     bound(f.Since, math.MinInt64),
 		"until":     bound(f.Until, math.MaxInt64),
+		"cursor":    int64(math.MaxInt64),
 		"ids":       idsOf(f.IDs),
 		"authors":   authorsOf(f.Authors),
 		"kinds":     kindsOf(f.Kinds),
 		"channels":  channels,
 		"limit":     int64(limit),
 		"bytes":     maxBytes,
-	}
-	if page != nil {
-		s.TopLevel = page.TopLevel
-		a["rows"] = int64(rows)
-		a["offset"] = int64(page.Offset)
-		a["cursor"] = a["until"]
-		a["after"] = append([]byte{}, page.After...)
-	}
-	if driver == DriverText && !a.addText(f, r, page, out) {
-		return Plan{}, false
-	}
-	if driver == DriverTag || driver == DriverAction {
-		t := tags[0]
-		tags = tags[1:]
-		a["tag"] = t.name
-		if len(t.values) == 1 {
-			a["value"] = t.values[0]
-		} else {
-			s.MultiValue = true
-			a["values"] = t.values
-		}
-	}
-	s.Tags = a.addTags(tags)
-	if out == outRows && driver.canStep() && !s.TopLevel && a.driverValues(driver)*limit >= stepThreshold {
-		s.Stepped = true
-		a.addSteps(r.Now)
-	}
-	st := statementOf(s)
-	p := Plan{Shape: s, SQL: st.sql, Args: make([]any, len(st.params))}
-	for i, name := range st.params {
-		p.Args[i] = a[name]
-	}
-	return p, true
+	}, true
 }
 
 // arguments maps parameter names to values. A nil slice is sent as NULL and means no restriction.
 type arguments map[string]any
 
-// addTags binds the tag conditions that are checked per candidate and returns the form to use.
-func (a arguments) addTags(tags []condition) TagChecks {
-	switch len(tags) {
-	case 0:
-		return NoTags
-	case 1:
-		a["tag1"] = tags[0].name
-		a["values1"] = tags[0].values
-		return OneTag
+// bind returns the plan for s.
+func (a arguments) bind(s Shape) Plan {
+	st := statementOf(s)
+	p := Plan{Shape: s, SQL: st.sql, Args: make([]any, len(st.params))}
+	for i, name := range st.params {
+		p.Args[i] = a[name]
 	}
-	var names []string
+	return p
+}
+
+// addPage binds the arguments of a page of up to rows events.
+func (a arguments) addPage(page *Page, rows int) {
+	a["rows"] = int64(rows)
+	a["offset"] = int64(page.Offset)
+	a["after"] = []byte{}
+	if until := a["until"].(int64); len(page.After) > 0 && until >= 0 && until <= eventlog.MaxCreatedAt {
+		a["after"] = page.After
+		a["cursor"] = eventlog.Ord(until, nostr.ID(page.After))
+	}
+}
+
+// addRange binds the bounds on ord for a range of time that ends at the cursor or earlier.
+func (a arguments) addRange(suffix string, since, until int64) {
+	low, high := eventlog.OrdRange(since, until)
+	a["low"+suffix] = low
+	a["high"+suffix] = min(high, a["cursor"].(int64))
+}
+
+// addTags binds the tag conditions that are checked per candidate and reports whether there are any.
+func (a arguments) addTags(tags []condition) bool {
 	var values [][]byte
 	for _, t := range tags {
-		for _, v := range t.values {
-			names = append(names, t.name)
-			values = append(values, v)
-		}
+		values = append(values, t.values...)
 	}
-	a["names"] = names
-	a["namevalues"] = values
-	a["conditions"] = int64(len(tags))
-	return ManyTags
+	a["tags"] = values
+	return len(tags) > 0
 }
 
 // stepThreshold is the worst-case candidate count at which a query is split into time steps.
@@ -204,12 +226,9 @@ func (a arguments) addSteps(now int64) {
 	newest := max(min(until, now), math.MinInt64+secondStep+1)
 	first := newest - firstStep
 	second := newest - secondStep
-	a["since1"] = max(since, first)
-	a["until1"] = until
-	a["since2"] = max(since, second)
-	a["until2"] = min(until, first-1)
-	a["since3"] = since
-	a["until3"] = min(until, second-1)
+	a.addRange("1", max(since, first), until)
+	a.addRange("2", max(since, second), min(until, first-1))
+	a.addRange("3", since, min(until, second-1))
 }
 
 // chooseDriver selects the driver as described in the package comment. DriverTag and DriverAction
@@ -259,7 +278,7 @@ func needsAudienceCheck(kinds []nostr.Kind) bool {
 // condition is a tag condition other than #h.
 type condition struct {
 	name        string
-	values      [][]byte // sorted, distinct postgres.TagKey values
+	values      [][]byte // sorted, distinct results of encodeTag
 	unselective bool
 }
 
@@ -272,7 +291,7 @@ func tagsOf(f *nostr.Filter) []condition {
 			continue
 		}
 		tags = append(tags, condition{
-			name: string([]byte{c.Name}), values: tagKeys(c.Values), unselective: isUnselective(c.Name),
+			name: string([]byte{c.Name}), values: encodeTags(c), unselective: isUnselective(c.Name),
 		})
 	}
 	slices.SortFunc(tags, func(x, y condition) int {
@@ -353,10 +372,23 @@ func authorsOf(authors []nostr.PubKey) [][]byte {
 	return distinct(list)
 }
 
-func tagKeys(values []string) [][]byte {
-	list := make([][]byte, 0, len(values))
-	for _, v := range values {
-		list = append(list, postgres.TagKey(v))
+func authorKeys(authors [][]byte) []int64 {
+	keys := make([]int64, len(authors))
+	for i, author := range authors {
+		keys[i] = eventlog.AuthorKey(nostr.PubKey(author))
+	}
+	return keys
+}
+
+// encodeTag returns the input of eventlog.IndexKey without the salt, which only the database has.
+func encodeTag(name byte, value string) []byte {
+	return append([]byte{name}, postgres.TagKey(value)...)
+}
+
+func encodeTags(c nostr.TagCondition) [][]byte {
+	list := make([][]byte, 0, len(c.Values))
+	for _, v := range c.Values {
+		list = append(list, encodeTag(c.Name, v))
 	}
 	return distinct(list)
 }

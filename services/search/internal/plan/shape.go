@@ -21,6 +21,7 @@ const (
 	DriverTime
 	DriverText
 	DriverAction
+	DriverLog
 	numDrivers
 )
 
@@ -43,6 +44,8 @@ func (d Driver) String() string {
 		return "text"
 	case DriverAction:
 		return "action"
+	case DriverLog:
+		return "log"
 	default:
 		return "time"
 	}
@@ -59,16 +62,6 @@ func Drivers() []Driver {
 	}
 	return all
 }
-
-// TagChecks is the number of tag conditions checked on each candidate.
-type TagChecks uint8
-
-// TagChecks values.
-const (
-	NoTags TagChecks = iota
-	OneTag
-	ManyTags
-)
 
 type output uint8
 
@@ -89,8 +82,8 @@ type Shape struct {
 	MultiValue bool
 	// Stepped is true if the query scans recent time ranges first.
 	Stepped bool
-	// Tags covers the tag conditions other than the driver's.
-	Tags TagChecks
+	// Tags is true if there are tag conditions other than the driver's.
+	Tags bool
 	// Channel is true if the filter has #h.
 	Channel bool
 	// Audience is true if candidates need an audience check.
@@ -112,7 +105,9 @@ func (s Shape) String() string {
 	if s.Stepped {
 		name += ".stepped"
 	}
-	name += [...]string{"", "+tag", "+tags"}[s.Tags]
+	if s.Tags {
+		name += "+tags"
+	}
 	if s.Channel {
 		name += "+channel"
 	}
@@ -143,13 +138,13 @@ var statements = sync.OnceValue(func() map[Shape]statement {
 	return t
 })
 
-// shapes yields every reachable shape. It enumerates field combinations as a mixed-radix number.
+// shapes yields every reachable shape. It enumerates field combinations as the bits of a number.
 func shapes(yield func(Shape) bool) {
 	for d := range numDrivers {
-		for i := range 2 * 3 * 2 * 2 * 2 * 2 * 2 * 6 {
+		for i := range 128 * 6 {
 			s := Shape{
-				Driver: d, MultiValue: i%2 == 1, Tags: TagChecks(i / 2 % 3), Channel: i/6%2 == 1,
-				Audience: i/12%2 == 1, Stepped: i/24%2 == 1, Paged: i/48%2 == 1, TopLevel: i/96%2 == 1, out: output(i / 192),
+				Driver: d, MultiValue: i&1 != 0, Tags: i&2 != 0, Channel: i&4 != 0, Audience: i&8 != 0,
+				Stepped: i&16 != 0, Paged: i&32 != 0, TopLevel: i&64 != 0, out: output(i / 128),
 			}
 			if !possible(s) {
 				continue
@@ -161,7 +156,7 @@ func shapes(yield func(Shape) bool) {
 	}
 }
 
-// possible reports whether buildPage can produce s.
+// possible reports whether buildPage or Resume can produce s.
 func possible(s Shape) bool {
 	if s.Stepped && (!s.Driver.canStep() || s.out != outRows) {
 		return false
@@ -184,9 +179,11 @@ func possible(s Shape) bool {
 	case DriverAuthors:
 		return !s.MultiValue && !s.Channel
 	case DriverKinds, DriverTime:
-		return !s.MultiValue && !s.Channel && s.Tags == NoTags
+		return !s.MultiValue && !s.Channel && !s.Tags
 	case DriverTag:
 		return true
+	case DriverLog:
+		return !s.MultiValue && !s.Paged && s.out == outRows
 	default:
 		return !s.MultiValue
 	}

@@ -91,46 +91,47 @@ func patterns(phrases []fulltext.Phrase) string {
 // statement does that if at least 1% of a sample matches, for as many rows as should then fill a
 // RankWindow. The GIN scan continues from there, and does not run if the limit was reached.
 //
+// Documents have no ID, so those with the same ord are read in commit order.
+//
 // The + 0 stops the planner from using the B-tree index instead of the GIN index.
 //
-// Index: documents_time, documents_words, events_time.
+// Index: documents_time, documents_words, events_pkey.
 var textMatches = `,
 alternatives AS MATERIALIZED (
     SELECT string_to_array(required, '|') AS required, string_to_array(excluded, '|') AS excluded
     FROM unnest(@required::text[], @excluded::text[]) AS a (required, excluded)
 ), newest AS NOT MATERIALIZED (
     SELECT * FROM search.documents d
-    WHERE d.community_id = @community AND d.created_at BETWEEN @since AND @until
-    ORDER BY d.created_at DESC, d.id
+    WHERE d.community_id = @community AND d.ord BETWEEN @low AND @high
+    ORDER BY d.ord DESC, d.seq DESC
 ), scanned AS MATERIALIZED (
     SELECT * FROM (SELECT * FROM newest LIMIT 50000) AS d
     WHERE {match} AND EXISTS (SELECT FROM (SELECT * FROM newest LIMIT 1000) AS d WHERE {match} OFFSET 9)
 ), last_scanned AS MATERIALIZED (
-    SELECT created_at, id FROM scanned ORDER BY created_at, id DESC LIMIT 1
+    SELECT ord, seq FROM scanned ORDER BY ord, seq LIMIT 1
 ), matches AS (
-    SELECT e.created_at, e.id, e.pubkey, e.raw, k.edit_id, k.words FROM (
+    SELECT e.created_at, e.id, e.pubkey, e.size, e.body, k.edit_id, k.words FROM (
         SELECT * FROM (
             SELECT * FROM scanned
             UNION ALL
             (SELECT * FROM (
                 SELECT * FROM search.documents d
                 WHERE search.terms(d.words, d.community_id, d.channel_id, d.author) @@ (SELECT ({terms})::tsquery)
-                    AND d.community_id + 0 = @community AND d.created_at + 0 BETWEEN @since AND @until OFFSET 0
+                    AND d.community_id + 0 = @community AND d.ord + 0 BETWEEN @low AND @high OFFSET 0
             ) AS d
-            WHERE {match} AND NOT EXISTS (SELECT FROM last_scanned l
-                WHERE d.created_at > l.created_at OR (d.created_at = l.created_at AND d.id <= l.id) OFFSET 0)
-            ORDER BY d.created_at DESC, d.id)
+            WHERE {match} AND NOT EXISTS (SELECT FROM last_scanned l WHERE (d.ord, d.seq) >= (l.ord, l.seq) OFFSET 0)
+            ORDER BY d.ord DESC, d.seq DESC)
             OFFSET 0
         ) AS e
         WHERE ` + access.ReadableEvent + ` OFFSET 0
-    ) AS k` + lookupByAuthor + `{checks}
-    WHERE ` + access.ReaderAdmitted + ` LIMIT @limit
+    ) AS k` + lookupBySeq + `{checks}
+    WHERE ` + access.ReaderAdmitted + ` AND ` + unexpired + ` AND ` + idMatches + ` AND ` + authorMatches + `{cursor}
+    LIMIT @limit
 )`
 
 // documentMatches is true if document d matches the filter. Authors are compared only by prefix.
 const documentMatches = `(@kinds::int[] IS NULL OR d.kind = ANY (@kinds::int[]))
         AND (@prefixes::int[] IS NULL OR d.author = ANY (@prefixes::int[]))
-        AND (@ids::bytea[] IS NULL OR d.id = ANY (@ids::bytea[]))
         AND EXISTS (SELECT FROM alternatives a
             WHERE d.words LIKE ALL (a.required) AND d.words NOT LIKE ALL (a.excluded) OFFSET 0)`
 
@@ -148,6 +149,9 @@ scope AS MATERIALIZED (
     WHERE ` + access.ReadableChannel + `
 )`
 
+// scopeIDs is the array of the surrogate keys in channelScope.
+const scopeIDs = `(SELECT ids FROM scope)::bigint[]`
+
 // score rates match m. Relevance is the term frequency part of BM25, with k1 = 1.2, b = 0.5 and an
 // average length of 150 bytes. It uses no corpus statistics, which would depend on hidden messages.
 // Recency adds up to 50%, and half of that at an age of 30 days.
@@ -159,38 +163,38 @@ const score = `coalesce((
 
 // rankedRows orders the matches by window and score, and applies the same size limit as
 // withinBytes.
-var rankedRows = `
-SELECT created_at, id, raw FROM (
-    SELECT *, sum(octet_length(raw)) OVER (ORDER BY tier, score DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING)
-        - octet_length(raw) AS before
+var rankedRows = withHead(`
+SELECT created_at, id, body FROM (
+    SELECT *, sum(size) OVER (ORDER BY tier, score DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
     FROM (
-        SELECT created_at, id, raw, (row_number() OVER () - 1) / ` + strconv.Itoa(RankWindow) + ` AS tier,
+        SELECT created_at, id, size, body, (row_number() OVER () - 1) / ` + strconv.Itoa(RankWindow) + ` AS tier,
             ` + score + ` AS score
         FROM matches m ORDER BY tier, score DESC, created_at DESC, id ` + pageRows + `
     ) AS r
 ) AS w
 WHERE before < @bytes
-ORDER BY tier, score DESC, created_at DESC, id`
+ORDER BY tier, score DESC, created_at DESC, id`)
 
 // renderText returns the SQL for a shape with DriverText.
 func renderText(s Shape) string {
-	sql := access.ReaderCTE
+	var sql, cursor string
 	match := documentMatches
 	terms := "@terms::text"
 	if s.Channel {
 		sql += channelScope
-		match += " AND d.channel_id = ANY ((SELECT ids FROM scope)::bigint[])"
+		match += " AND d.channel_id = ANY (" + scopeIDs + ")"
 		terms += " || (SELECT terms FROM scope)"
 	}
 	if s.out == outHits {
-		match += " AND (d" + afterCursor + "d.id > @after)"
+		cursor = " AND " + afterCursor
 	}
-	sql += strings.NewReplacer("{match}", match, "{terms}", terms, "{checks}", checks(s)).Replace(textMatches)
+	sql += strings.NewReplacer("{match}", match, "{terms}", terms, "{checks}", checks(s), "{cursor}", cursor).
+		Replace(textMatches)
 	return sql + map[output]string{
 		outRows:    rankedRows,
 		outCount:   "\nSELECT count(*) FROM matches",
 		outIDs:     "\nSELECT id FROM matches",
 		outAuthors: "\nSELECT pubkey FROM matches",
-		outHits:    "\nSELECT created_at, id, edit_id, " + score + " FROM matches m",
+		outHits:    "\nSELECT created_at, id, edit_id, " + score + " FROM matches m ORDER BY created_at DESC, id",
 	}[s.out]
 }

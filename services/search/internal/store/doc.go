@@ -4,8 +4,4 @@
 // Results are buffered, so a slow client never holds a database connection. Canceling a request
 // does not cancel its running statement, because that would close the connection. The caller's
 // deadline and the statement timeout still apply.
-//
-// A statement takes ACCESS SHARE locks on every monthly partition that it might read: about two to
-// five locks per month of events. Deployments with years of history or many replicas should raise
-// max_locks_per_transaction. When the lock table is full, requests fail with Overloaded.
 package store

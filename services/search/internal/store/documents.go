@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -23,66 +25,54 @@ const (
 )
 
 var (
-	// lockIndex serializes the writers of a community's documents. Each reads the events after taking
-	// the lock, so a slow writer cannot bring back text that another has removed. The first key is
-	// "text" in ASCII.
-	lockIndex = `SELECT pg_advisory_xact_lock(x'74657874'::integer, hashint8($1))`
+	lockIndex = `SELECT search.lock_documents($1)`
 
-	// upsertDocuments skips events that no longer exist. It replaces documents only if $6 is true.
-	//
-	// Index: communities_pkey, events_time, documents_time.
-	upsertDocuments = `
-INSERT INTO search.documents AS d (community_id, created_at, channel_id, kind, author, id, edit_id, words)
-SELECT $1, q.created_at, e.channel_id, e.kind, ('x' || encode(e.pubkey, 'hex'))::bit(32)::integer,
-    q.id, q.edit_id, q.words
-FROM unnest($2::bigint[], $3::bytea[], $4::bytea[], $5::text[]) AS q (created_at, id, edit_id, words)
-CROSS JOIN LATERAL (
-    SELECT e.channel_id, e.kind, e.pubkey FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id OFFSET 0
-) AS e
-WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.deleting_at IS NULL)
-ON CONFLICT (community_id, created_at, id) DO UPDATE SET edit_id = excluded.edit_id, words = excluded.words
-WHERE $6 AND (d.edit_id, d.words) IS DISTINCT FROM (excluded.edit_id, excluded.words)`
+	// addDocuments moves the consumer's cursor, unless $4 is NULL, and adds documents. It commits
+	// asynchronously, because a crash undoes both.
+	addDocuments = `
+SELECT search.write_documents($1, $2, NULL, $3, false), set_config('synchronous_commit', 'off', true)
+WHERE CASE WHEN $4::text IS NULL THEN true ELSE commitlog.advance($4::text::jsonb) END`
 
-	// currentVersions returns the newest edit, or else the original, of each event in $2 that has one
-	// of the kinds $3. An edit must be in the same channel and by the author or the author's owner. It
-	// may be dated up to a day before the original, to allow for clock skew.
+	replaceDocuments = `SELECT search.write_documents($1, $2, $3, $4, true)`
+
+	// currentVersions returns the newest edit, or else the original, of each event whose ID is in $2
+	// or whose seq is in $3, and that has one of the kinds $4. An edit must be in the same channel and
+	// by the author or the author's owner. It may be dated up to a day before the original, to allow
+	// for clock skew.
 	//
-	// Index: event_ids_pkey, events_time, event_tags_value, agents_pkey.
+	// Index: events_id, events_pkey, event_tags_key, agents_pkey.
 	currentVersions = `
-SELECT i.created_at, q.id, edit.id, coalesce(edit.raw, e.raw)
-FROM (SELECT DISTINCT unnest($2::bytea[])) AS q (id)
-CROSS JOIN LATERAL (
-    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = $1 AND i.id = q.id OFFSET 0
-) AS i
-CROSS JOIN LATERAL (
-    SELECT e.pubkey, e.kind, e.channel_id, e.raw FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = q.id OFFSET 0
-) AS e
+SELECT e.id, edit.id AS edit_id, coalesce(edit.body, e.body) AS body
+FROM (
+    SELECT (SELECT e.seq FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id) FROM unnest($2::bytea[]) AS q (id)
+    UNION SELECT unnest($3::bigint[])
+) AS q (seq)
+CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0) AS e
 LEFT JOIN LATERAL (
-    SELECT t.id, x.raw FROM ingest.event_tags t
-    CROSS JOIN LATERAL (
-        SELECT x.pubkey, x.channel_id, x.raw FROM ingest.events x
-        WHERE x.community_id = $1 AND x.created_at = t.created_at AND x.id = t.id OFFSET 0
-    ) AS x
-    WHERE t.community_id = $1 AND t.name = 'e' AND t.value = ingest.tag_key(q.id) AND t.kind = 40003
-        AND t.created_at >= greatest(i.created_at, 0) - 86400 AND x.channel_id = e.channel_id
-        AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("$1", "e.pubkey") + `)
-    ORDER BY t.created_at DESC, t.id LIMIT 1
+    SELECT x.id, x.body FROM (
+        SELECT x.id, x.body FROM ingest.event_tags t
+        CROSS JOIN LATERAL (SELECT * FROM ingest.events x WHERE x.community_id = $1 AND x.seq = t.seq OFFSET 0) AS x
+        WHERE t.key = (SELECT ingest.index_key($1, 'e', ingest.tag_key(e.id))) AND t.community_id = $1
+            AND t.kind = 40003 AND t.ord >= ingest.ord(greatest(e.created_at - 86400, 0), '\xffffffffffffffff')
+            AND x.channel_id = e.channel_id
+            AND (x.pubkey = e.pubkey OR x.pubkey = ` + access.OwnerOf("$1", "e.pubkey") + `)
+        ORDER BY t.ord DESC FETCH FIRST ROW WITH TIES
+    ) AS x ORDER BY x.id LIMIT 1
 ) AS edit ON true
-WHERE e.kind = ANY ($3::integer[])
-ORDER BY i.created_at`
+WHERE e.kind = ANY ($4::integer[])
+ORDER BY e.ord`
 
 	// deleteOrphans deletes those of the given documents whose event no longer exists.
 	//
-	// Index: events_time, documents_time.
+	// Index: events_pkey, documents_time.
 	deleteOrphans = `
 DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
-    SELECT (SELECT d.ctid FROM search.documents d
-        WHERE d.community_id = $1 AND d.created_at = q.created_at AND d.id = q.id)
-    FROM unnest($2::bigint[], $3::bytea[]) AS q (created_at, id)
-    WHERE NOT EXISTS (SELECT FROM ingest.events e
-        WHERE e.community_id = $1 AND e.created_at = q.created_at AND e.id = q.id OFFSET 0)))`
+    SELECT (SELECT d.ctid FROM search.documents d WHERE d.community_id = $1 AND d.ord = q.ord AND d.seq = q.seq)
+    FROM unnest($2::bigint[], $3::bigint[]) AS q (ord, seq)
+    WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0)))`
+
+	// Index: deletions_pkey, rebuilds_pkey.
+	pendingWork = `SELECT EXISTS (SELECT FROM search.deletions) OR EXISTS (SELECT FROM search.rebuilds)`
 
 	// takeDeletions removes the deletions of one community from among the $1 oldest.
 	//
@@ -93,12 +83,12 @@ WITH oldest AS MATERIALIZED (
 ), taken AS (
     DELETE FROM search.deletions WHERE position = ANY (ARRAY(
         SELECT position FROM oldest WHERE community_id = (SELECT community_id FROM oldest LIMIT 1)))
-    RETURNING community_id, created_at, id
+    RETURNING community_id, ord, seq, id
 )
-SELECT coalesce(min(community_id), 0), array_agg(created_at), array_agg(id) FROM taken`
+SELECT coalesce(min(community_id), 0), array_agg(ord), array_agg(seq), array_agg(id) FROM taken`
 
 	// Index: documents_edit.
-	editedDocuments = `SELECT array_agg(id) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`
+	editedDocuments = `SELECT array_agg(seq) FROM search.documents WHERE edit_id = ANY ($2) AND community_id + 0 = $1`
 
 	// Index: documents_time.
 	purgeCommunity = `
@@ -107,10 +97,11 @@ DELETE FROM search.documents WHERE ctid = ANY (ARRAY(
 )
 
 // Index adds newly committed events, which must be searchable or edits, to the full-text index. It
-// is idempotent, and the order of calls does not matter.
-func (s *Store) Index(ctx context.Context, community tenant.ID, events ...*nostr.Event) error {
-	var docs []document
-	var edited [][]byte
+// is idempotent, and the order of calls does not matter. move is a commitlog.Batch.Move to apply in
+// the same transaction, or empty. Without edits, Index takes one statement and one round trip.
+func (s *Store) Index(ctx context.Context, community tenant.ID, move string, events ...*nostr.Event) error {
+	var ids, edited [][]byte
+	var words []string
 	seen := make(map[nostr.ID]bool, len(events))
 	for _, e := range events {
 		if e.Kind == nostr.KindMessageEdit {
@@ -120,19 +111,34 @@ func (s *Store) Index(ctx context.Context, community tenant.ID, events ...*nostr
 			}
 		} else if !seen[e.ID] {
 			seen[e.ID] = true
-			docs = append(docs, document{createdAt: e.CreatedAt, id: e.ID[:], words: fulltext.Document(e)})
+			ids = append(ids, e.ID[:])
+			words = append(words, fulltext.Document(e))
 		}
 	}
+	args := []any{community, ids, words, pgtype.Text{String: move, Valid: move != ""}}
+	if len(edited) == 0 {
+		return s.forIndexing().readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+			b := &pgx.Batch{}
+			b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE`)
+			b.Queue(addDocuments, args...)
+			b.Queue(commit)
+			return conn.SendBatch(ctx, b).Close()
+		})
+	}
 	return s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
-		w, err := newIndexWriter(ctx, tx, community)
-		if err != nil {
-			return err
+		if _, err := tx.Exec(ctx, addDocuments, args...); err != nil {
+			return fmt.Errorf("add documents: %w", err)
 		}
-		if err := w.upsert(ctx, docs, false); err != nil {
-			return err
-		}
-		return w.refresh(ctx, edited)
+		return indexWriter{tx, community}.refresh(ctx, edited, nil) // addDocuments has taken the lock
 	})
+}
+
+// NeedsMaintenance reports whether there are deletions to apply or rebuilds to run.
+func (s *Store) NeedsMaintenance(ctx context.Context) (pending bool, err error) {
+	err = s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return conn.QueryRow(ctx, pendingWork).Scan(&pending)
+	})
+	return pending, err
 }
 
 // ApplyDeletions removes the text of up to limit deleted events from the index and returns their
@@ -141,22 +147,23 @@ func (s *Store) ApplyDeletions(ctx context.Context, limit int) (int, error) {
 	var ids [][]byte
 	err := s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		var community tenant.ID
-		var times []int64
-		if err := tx.QueryRow(ctx, takeDeletions, limit).Scan(&community, &times, &ids); err != nil || len(ids) == 0 {
+		var ords, seqs []int64
+		err := tx.QueryRow(ctx, takeDeletions, limit).Scan(&community, &ords, &seqs, &ids)
+		if err != nil || len(ids) == 0 {
 			return err
 		}
 		w, err := newIndexWriter(ctx, tx, community)
 		if err != nil {
 			return err
 		}
-		if _, err := tx.Exec(ctx, deleteOrphans, community, times, ids); err != nil {
+		if _, err := tx.Exec(ctx, deleteOrphans, community, ords, seqs); err != nil {
 			return fmt.Errorf("delete documents: %w", err)
 		}
-		var edited [][]byte
+		var edited []int64
 		if err := tx.QueryRow(ctx, editedDocuments, community, ids).Scan(&edited); err != nil {
 			return fmt.Errorf("find edited documents: %w", err)
 		}
-		return w.refresh(ctx, edited)
+		return w.refresh(ctx, nil, edited)
 	})
 	return len(ids), err
 }
@@ -174,11 +181,16 @@ func (s *Store) PurgeDocuments(ctx context.Context, community tenant.ID, limit i
 	return deleted, err
 }
 
-// write runs fn in a read-write transaction, without using the reserved connections.
-func (s *Store) write(ctx context.Context, fn func(context.Context, pgx.Tx) error) error {
+// forIndexing returns a copy of s with the timeout for index writes.
+func (s *Store) forIndexing() *Store {
 	slow := *s
 	slow.queryTimeout = indexTimeout
-	return slow.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+	return &slow
+}
+
+// write runs fn in a read-write transaction, without using the reserved connections.
+func (s *Store) write(ctx context.Context, fn func(context.Context, pgx.Tx) error) error {
+	return s.forIndexing().readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		opts := pgx.TxOptions{IsoLevel: pgx.ReadCommitted, AccessMode: pgx.ReadWrite}
 		return pgx.BeginTxFunc(ctx, conn, opts, func(tx pgx.Tx) error { return fn(ctx, tx) })
 	})
@@ -186,7 +198,6 @@ func (s *Store) write(ctx context.Context, fn func(context.Context, pgx.Tx) erro
 
 // document holds the columns of search.documents that are not copied from the event's row.
 type document struct {
-	createdAt  int64
 	id, editID []byte
 	words      string
 }
@@ -204,19 +215,19 @@ func newIndexWriter(ctx context.Context, tx pgx.Tx, community tenant.ID) (indexW
 	return indexWriter{tx, community}, nil
 }
 
-// refresh indexes the current text of the given events.
-func (w indexWriter) refresh(ctx context.Context, ids [][]byte) error {
-	if len(ids) == 0 {
+// refresh indexes the current text of the events that have one of the IDs or seqs.
+func (w indexWriter) refresh(ctx context.Context, ids [][]byte, seqs []int64) error {
+	if len(ids)+len(seqs) == 0 {
 		return nil
 	}
-	rows, err := w.tx.Query(ctx, currentVersions, w.community, ids, fulltext.Kinds())
+	rows, err := w.tx.Query(ctx, currentVersions, w.community, ids, seqs, fulltext.Kinds())
 	if err != nil {
 		return fmt.Errorf("read events to index: %w", err)
 	}
 	var docs []document
 	var d document
-	var raw []byte
-	_, err = pgx.ForEachRow(rows, []any{&d.createdAt, &d.id, &d.editID, &raw}, func() error {
+	var raw eventlog.JSON
+	_, err = pgx.ForEachRow(rows, []any{&d.id, &d.editID, &raw}, func() error {
 		d.words = "" // a corrupt event must not block the others
 		if e, err := wire.DecodeEvent(raw, wire.Limits{}); err == nil {
 			d.words = fulltext.Document(e)
@@ -227,24 +238,22 @@ func (w indexWriter) refresh(ctx context.Context, ids [][]byte) error {
 	if err != nil {
 		return fmt.Errorf("read events to index: %w", err)
 	}
-	return w.upsert(ctx, docs, true)
+	return w.replace(ctx, docs)
 }
 
-// upsert inserts docs. If replace is false, it leaves existing documents unchanged.
-func (w indexWriter) upsert(ctx context.Context, docs []document, replace bool) error {
+// replace inserts or updates docs.
+func (w indexWriter) replace(ctx context.Context, docs []document) error {
 	for len(docs) > 0 {
-		var times []int64
 		var ids, edits [][]byte
 		var words []string
 		for size := 0; size < batchBytes && len(docs) > 0; docs = docs[1:] {
 			d := &docs[0]
-			times = append(times, d.createdAt)
 			ids = append(ids, d.id)
 			edits = append(edits, d.editID)
 			words = append(words, d.words)
 			size += len(d.words) + len(d.id)
 		}
-		if _, err := w.tx.Exec(ctx, upsertDocuments, w.community, times, ids, edits, words, replace); err != nil {
+		if _, err := w.tx.Exec(ctx, replaceDocuments, w.community, ids, edits, words); err != nil {
 			return fmt.Errorf("write documents: %w", err)
 		}
 	}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -126,6 +125,10 @@ func statements(t *testing.T) []statement {
 	}
 	root := fixture.EventID(0)
 	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
+	for name, f := range map[string]*nostr.Filter{"resume": {}, "resume_channel": {Tags: []nostr.TagCondition{tag('h', "c2")}}} {
+		p, _ := plan.Resume(f, r, plan.Window{Entries: 100, Rows: planLimit, Bytes: 1 << 20})
+		list = append(list, statement{name, 2, p})
+	}
 	for _, c := range []struct {
 		name string
 		page Page
@@ -147,30 +150,34 @@ func statements(t *testing.T) []statement {
 }
 
 // Each statement must have its golden plan on both empty and populated tables. It must read few
-// rows beyond its limit, allowing for hidden events and one row of read-ahead per partition.
+// rows beyond its limit, allowing for hidden events and the row that ends a tie.
 func TestPlans_MatchGolden(t *testing.T) {
 	s := New(pgtest.New(t), time.Minute, time.Minute)
 	db := fixture.New(t.Context(), s.pool)
-	db.Partitions(t)
 	before := map[string]string{}
 	for _, c := range statements(t) {
-		tree, parents := s.explain(t, c.plan, true)
-		before[c.name] = tree.normalize(parents)
-		require.Empty(t, tree.filteredKeys(parents), "%s on empty partitions", c.name)
+		tree := s.explain(t, c.plan, true)
+		before[c.name] = tree.normalize()
+		require.Empty(t, tree.filteredKeys(), "%s on empty tables", c.name)
+	}
+	db.Exec(t, `ANALYZE`)
+	for _, c := range statements(t) {
+		tree := s.explain(t, c.plan, true)
+		require.Equal(t, before[c.name], tree.normalize(), "%s after ANALYZE found the tables empty", c.name)
 	}
 	db.Seed(t, 60_000)
 	for _, c := range statements(t) {
 		t.Run(c.name, func(t *testing.T) {
-			tree, parents := s.explain(t, c.plan, true)
-			golden(t, c.name, tree.normalize(parents))
-			require.Empty(t, tree.filteredKeys(parents), "key columns must be index conditions, not filters")
-			require.Equal(t, tree.normalize(parents), before[c.name], "plan differs on empty partitions")
-			read := tree.rowsRead(parents)
+			tree := s.explain(t, c.plan, true)
+			golden(t, c.name, tree.normalize())
+			require.Empty(t, tree.filteredKeys(), "key columns must be index conditions, not filters")
+			require.Equal(t, tree.normalize(), before[c.name], "plan differs on empty tables")
+			read := tree.rowsRead()
 			require.NotZero(t, read)
-			require.LessOrEqual(t, read, float64(c.values*(3*planLimit+fixture.Months+1)), "rows read")
+			require.LessOrEqual(t, read, float64(c.values*(3*planLimit+13)), "rows read")
 
 			// Even the default planner settings must not cause a sequential scan of events.
-			tree, _ = s.explain(t, c.plan, false)
+			tree = s.explain(t, c.plan, false)
 			require.NotContains(t, tree.scanTypes(), "Seq Scan", "default planner settings")
 		})
 	}
@@ -184,10 +191,9 @@ func TestReplies_BoundsRowsScanned(t *testing.T) {
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
 	root := fixture.EventID(0)
-	db.Exec(t, `
-INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, raw)
-SELECT $1, sha256(n::text::bytea), $2, 9, n, (SELECT id FROM ingest.channels), '{}'
-FROM generate_series(1, 3000) AS n`, int64(community), root[:])
+	db.Load(t, community, `
+SELECT sha256(n::text::bytea), $2::bytea, 9, n, (SELECT id FROM ingest.channels), '{}'::bytea
+FROM generate_series(1, 3000) AS n`, root[:])
 	db.Exec(t, `
 INSERT INTO ingest.replies (community_id, id, root_id, parent_id, depth, broadcast, pubkey, created_at)
 SELECT community_id, id, $1, $1, CASE WHEN created_at % 100 = 0 THEN 1 ELSE 3 END, false, pubkey, created_at
@@ -202,11 +208,24 @@ FROM ingest.events`, root[:])
 	} {
 		page.Root = root
 		sql, args := page.statement(r, planLimit, maxPageBytes)
-		tree, parents := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
+		tree := s.explain(t, plan.Plan{SQL: sql, Args: args}, true)
 		// Allow planLimit+1 replies at each of two depths, planLimit events, and one reply and one event
 		// for the channel check.
-		require.LessOrEqual(t, tree.rowsRead(parents), float64(2*(planLimit+1)+planLimit+2), page)
+		require.LessOrEqual(t, tree.rowsRead(), float64(2*(planLimit+1)+planLimit+2), page)
 	}
+}
+
+// A page must not read the earlier or later events of its second.
+func TestRows_BoundsRowsScannedWithinSecond(t *testing.T) {
+	s := New(pgtest.New(t), time.Minute, time.Minute)
+	db := fixture.New(t.Context(), s.pool)
+	r := access.Reader{Community: db.Community(t, "open"), Now: fixture.End}
+	db.Load(t, r.Community, `
+SELECT sha256(n::text::bytea), sha256('author1'), 1, 7, NULL::bigint, '{}'::bytea FROM generate_series(1, 3000) AS n`)
+	middle := nostr.ID{0x80}
+	p, _ := plan.PagedRows(&nostr.Filter{Until: new(int64(7))}, r, plan.Page{After: middle[:]}, planLimit, 1<<20)
+	tree := s.explain(t, p, true)
+	require.EqualValues(t, planLimit+1, tree.rowsRead())
 }
 
 func (c *planCase) plan(t *testing.T) plan.Plan {
@@ -220,9 +239,9 @@ func (c *planCase) plan(t *testing.T) plan.Plan {
 	return p
 }
 
-// explain runs EXPLAIN ANALYZE on the generic plan for p. parents maps each partition and its
-// indexes to their parents. If tuned is false, the default scan and join methods are enabled.
-func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, parents map[string]string) {
+// explain runs EXPLAIN ANALYZE on the generic plan for p. If tuned is false, the default scan and
+// join methods are enabled.
+func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node) {
 	t.Helper()
 	args := make([]string, len(p.Args))
 	for i, a := range p.Args {
@@ -263,20 +282,10 @@ func (s *Store) explain(t *testing.T, p plan.Plan, tuned bool) (tree node, paren
 		if err := json.Unmarshal(text, &out); err != nil {
 			return err
 		}
-		tree, parents = out[0].Plan, map[string]string{}
-		rows, err := conn.Query(ctx, `SELECT c.relname::text, p.relname::text FROM pg_inherits i
-			JOIN pg_class c ON c.oid = i.inhrelid JOIN pg_class p ON p.oid = i.inhparent`, pgx.QueryExecModeExec)
-		if err != nil {
-			return err
-		}
-		var child, parent string
-		_, err = pgx.ForEachRow(rows, []any{&child, &parent}, func() error {
-			parents[child] = parent
-			return nil
-		})
-		return err
+		tree = out[0].Plan
+		return nil
 	}))
-	return tree, parents
+	return tree
 }
 
 // literal formats arg as a SQL literal.
@@ -307,6 +316,10 @@ func literal(t *testing.T, arg any) string {
 			return "NULL"
 		}
 		return list("int", len(a), func(i int) string { return strconv.Itoa(int(a[i])) })
+	case []int64:
+		return list("bigint", len(a), func(i int) string { return strconv.FormatInt(a[i], 10) })
+	case []bool:
+		return list("boolean", len(a), func(i int) string { return strconv.FormatBool(a[i]) })
 	case []string:
 		return list("text", len(a), func(i int) string { return "'" + a[i] + "'" })
 	}
@@ -317,30 +330,24 @@ func literal(t *testing.T, arg any) string {
 // aliasSuffix matches the numeric suffix that Postgres adds to a repeated alias.
 var aliasSuffix = regexp.MustCompile(`_[0-9]+\.`)
 
-// normalize renders the plan without details that vary by partition or Postgres version.
-func (n *node) normalize(parents map[string]string) string {
+// normalize renders the plan without details that vary by Postgres version.
+func (n *node) normalize() string {
 	var b strings.Builder
-	n.render(&b, parents, 0)
+	n.render(&b, 0)
 	return b.String()
 }
 
-func (n *node) render(b *strings.Builder, parents map[string]string, depth int) {
-	base := func(name string) string {
-		if p, ok := parents[name]; ok {
-			return p
-		}
-		return name
-	}
+func (n *node) render(b *strings.Builder, depth int) {
 	b.WriteString(strings.Repeat("  ", depth))
 	if n.Parent == "SubPlan" || n.Parent == "InitPlan" {
 		b.WriteString(n.Parent + ": ")
 	}
 	b.WriteString(strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1)) // depends on vacuum
 	if n.Relation != "" {
-		fmt.Fprintf(b, " on %s", base(n.Relation))
+		fmt.Fprintf(b, " on %s", n.Relation)
 	}
 	if n.Index != "" {
-		fmt.Fprintf(b, " using %s", base(n.Index))
+		fmt.Fprintf(b, " using %s", n.Index)
 	}
 	if len(n.SortKey) > 0 {
 		fmt.Fprintf(b, " by %s", aliasSuffix.ReplaceAllString(strings.Join(n.SortKey, ", "), "."))
@@ -349,7 +356,7 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 	var subs []string
 	for i := range n.Plans {
 		var sub strings.Builder
-		n.Plans[i].render(&sub, parents, depth+1)
+		n.Plans[i].render(&sub, depth+1)
 		subs = append(subs, sub.String())
 	}
 	// Postgres orders sibling subplans by estimated cost, which is unstable when costs are close.
@@ -360,20 +367,20 @@ func (n *node) render(b *strings.Builder, parents map[string]string, depth int) 
 		}
 		slices.Sort(subs[begin:end])
 	}
-	for _, sub := range slices.Compact(subs) { // collapse identical partition scans
+	for _, sub := range slices.Compact(subs) {
 		b.WriteString(sub)
 	}
 }
 
 // rowsRead returns the number of rows scanned in the event tables, including filtered rows.
-func (n *node) rowsRead(parents map[string]string) float64 {
+func (n *node) rowsRead() float64 {
 	sum := 0.0
-	if slices.Contains([]string{"events", "event_tags", "event_ids", "addresses", "documents", "replies"},
-		cmp.Or(parents[n.Relation], n.Relation)) {
+	if slices.Contains([]string{"events", "event_tags", "addresses", "documents", "replies"},
+		n.Relation) {
 		sum = (n.Rows + n.Removed) * n.Loops
 	}
 	for i := range n.Plans {
-		sum += n.Plans[i].rowsRead(parents)
+		sum += n.Plans[i].rowsRead()
 	}
 	return sum
 }
@@ -381,26 +388,26 @@ func (n *node) rowsRead(parents map[string]string) float64 {
 // keyColumns lists, by table, an index column that must never appear in a filter. That would mean
 // scanning every row with the same index prefix.
 var keyColumns = map[string]string{
-	"event_tags": "value", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
+	"event_tags": "key", "replies": "root_id", "community_members": "pubkey", "banned_pubkeys": "pubkey",
 }
 
 // filteredKeys returns the plan's filters on keyColumns.
-func (n *node) filteredKeys(parents map[string]string) []string {
+func (n *node) filteredKeys() []string {
 	var list []string
-	if column := keyColumns[cmp.Or(parents[n.Relation], n.Relation)]; column != "" &&
+	if column := keyColumns[n.Relation]; column != "" &&
 		strings.Contains(n.Filter, column+" ") {
 		list = append(list, n.Relation+": "+n.Filter)
 	}
 	for i := range n.Plans {
-		list = append(list, n.Plans[i].filteredKeys(parents)...)
+		list = append(list, n.Plans[i].filteredKeys()...)
 	}
 	return list
 }
 
-// scanTypes returns the scan types used on the monthly partitions and event_ids.
+// scanTypes returns the scan types used on the events and their tags.
 func (n *node) scanTypes() []string {
 	var list []string
-	if strings.HasPrefix(n.Relation, "event") && !strings.HasSuffix(n.Relation, "_default") {
+	if strings.HasPrefix(n.Relation, "event") {
 		list = append(list, n.Type)
 	}
 	for i := range n.Plans {

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -24,14 +25,14 @@ WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
 
 // profilesByText uses the full-text index to find profiles that match the tsquery $2.
 //
-// Index: documents_words, events_time, communities_pkey, community_members_pkey,
+// Index: documents_words, events_pkey, communities_pkey, community_members_pkey,
 // banned_pubkeys_pkey, agents_pkey, vanished_pkey.
 var profilesByText = `
-SELECT e.raw, e.added_at IS NOT NULL FROM (
+SELECT e.body, e.added_at IS NOT NULL FROM (
     SELECT e.*, m.added_at FROM search.documents d
     CROSS JOIN LATERAL (
-        SELECT e.pubkey, e.raw, e.created_at FROM ingest.events e
-        WHERE e.community_id = $1 AND e.created_at = d.created_at AND e.id = d.id
+        SELECT e.pubkey, e.size, e.body, e.created_at FROM ingest.events e
+        WHERE e.community_id = $1 AND e.seq = d.seq
             AND (e.expires_at IS NULL OR e.expires_at > $3) OFFSET 0
     ) AS e
     LEFT JOIN LATERAL (
@@ -41,7 +42,7 @@ SELECT e.raw, e.added_at IS NOT NULL FROM (
             AND d.community_id + 0 = $1 AND d.kind = 0
     OFFSET 0
 ) AS e
-WHERE octet_length(e.raw) <= $5
+WHERE e.size <= $5
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL
         AND (c.access <> 'closed' OR e.added_at IS NOT NULL) OFFSET 0)
     AND NOT ` + access.Banned("$1", "e.pubkey") + `
@@ -50,7 +51,7 @@ ORDER BY e.added_at, e.pubkey LIMIT $4`
 
 // Profile is a kind 0 event.
 type Profile struct {
-	Raw []byte
+	Raw eventlog.JSON
 	// Member reports whether the author is a member of the community.
 	Member bool
 }

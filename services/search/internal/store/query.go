@@ -10,8 +10,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -39,48 +41,72 @@ type Observer func(p *plan.Plan, elapsed time.Duration, rows int)
 // Statements that wrap the plans in a batch. Under REPEATABLE READ, the first query takes the
 // snapshot for all of them.
 const (
-	begin        = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
-	readSnapshot = `SELECT pg_catalog.pg_current_snapshot()::text, pg_catalog.pg_is_in_recovery(),
-    (extract(epoch FROM pg_catalog.clock_timestamp()) * 1000000)::bigint,
-    (pg_catalog.pg_control_system()).system_identifier`
+	begin  = `BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY`
 	commit = `COMMIT`
 	// Bitmap scans are enabled only for full-text search, because GIN indexes require them.
 	enableBitmapScan  = `SET LOCAL enable_bitmapscan = on`
 	disableBitmapScan = `SET LOCAL enable_bitmapscan = off`
+
+	// readHead selects a head. The position ($2, $3) may be NULL.
+	//
+	// Index: heads_pkey.
+	readHead = `
+SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS history, coalesce(h.seq, 0) AS seq,
+    commitlog.resolve($1, $2, $3) AS start
+FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = $1`
 )
 
 var errStandby = errors.New("database is a standby; queries require the primary")
 
-// Query runs plans from plan.Rows in one snapshot and returns the snapshot and each plan's events.
-func (s *Store) Query(ctx context.Context, plans []plan.Plan, observe Observer) (Snapshot, [][]Event, error) {
-	var snap Snapshot
-	var results [][]Event
-	err := s.inSnapshot(ctx, plans, func(taken Snapshot) error {
-		snap = taken
-		results = make([][]Event, 0, len(plans))
-		return nil
-	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
-		var events []Event
-		for rows.Next() {
-			var e Event
-			var id []byte
-			var raw pgtype.DriverBytes // aliases the read buffer until the next row
-			if err := rows.Scan(&e.CreatedAt, &id, &raw); err != nil {
-				return 0, err
-			}
-			if copy(e.ID[:], id) != len(e.ID) || len(id) != len(e.ID) {
-				return 0, fmt.Errorf("event ID has %d bytes, want 32", len(id))
-			}
-			e.Raw = bytes.Clone(raw)
-			events = append(events, e)
-		}
-		results = append(results, events)
-		return len(events), rows.Err()
-	}, observe)
-	if err != nil {
-		return Snapshot{}, nil, err
+// head is the end of a community's log in a snapshot.
+type head struct {
+	eventlog.Position
+	standby bool
+	// start is the seq after which the requested position continues, or nil if it is unknown.
+	start *int64
+}
+
+// requirePrimary fails with Overloaded if the primary turns out to be a standby, where replication
+// lag could expose revoked data.
+func (h *head) requirePrimary() error {
+	if h.standby {
+		return fault.Wrap(fault.Overloaded, "", errStandby)
 	}
-	return snap, results, nil
+	return nil
+}
+
+// Query runs plans from plan.Rows in one snapshot. It returns the end of the community's log in that
+// snapshot, and each plan's events.
+func (s *Store) Query(
+	ctx context.Context, community tenant.ID, plans []plan.Plan, observe Observer,
+) (eventlog.Position, [][]Event, error) {
+	var results [][]Event
+	h, err := s.inSnapshot(ctx, reading{
+		community: community, plans: plans, hasHead: len(plans) > 0, observe: observe,
+		reset: func() { results = make([][]Event, 0, len(plans)) },
+		scan: func(rows pgx.Rows, h *head) (int, error) {
+			var events []Event
+			var createdAt pgtype.Int8
+			var id pgtype.DriverBytes // aliases the read buffer until the next row
+			var raw eventlog.JSON
+			_, err := pgx.ForEachRow(rows, []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw}, func() error {
+				switch {
+				case !createdAt.Valid:
+				case len(id) != len(nostr.ID{}):
+					return fmt.Errorf("event ID has %d bytes, want 32", len(id))
+				default:
+					events = append(events, Event{CreatedAt: createdAt.Int64, ID: nostr.ID(id), Raw: raw})
+				}
+				return nil
+			})
+			results = append(results, events)
+			return len(events), err
+		},
+	})
+	if err != nil {
+		return eventlog.Position{}, nil, err
+	}
+	return h.Position, results, nil
 }
 
 // Count returns the number of distinct events that match any plan, capped at limit. If aggregated
@@ -90,11 +116,10 @@ func (s *Store) Count(
 ) (int, error) {
 	count := 0
 	var seen map[nostr.ID]struct{}
-	err := s.inSnapshot(ctx, plans, func(Snapshot) error {
+	err := s.run(ctx, plans, func() {
 		count = 0
 		seen = make(map[nostr.ID]struct{})
-		return nil
-	}, func(p *plan.Plan, rows pgx.Rows) (int, error) {
+	}, func(rows pgx.Rows) (int, error) {
 		n := 0
 		for ; rows.Next(); n++ {
 			if aggregated {
@@ -124,11 +149,10 @@ func (s *Store) Count(
 
 // Keys runs a plan from plan.Keys and returns the events' timestamps and concatenated IDs.
 func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (createdAt []int64, ids []byte, err error) {
-	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
+	err = s.run(ctx, []plan.Plan{p}, func() {
 		createdAt = nil
 		ids = nil
-		return nil
-	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
+	}, func(rows pgx.Rows) (int, error) {
 		var at int64
 		var id pgtype.DriverBytes
 		_, err := pgx.ForEachRow(rows, []any{&at, &id}, func() error {
@@ -146,11 +170,10 @@ func (s *Store) Keys(ctx context.Context, p plan.Plan, observe Observer) (create
 func (s *Store) CountWithSketch(
 	ctx context.Context, p plan.Plan, offset int, observe Observer,
 ) (n int, registers hll.Registers, err error) {
-	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error {
+	err = s.run(ctx, []plan.Plan{p}, func() {
 		n = 0
 		registers = hll.Registers{}
-		return nil
-	}, func(_ *plan.Plan, rows pgx.Rows) (int, error) {
+	}, func(rows pgx.Rows) (int, error) {
 		for ; rows.Next(); n++ {
 			var raw pgtype.DriverBytes
 			if err := rows.Scan(&raw); err != nil {
@@ -166,106 +189,88 @@ func (s *Store) CountWithSketch(
 	return n, registers, err
 }
 
-// inSnapshot runs plans in one transaction and one round trip. It calls onSnapshot and then onRows
-// for each plan. A retry repeats all of the calls, so onSnapshot must reset any accumulated state.
-//
-// It fails with Overloaded if the primary turns out to be a standby, where replication lag could
-// expose revoked data or leave a gap between history and live delivery.
-func (s *Store) inSnapshot(
-	ctx context.Context, plans []plan.Plan,
-	onSnapshot func(taken Snapshot) error,
-	onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
+// run is like inSnapshot for a caller that needs no position.
+func (s *Store) run(
+	ctx context.Context, plans []plan.Plan, reset func(), scan func(pgx.Rows) (int, error), observe Observer,
 ) error {
-	return s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, standby *Snapshot) error {
-		var batch pgx.Batch
-		if standby == nil {
-			batch.Queue(begin)
-			batch.Queue(readSnapshot)
-		}
-		for i := range plans {
-			if isFullText(&plans[i]) {
-				batch.Queue(enableBitmapScan)
-			}
-			batch.Queue(plans[i].SQL, plans[i].Args...)
-			if isFullText(&plans[i]) {
-				batch.Queue(disableBitmapScan)
-			}
-		}
-		batch.Queue(commit)
-		results := conn.SendBatch(ctx, &batch)
-		err := reportSnapshot(results, standby, onSnapshot)
-		if err == nil {
-			err = readResults(results, plans, onRows, observe)
-		}
-		if closeErr := results.Close(); err == nil && closeErr != nil {
-			err = fmt.Errorf("end snapshot: %w", closeErr)
-		}
-		return err
+	_, err := s.inSnapshot(ctx, reading{
+		plans: plans, observe: observe, reset: reset,
+		scan: func(rows pgx.Rows, _ *head) (int, error) { return scan(rows) },
 	})
+	return err
+}
+
+// reading describes plans to run in one snapshot.
+type reading struct {
+	community tenant.ID
+	// after is an optional position to resolve.
+	after *eventlog.Position
+	plans []plan.Plan
+	// hasHead is true if the plans' rows include the head, which scan must then set.
+	hasHead bool
+	// reset discards the results of an earlier attempt. It is called before each one.
+	reset func()
+	// scan reads the rows of the next plan, and returns their number.
+	scan    func(pgx.Rows, *head) (int, error)
+	observe Observer
+}
+
+// inSnapshot runs r in one round trip, and returns the head in its snapshot.
+func (s *Store) inSnapshot(ctx context.Context, r reading) (h head, err error) {
+	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, onReplica bool) error {
+		h = head{}
+		r.reset()
+		alone := r.hasHead && len(r.plans) == 1 && !isFullText(&r.plans[0])
+		b := &pgx.Batch{}
+		if !alone && !onReplica {
+			b.Queue(begin)
+		}
+		r.queue(b, &h)
+		if !alone || onReplica {
+			b.Queue(commit)
+		}
+		if err := conn.SendBatch(ctx, b).Close(); err != nil || onReplica {
+			return err
+		}
+		return h.requirePrimary()
+	})
+	return h, err
+}
+
+// queue adds the statements of r to b.
+func (r *reading) queue(b *pgx.Batch, h *head) {
+	if !r.hasHead {
+		var history, seq *int64
+		if r.after != nil {
+			history = &r.after.History
+			seq = &r.after.Seq
+		}
+		b.Queue(readHead, r.community, history, seq).QueryRow(func(row pgx.Row) error {
+			return row.Scan(&h.standby, &h.History, &h.Seq, &h.start)
+		})
+	}
+	last := time.Now()
+	bitmaps := false
+	for i := range r.plans {
+		p := &r.plans[i]
+		switch {
+		case isFullText(p) && !bitmaps:
+			b.Queue(enableBitmapScan)
+		case !isFullText(p) && bitmaps:
+			b.Queue(disableBitmapScan)
+		}
+		bitmaps = isFullText(p)
+		b.Queue(p.SQL, p.Args...).Query(func(rows pgx.Rows) error {
+			n, err := r.scan(rows, h)
+			if err != nil {
+				return fmt.Errorf("run plan %s: %w", p.Shape, err)
+			}
+			now := time.Now()
+			r.observe(p, now.Sub(last), n)
+			last = now
+			return nil
+		})
+	}
 }
 
 func isFullText(p *plan.Plan) bool { return p.Shape.Driver == plan.DriverText }
-
-// reportSnapshot calls onSnapshot with known or, if that is nil, with the snapshot in results.
-func reportSnapshot(results pgx.BatchResults, known *Snapshot, onSnapshot func(Snapshot) error) error {
-	if known != nil {
-		return onSnapshot(*known)
-	}
-	if _, err := results.Exec(); err != nil {
-		return fmt.Errorf("begin snapshot: %w", err)
-	}
-	var text string
-	var standby bool
-	var takenAt, databaseID int64
-	if err := results.QueryRow().Scan(&text, &standby, &takenAt, &databaseID); err != nil {
-		return fmt.Errorf("read snapshot: %w", err)
-	}
-	if standby {
-		return fault.Wrap(fault.Overloaded, "", errStandby)
-	}
-	taken, err := parseSnapshot(uint64(databaseID), text)
-	if err != nil {
-		return err
-	}
-	taken.TakenAt = takenAt
-	return onSnapshot(taken)
-}
-
-func readResults(
-	results pgx.BatchResults, plans []plan.Plan, onRows func(*plan.Plan, pgx.Rows) (int, error), observe Observer,
-) error {
-	last := time.Now()
-	readSetResult := func(p *plan.Plan) error {
-		if !isFullText(p) {
-			return nil
-		}
-		if _, err := results.Exec(); err != nil {
-			return fmt.Errorf("prepare plan %s: %w", p.Shape, err)
-		}
-		return nil
-	}
-	for i := range plans {
-		if err := readSetResult(&plans[i]); err != nil {
-			return err
-		}
-		rows, err := results.Query()
-		if err != nil {
-			return fmt.Errorf("run plan %s: %w", plans[i].Shape, err)
-		}
-		n, err := onRows(&plans[i], rows)
-		rows.Close()
-		if err != nil {
-			return fmt.Errorf("read plan %s: %w", plans[i].Shape, err)
-		}
-		if err := readSetResult(&plans[i]); err != nil {
-			return err
-		}
-		now := time.Now()
-		observe(&plans[i], now.Sub(last), n)
-		last = now
-	}
-	if _, err := results.Exec(); err != nil {
-		return fmt.Errorf("commit snapshot: %w", err)
-	}
-	return nil
-}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,34 +17,33 @@ const maxCounted = 10_000_000
 // All statements on search.rebuilds use rebuilds_pkey.
 const (
 	// Index: communities_pkey.
-	requestRebuild = `SELECT search.request_rebuild(id) FROM ingest.communities WHERE $1::bigint IN (id, 0) ORDER BY id`
+	requestRebuild = `SELECT search.request_rebuild(id) FROM ingest.communities WHERE id = $1`
 
 	lockRebuild = `
-SELECT community_id, created_at, id FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`
+SELECT community_id, ord FROM search.rebuilds ORDER BY community_id LIMIT 1 FOR UPDATE SKIP LOCKED`
 
-	// rebuildPage returns the next $4 keys that have an event, a document or both.
+	// rebuildPage returns the $3 highest keys up to ord $2 that have an event, a document or both.
 	//
 	// Index: events_time, documents_time.
 	rebuildPage = `
-SELECT array_agg(created_at), array_agg(id) FROM (
-    (SELECT created_at, id FROM ingest.events
-    WHERE community_id = $1 AND created_at <= $2 AND (created_at < $2 OR id > $3) ORDER BY created_at DESC, id LIMIT $4)
+SELECT array_agg(ord), array_agg(seq) FROM (
+    (SELECT ord, seq FROM ingest.events
+    WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
     UNION
-    (SELECT created_at, id FROM search.documents
-    WHERE community_id = $1 AND created_at <= $2 AND (created_at < $2 OR id > $3) ORDER BY created_at DESC, id LIMIT $4)
-    ORDER BY created_at DESC, id LIMIT $4
+    (SELECT ord, seq FROM search.documents
+    WHERE community_id = $1 AND ord <= $2 ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES)
+    ORDER BY ord DESC FETCH FIRST ($3) ROWS WITH TIES
 ) AS page`
 
-	advanceRebuild  = `UPDATE search.rebuilds SET created_at = $2, id = $3, scanned = scanned + $4 WHERE community_id = $1`
+	advanceRebuild  = `UPDATE search.rebuilds SET ord = $2, scanned = scanned + $3 WHERE community_id = $1`
 	finishRebuild   = `DELETE FROM search.rebuilds WHERE community_id = $1`
 	rebuildProgress = `SELECT coalesce(max(scanned), 0), count(*) = 0 FROM search.rebuilds WHERE community_id = $1`
 
-	// Index: event_ids_pkey.
-	countEvents = `SELECT count(*) FROM (SELECT FROM ingest.event_ids WHERE community_id = $1 LIMIT $2) AS counted`
+	// Index: events_pkey.
+	countEvents = `SELECT count(*) FROM (SELECT FROM ingest.events WHERE community_id = $1 LIMIT $2) AS counted`
 )
 
-// RequestRebuild starts or restarts the rebuild of a community's full-text index, or of every
-// community's if community is 0.
+// RequestRebuild starts or restarts the rebuild of a community's full-text index.
 func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {
 	return s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, requestRebuild, community)
@@ -56,8 +56,8 @@ func (s *Store) RequestRebuild(ctx context.Context, community tenant.ID) error {
 func (s *Store) RebuildStep(ctx context.Context, limit int) (worked bool, err error) {
 	err = s.write(ctx, func(ctx context.Context, tx pgx.Tx) error {
 		var community tenant.ID
-		var after document
-		err := tx.QueryRow(ctx, lockRebuild).Scan(&community, &after.createdAt, &after.id)
+		var high int64
+		err := tx.QueryRow(ctx, lockRebuild).Scan(&community, &high)
 		worked = !errors.Is(err, pgx.ErrNoRows)
 		if !worked {
 			return nil
@@ -69,27 +69,26 @@ func (s *Store) RebuildStep(ctx context.Context, limit int) (worked bool, err er
 		if err != nil {
 			return err
 		}
-		return w.rebuild(ctx, after, limit)
+		return w.rebuild(ctx, high, limit)
 	})
 	return worked, err
 }
 
-func (w indexWriter) rebuild(ctx context.Context, after document, limit int) error {
-	var times []int64
-	var ids [][]byte
-	err := w.tx.QueryRow(ctx, rebuildPage, w.community, after.createdAt, after.id, limit).Scan(&times, &ids)
+func (w indexWriter) rebuild(ctx context.Context, high int64, limit int) error {
+	var ords, seqs []int64
+	err := w.tx.QueryRow(ctx, rebuildPage, w.community, high, limit).Scan(&ords, &seqs)
 	if err != nil {
 		return fmt.Errorf("list events to index: %w", err)
 	}
-	if err := w.refresh(ctx, ids); err != nil {
+	if err := w.refresh(ctx, nil, seqs); err != nil {
 		return err
 	}
 	b := &pgx.Batch{}
-	b.Queue(deleteOrphans, w.community, times, ids)
-	if len(ids) < limit {
+	b.Queue(deleteOrphans, w.community, ords, seqs)
+	if len(seqs) < limit {
 		b.Queue(finishRebuild, w.community)
 	} else {
-		b.Queue(advanceRebuild, w.community, times[limit-1], ids[limit-1], limit)
+		b.Queue(advanceRebuild, w.community, slices.Min(ords)-1, len(seqs))
 	}
 	return w.tx.SendBatch(ctx, b).Close()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -23,12 +22,13 @@ const (
 )
 
 const (
-	// readFence runs on the primary. Events are committed synchronously, so every event in the
-	// snapshot precedes the flush position.
+	// readFence runs on the primary. Events and access changes are committed synchronously, so they
+	// precede the flush position. A community's head would not do as a fence, because it does not move
+	// for every change that hides an event.
 	readFence = `
-SELECT pg_current_snapshot()::text, pg_current_wal_flush_lsn()::text,
-    ('x' || pg_walfile_name(pg_current_wal_flush_lsn()))::bit(32)::integer, (pg_control_system()).system_identifier,
-    (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`
+SELECT pg_current_wal_flush_lsn()::text AS lsn,
+    ('x' || pg_walfile_name(pg_current_wal_flush_lsn()))::bit(32)::integer AS timeline,
+    (pg_control_system()).system_identifier`
 
 	// checkFence reports whether a standby streams from cluster $3 on timeline $2, and whether it has
 	// replayed position $1. Positions are not comparable across timelines.
@@ -36,15 +36,6 @@ SELECT pg_current_snapshot()::text, pg_current_wal_flush_lsn()::text,
 SELECT EXISTS (SELECT FROM pg_stat_wal_receiver) AND (pg_control_system()).system_identifier = $3
         AND greatest((pg_control_checkpoint()).timeline_id, (pg_control_recovery()).min_recovery_end_timeline) = $2,
     coalesce(pg_last_wal_replay_lsn() >= $1::text::pg_lsn, false)`
-
-	// standbySnapshot returns the xmax of a standby's snapshot and the lower transaction IDs that are
-	// currently uncommitted. Only those that were running ($1) or had not started ($2 and up) at the
-	// fence can be. xmax is capped to bound the work on an unrelated server.
-	standbySnapshot = `
-SELECT s.xmax, ARRAY(
-    SELECT x FROM (SELECT unnest($1::bigint[]) UNION ALL SELECT generate_series($2::bigint, s.xmax - 1)) AS c (x)
-    WHERE CASE WHEN x < s.xmax THEN pg_xact_status(x::text::xid8) <> 'committed' END ORDER BY x)
-FROM least(pg_snapshot_xmax(pg_current_snapshot())::text::bigint, $2::bigint + 1000000) AS s (xmax)`
 )
 
 // Reasons for running a query on the primary.
@@ -77,25 +68,23 @@ func (s *Store) UseReplica(r *Replica) {
 
 // fence is the state of the primary that a standby must reach before it may run a query.
 type fence struct {
-	snapshot Snapshot
 	lsn      string
 	timeline int32
-	readAt   time.Time // just before the fence was requested
+	cluster  int64
 }
 
-// readFunc runs a query. On a standby, conn is already in a transaction that has the given
-// snapshot. On the primary, standby is nil.
-type readFunc func(ctx context.Context, conn *pgx.Conn, standby *Snapshot) error
+// readFunc runs a query. On the replica, conn is already in a REPEATABLE READ transaction.
+type readFunc func(ctx context.Context, conn *pgx.Conn, onReplica bool) error
 
 // readFresh is like readBulk but prefers the replica. Either way, fn sees every transaction that
-// committed before the call.
+// committed before the call, and therefore every position that the caller can have.
 func (s *Store) readFresh(ctx context.Context, fn readFunc) error {
 	if s.replica != nil {
 		if done, err := s.readReplica(ctx, fn); done {
 			return err
 		}
 	}
-	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error { return fn(ctx, conn, nil) })
+	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error { return fn(ctx, conn, false) })
 }
 
 // readReplica tries fn on the replica. It returns false if the caller should use the primary.
@@ -109,15 +98,16 @@ func (s *Store) readReplica(ctx context.Context, fn readFunc) (done bool, err er
 	if err := s.read(ctx, f.read); err != nil {
 		return true, err
 	}
-	var snapshot *Snapshot
-	_, err = r.store.readOnce(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
+	entered := false
+	_, err = r.store.readOnce(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		defer recoverConn(ctx, conn)
-		if snapshot, err = f.await(ctx, conn, r.MaxWait); err != nil {
+		if err := f.await(ctx, conn, r.MaxWait); err != nil {
 			return err
 		}
-		return fn(ctx, conn, snapshot)
+		entered = true
+		return fn(ctx, conn, true)
 	})
-	if err != nil && (ctx.Err() != nil || snapshot != nil && postgres.IsTimeout(err)) {
+	if err != nil && (ctx.Err() != nil || entered && postgres.IsTimeout(err)) {
 		return true, toFault(ctx, err) // the primary would do no better
 	}
 	r.Observe(ctx, err)
@@ -128,62 +118,42 @@ func (s *Store) readReplica(ctx context.Context, fn readFunc) (done bool, err er
 }
 
 func (f *fence) read(ctx context.Context, conn *pgx.Conn) error {
-	var text string
-	var databaseID, now int64
-	f.readAt = time.Now()
-	err := conn.QueryRow(ctx, readFence).Scan(&text, &f.lsn, &f.timeline, &databaseID, &now)
-	if err != nil {
+	if err := conn.QueryRow(ctx, readFence).Scan(&f.lsn, &f.timeline, &f.cluster); err != nil {
 		return fmt.Errorf("read WAL position: %w", err)
 	}
-	f.snapshot, err = parseSnapshot(uint64(databaseID), text)
-	f.snapshot.TakenAt = now
-	return err
+	return nil
 }
 
 // await calls enter until the standby has reached f or maxWait has passed.
-func (f *fence) await(ctx context.Context, conn *pgx.Conn, maxWait time.Duration) (*Snapshot, error) {
+func (f *fence) await(ctx context.Context, conn *pgx.Conn, maxWait time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, maxWait+replicaCheckTimeout)
 	defer cancel()
 	for deadline := time.Now().Add(maxWait); ; lifecycle.Sleep(ctx, replicaPoll) {
-		snapshot, err := f.enter(ctx, conn)
+		err := f.enter(ctx, conn)
 		if !errors.Is(err, errReplicaBehind) || time.Now().After(deadline) {
-			return snapshot, err
+			return err
 		}
 		recoverConn(ctx, conn)
 	}
 }
 
-// enter begins a transaction on a standby and returns its snapshot, or an error if the standby has
-// not reached f. It uses one pipeline, so that a pooler cannot switch servers after the check.
-//
-// On a standby, pg_current_snapshot does not list running transactions, so a gateway would mistake
-// their events for duplicates. enter lists them itself, just before and just after the snapshot is
-// taken. If the two lists are equal, they are also correct for the snapshot.
-func (f *fence) enter(ctx context.Context, conn *pgx.Conn) (*Snapshot, error) {
+// enter begins a transaction on a standby, or fails if the standby has not reached f. The check has
+// a transaction of its own, because the query's snapshot must be taken after it. Chaining the two
+// keeps a pooler from switching servers in between.
+func (f *fence) enter(ctx context.Context, conn *pgx.Conn) error {
 	var streaming, current bool
-	var before, after Snapshot
 	b := &pgx.Batch{}
-	queueSnapshot := func(s *Snapshot) {
-		b.Queue(standbySnapshot, f.snapshot.InProgress, f.snapshot.Xmax).
-			QueryRow(func(row pgx.Row) error { return row.Scan(&s.Xmax, &s.InProgress) })
-	}
-	b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED`)
-	b.Queue(checkFence, f.lsn, f.timeline, int64(f.snapshot.DatabaseID)).
-		QueryRow(func(row pgx.Row) error { return row.Scan(&streaming, &current) })
-	queueSnapshot(&before)
-	b.Queue(commit)
 	b.Queue(begin)
-	queueSnapshot(&after)
+	b.Queue(checkFence, f.lsn, f.timeline, f.cluster).
+		QueryRow(func(row pgx.Row) error { return row.Scan(&streaming, &current) })
+	b.Queue(`COMMIT AND CHAIN`)
 	switch err := conn.SendBatch(ctx, b).Close(); {
 	case err != nil:
-		return nil, fmt.Errorf("check replica: %w", err)
+		return fmt.Errorf("check replica: %w", err)
 	case !streaming:
-		return nil, errReplicaDiverged
-	case !current || before.Xmax != after.Xmax || !slices.Equal(before.InProgress, after.InProgress):
-		return nil, errReplicaBehind
+		return errReplicaDiverged
+	case !current:
+		return errReplicaBehind
 	}
-	after.DatabaseID = f.snapshot.DatabaseID
-	after.Xmin = min(f.snapshot.Xmin, after.Xmax)
-	after.TakenAt = f.snapshot.TakenAt + time.Since(f.readAt).Microseconds() // on the primary's clock
-	return &after, nil
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -51,8 +52,8 @@ var (
 	// A NIP-86 decision on a target resolves all reports about it up to that time. It also selects
 	// each target's channel if user $5 can read it.
 	//
-	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey, event_ids_pkey,
-	// events_time, channels_pkey, channel_members_pkey.
+	// Index: report_decisions_pkey, decided_reports_pkey, banned_events_pkey, events_id,
+	// channels_pkey, channel_members_pkey.
 	decisions = `
 SELECT coalesce(r.status, CASE
         WHEN EXISTS (SELECT FROM ingest.decided_reports d
@@ -61,12 +62,10 @@ SELECT coalesce(r.status, CASE
             OR EXISTS (SELECT FROM ingest.banned_events b WHERE b.community_id = $1 AND b.id = q.target OFFSET 0)
         THEN 'resolved' ELSE 'open' END),
     coalesce(r.action, ''), r.decided_by, r.decided_at,
-    coalesce((SELECT c.h FROM ingest.event_ids i
-        CROSS JOIN LATERAL (SELECT e.channel_id FROM ingest.events e
-            WHERE e.community_id = $1 AND e.created_at = i.created_at AND e.id = i.id OFFSET 0) AS e
+    coalesce((SELECT c.h FROM (SELECT e.channel_id FROM ingest.events e
+            WHERE e.community_id = $1 AND e.id = q.target OFFSET 0) AS e
         JOIN ingest.channels c ON c.community_id = $1 AND c.id = e.channel_id
-        WHERE i.community_id = $1 AND i.id = q.target
-            AND ` + access.SeesChannel("$1", "c", "$5") + `), '')
+        WHERE ` + access.SeesChannel("$1", "c", "$5") + `), '')
 FROM unnest($2::bytea[], $3::bytea[], $4::bigint[]) WITH ORDINALITY AS q (id, target, reported_at, n)
 LEFT JOIN ingest.report_decisions r ON r.community_id = $1 AND r.report_id = q.id
 ORDER BY q.n`
@@ -78,12 +77,13 @@ ORDER BY q.n`
 	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
 	// count.
 	//
-	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_time.
+	// Index: events_kind, agents_pkey, banned_pubkeys_pkey, report_decisions_pkey, events_id.
 	reports = `
 WITH newest AS MATERIALIZED (
-    SELECT e.created_at, e.id, e.pubkey, octet_length(e.raw) AS size FROM ingest.events e
-    WHERE e.community_id = $1 AND e.kind = 1984 AND e.channel_id IS NULL AND (e.expires_at IS NULL OR e.expires_at > $2)
-    ORDER BY e.created_at DESC, e.id LIMIT $3
+    SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
+    WHERE e.community_id = $1 AND e.kind = 1984 AND e.ord IS NOT NULL AND e.channel_id IS NULL
+        AND (e.expires_at IS NULL OR e.expires_at > $2)
+    ORDER BY e.ord DESC LIMIT $3
 ), reporter AS MATERIALIZED (
     SELECT k.pubkey,
         coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = k.pubkey),
@@ -102,10 +102,10 @@ WITH newest AS MATERIALIZED (
         FROM shared WHERE nth <= $4 AND bytes <= $5) AS s
     WHERE bytes <= $6 ORDER BY created_at DESC, id LIMIT $7
 )
-SELECT e.raw FROM chosen c
+SELECT e.body FROM chosen c
 CROSS JOIN LATERAL (
-    SELECT e.raw FROM ingest.events e
-    WHERE e.community_id = $1 AND e.created_at = c.created_at AND e.id = c.id OFFSET 0) AS e
+    SELECT e.body FROM ingest.events e
+    WHERE e.community_id = $1 AND e.id = c.id OFFSET 0) AS e
 ORDER BY c.created_at DESC, c.id`
 
 	// Index: moderation_actions_pkey.
@@ -140,14 +140,13 @@ func readReports(
 	if err != nil {
 		return fmt.Errorf("find reports: %w", err)
 	}
-	var raw []byte
+	var raw eventlog.JSON
 	if _, err := pgx.ForEachRow(rows, []any{&raw}, func() error {
 		e, err := wire.DecodeEvent(raw, wire.Limits{})
 		if err != nil {
 			return fmt.Errorf("decode report: %w", err)
 		}
 		each(raw, e)
-		raw = nil // the callback may retain the buffer
 		return nil
 	}); err != nil {
 		return fmt.Errorf("read reports: %w", err)

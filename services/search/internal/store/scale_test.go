@@ -20,39 +20,36 @@ import (
 
 var scale = flag.Int("scale", 0, "number of events for TestPlans_AtScale; see make bench NAME=scale")
 
-// No statement may scan sequentially on a large database with 36 monthly partitions. The test also
-// reports each statement's median latency there, relative to 20,000 events in one partition and in
-// 36. The two ratios separate the cost of rows from the cost of partitions.
+// No statement may scan sequentially on a large database. The test also reports each statement's
+// median latency there, relative to 20,000 events.
 func TestPlans_AtScale(t *testing.T) {
 	if *scale == 0 {
 		t.Skip("run make bench NAME=scale")
 	}
-	seed := func(n, months int) *Store {
+	seed := func(n int) *Store {
 		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute) // one database per TB
-		fixture.New(t.Context(), s.pool).SeedMonths(t, n, months)
+		fixture.New(t.Context(), s.pool).Seed(t, n)
 		return s
 	}
-	oneMonth, small, large := seed(20_000, 1), seed(20_000, 36), seed(*scale, 36)
+	small := seed(20_000)
+	large := seed(*scale)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "P50\tA: 20000, 1 MONTH\tB: 20000, 36 MONTHS\tC: %d, 36 MONTHS\tC/A\tC/B\n", *scale)
-	var total, rowsOnly []float64
+	fmt.Fprintf(table, "P50\t20000 EVENTS\t%d EVENTS\tRATIO\n", *scale)
+	var ratios []float64
 	for _, c := range statements(t) {
-		tree, _ := large.explain(t, c.plan, true)
+		tree := large.explain(t, c.plan, true)
 		require.NotContains(t, tree.scanTypes(), "Seq Scan", c.name)
 		if isFullText(&c.plan) {
 			continue // measured by make bench NAME=search
 		}
-		p50 := medianLatencies(t, c.plan, oneMonth, small, large)
-		ca, cb := float64(p50[2])/float64(p50[0]), float64(p50[2])/float64(p50[1])
-		total, rowsOnly = append(total, ca), append(rowsOnly, cb)
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%.1f\t%.1f\n", c.name, p50[0], p50[1], p50[2], ca, cb)
+		p50 := medianLatencies(t, c.plan, small, large)
+		ratio := float64(p50[1]) / float64(p50[0])
+		ratios = append(ratios, ratio)
+		fmt.Fprintf(table, "%s\t%s\t%s\t%.1f\n", c.name, p50[0], p50[1], ratio)
 	}
-	summary := func(ratios []float64) string {
-		slices.Sort(ratios)
-		return fmt.Sprintf(`{"median":%.2f,"max":%.2f}`, ratios[len(ratios)/2], slices.Max(ratios))
-	}
-	fmt.Fprintf(table, `RESULT {"events":%d,"ratio":%s,"ratio_with_same_partitions":%s}`+"\n",
-		*scale, summary(total), summary(rowsOnly))
+	slices.Sort(ratios)
+	fmt.Fprintf(table, `RESULT {"events":%d,"ratio":{"median":%.2f,"max":%.2f}}`+"\n",
+		*scale, ratios[len(ratios)/2], slices.Max(ratios))
 	require.NoError(t, table.Flush())
 }
 

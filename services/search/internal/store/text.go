@@ -24,7 +24,7 @@ type Hit struct {
 
 // Hits runs a plan from plan.Hits.
 func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (hits []Hit, err error) {
-	collect := func(_ *plan.Plan, rows pgx.Rows) (n int, err error) {
+	collect := func(rows pgx.Rows) (n int, err error) {
 		hits, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (h Hit, err error) {
 			var id, edit []byte
 			err = row.Scan(&h.CreatedAt, &id, &edit, &h.Score)
@@ -34,7 +34,7 @@ func (s *Store) Hits(ctx context.Context, p plan.Plan, observe Observer) (hits [
 		})
 		return len(hits), err
 	}
-	err = s.inSnapshot(ctx, []plan.Plan{p}, func(Snapshot) error { return nil }, collect, observe)
+	err = s.run(ctx, []plan.Plan{p}, func() {}, collect, observe)
 	return hits, err
 }
 

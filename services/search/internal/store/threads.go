@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -31,7 +32,7 @@ type Thread struct {
 // include expired replies until they are purged, so those are subtracted. The counts are read
 // first, because most messages have no replies.
 //
-// Index: reply_counts_pkey, event_ids_pkey, events_time, replies_expiring, replies_root.
+// Index: reply_counts_pkey, events_id, replies_expiring, replies_root.
 var threads = access.Bind(access.ReaderCTE+`
 SELECT e.id, c.replies - x.replies, c.descendants - x.descendants, c.summary_at, r.created_at, r.pubkey
 FROM unnest($3::bytea[]) AS q (id)
@@ -40,11 +41,8 @@ CROSS JOIN LATERAL (
     WHERE c.community_id = @community AND c.id = q.id AND c.descendants > 0 OFFSET 0
 ) AS c
 CROSS JOIN LATERAL (
-    SELECT i.created_at FROM ingest.event_ids i WHERE i.community_id = @community AND i.id = c.id OFFSET 0
-) AS i
-CROSS JOIN LATERAL (
-    SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id FROM ingest.events e
-    WHERE e.community_id = @community AND e.created_at = i.created_at AND e.id = q.id
+    SELECT e.id, e.pubkey, e.kind, e.created_at, e.channel_id, e.audience FROM ingest.events e
+    WHERE e.community_id = @community AND e.id = c.id
         AND (e.expires_at IS NULL OR e.expires_at > $4) OFFSET 0
 ) AS e
 CROSS JOIN LATERAL (
@@ -69,7 +67,7 @@ func (s *Store) Threads(ctx context.Context, r access.Reader, roots []nostr.ID) 
 	for i := range r.Keys {
 		keys[i] = r.Keys[i][:]
 	}
-	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ *Snapshot) error {
+	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
 		list = nil
 		rows, err := conn.Query(ctx, threads, int64(r.Community), keys, ids, r.Now)
 		if err != nil {
@@ -135,15 +133,15 @@ const maxScanRows = 1024
 // Parameters: community, keys, root, now, kinds, depth, cursor time, cursor ID, channel, row limit,
 // byte limit.
 var (
-	// Index: replies_root, events_time, channels_pkey.
+	// Index: replies_root, events_id, channels_pkey.
 	oldest = repliesOf(scanAllDepths("(k.created_at, k.id) > ($7, $8)", oldestFirst), oldestFirst)
-	// Index: replies_newest, events_time, channels_pkey.
+	// Index: replies_newest, events_id, channels_pkey.
 	newest = repliesOf(scanAllDepths("k.created_at <= $7 AND (k.created_at < $7 OR k.id > $8)", newestFirst), newestFirst)
-	// Index: replies_depth, replies_root, events_time, channels_pkey.
+	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	oldestShallow = repliesOf(scanByDepth(
 		"(k.depth, k.created_at) >= (d.depth, $7) AND k.depth <= d.depth AND (k.created_at > $7 OR k.id > $8)",
 		"k.depth, k.created_at", oldestFirst), oldestFirst)
-	// Index: replies_depth, replies_root, events_time, channels_pkey.
+	// Index: replies_depth, replies_root, events_id, channels_pkey.
 	newestShallow = repliesOf(scanByDepth(
 		"(k.depth, k.created_at) <= (d.depth, $7) AND k.depth >= d.depth AND (k.created_at < $7 OR k.id > $8)",
 		"k.depth DESC, k.created_at DESC", newestFirst), newestFirst)
@@ -184,17 +182,16 @@ func scanByDepth(afterCursor, indexOrder, order string) string {
 // readable and matches, and the JSON if it starts within the first $11 bytes.
 func repliesOf(scan, order string) string {
 	return access.Bind(access.ReaderCTE+`
-SELECT k.created_at, k.id, k.raw IS NOT NULL, CASE WHEN k.before < $11 THEN k.raw END
+SELECT k.created_at, k.id, k.size IS NOT NULL, CASE WHEN k.before < $11 THEN k.body END
 FROM (
-    SELECT k.created_at, k.id, e.raw,
-        coalesce(sum(octet_length(e.raw)) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING)
-            - octet_length(e.raw), 0) AS before
+    SELECT k.created_at, k.id, e.size, e.body,
+        coalesce(sum(e.size) OVER (ORDER BY `+order+` ROWS UNBOUNDED PRECEDING) - e.size, 0) AS before
     FROM (`+scan+`
     ) AS k
     LEFT JOIN LATERAL (
-        SELECT e.raw FROM (
-            SELECT e.created_at, e.id, e.pubkey, e.kind, e.channel_id, e.raw FROM ingest.events e
-            WHERE e.community_id = @community AND e.created_at = k.created_at AND e.id = k.id
+        SELECT e.size, e.body FROM (
+            SELECT * FROM ingest.events e
+            WHERE e.community_id = @community AND e.id = k.id
                 AND (e.expires_at IS NULL OR e.expires_at > $4)
                 AND ($5::int[] IS NULL OR e.kind = ANY ($5::int[])) OFFSET 0
         ) AS e
@@ -208,7 +205,7 @@ ORDER BY `+order, "$1", "$2")
 // Ingest keeps a thread within one channel, so checking one reply is enough. The cost of querying a
 // hidden thread therefore does not reveal its length.
 //
-// Index: replies_root, events_time, channels_pkey.
+// Index: replies_root, events_id, channels_pkey.
 var readableThread = `EXISTS (
             SELECT FROM (
                 SELECT k.created_at, k.id FROM ingest.replies k
@@ -216,7 +213,7 @@ var readableThread = `EXISTS (
             ) AS k
             CROSS JOIN LATERAL (
                 SELECT e.channel_id FROM ingest.events e
-                WHERE e.community_id = @community AND e.created_at = k.created_at AND e.id = k.id OFFSET 0
+                WHERE e.community_id = @community AND e.id = k.id OFFSET 0
             ) AS e
             CROSS JOIN LATERAL (
                 SELECT ch.id, ch.visibility FROM ingest.channels ch
@@ -261,7 +258,7 @@ type candidate struct {
 	// Matched is true if the reply belongs in the results. Raw is nil if it does not, or if the byte
 	// limit was reached.
 	Matched bool
-	Raw     []byte
+	Raw     eventlog.JSON
 }
 
 // scan returns up to maxRows candidates after p's cursor.
@@ -281,7 +278,7 @@ func (p *Page) scan(ctx context.Context, conn *pgx.Conn, r access.Reader, maxRow
 // Replies returns the JSON of a page of replies and reports whether another page follows. The page
 // ends early once it reaches 6 MiB.
 func (s *Store) Replies(ctx context.Context, r access.Reader, page Page) (raws [][]byte, more bool, err error) {
-	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ *Snapshot) error {
+	err = s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
 		raws = nil
 		more = false
 		next := page

@@ -50,6 +50,8 @@ type Agent struct {
 
 // TopicChannel is the access state of one channel.
 type TopicChannel struct {
+	// ID is the surrogate key.
+	ID int64
 	// Private is true if the channel requires membership.
 	Private bool
 	// Version is the channel's ACL version.
@@ -138,7 +140,7 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
     ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional) FROM ingest.agents a
         WHERE $2 = '' AND a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])) AS agents,
-    ch.id IS NOT NULL, coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
+    coalesce(ch.id, 0), coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
     ARRAY(SELECT ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS channel_members,
     ARRAY(SELECT e.pubkey || int8send((extract(epoch FROM min(e.at)) * 1000000)::bigint)
@@ -166,13 +168,12 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 	err := s.read(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		t = Topic{Users: make(map[nostr.PubKey]access.User, len(keys))}
 		ch := TopicChannel{Members: map[nostr.PubKey]bool{}}
-		var hasChannel bool
 		var roles []string
 		var members, banned, channelMembers []bool // parallel to keys, as is roles
 		var agents, expiries [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, keyBytes(keys)).Scan(&t.Standby, &t.Time,
 			&t.Community.Active, &t.Community.Closed, &t.Community.Public, &t.CommunityVersion, &roles, &members, &banned,
-			&agents, &hasChannel, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
+			&agents, &ch.ID, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}
@@ -190,7 +191,7 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 		for _, e := range expiries { // 32-byte key, 8-byte time
 			t.Expiries = append(t.Expiries, Expiry{Key: nostr.PubKey(e[:32]), At: int64(binary.BigEndian.Uint64(e[32:]))})
 		}
-		if hasChannel {
+		if ch.ID != 0 {
 			t.Channel = &ch
 		}
 		return nil

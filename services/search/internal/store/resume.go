@@ -1,0 +1,71 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/search/internal/plan"
+)
+
+// Resumed is a page of a resume.
+type Resumed struct {
+	// Events holds the JSON of the matching entries up to Position, in commit order.
+	Events   [][]byte
+	Position eventlog.Position
+	// More is true if the log continues after Position.
+	More bool
+}
+
+// Resume runs plans from plan.Resume, all for the window w, in one snapshot. It fails with NotFound
+// if the community or the position's history is unknown.
+func (s *Store) Resume(
+	ctx context.Context, community tenant.ID, w plan.Window, plans []plan.Plan, observe Observer,
+) (Resumed, error) {
+	var events map[int64][]byte // by seq
+	var complete int64          // the seq up to which no filter has left out a match
+	h, err := s.inSnapshot(ctx, reading{
+		community: community, after: &w.After, plans: plans, observe: observe,
+		reset: func() {
+			events = map[int64][]byte{}
+			complete = math.MaxInt64
+		},
+		scan: func(rows pgx.Rows, _ *head) (int, error) {
+			var seq, size int64
+			var raw eventlog.JSON
+			n := 0
+			_, err := pgx.ForEachRow(rows, []any{&seq, &raw}, func() error {
+				events[seq] = raw
+				size += int64(len(raw))
+				n++
+				return nil
+			})
+			if n == w.Rows || size >= w.Bytes {
+				complete = min(complete, seq)
+			}
+			return n, err
+		},
+	})
+	if err != nil {
+		return Resumed{}, err
+	}
+	if h.start == nil {
+		return Resumed{}, errUnknownPosition
+	}
+	page := Resumed{Position: h.Position}
+	if len(plans) > 0 {
+		page.Position.Seq = min(h.Seq, *h.start+w.Entries, complete)
+	}
+	page.More = page.Position.Seq < h.Seq
+	for _, seq := range slices.Sorted(maps.Keys(events)) {
+		if seq <= page.Position.Seq {
+			page.Events = append(page.Events, events[seq])
+		}
+	}
+	return page, nil
+}
