@@ -1,3 +1,4 @@
+// Package recent remembers the last error of an operation, for health checks.
 package recent
 
 import (

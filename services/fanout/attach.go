@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -12,19 +13,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	"github.com/apiary-relay/apiary/pkg/placement"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
+	"github.com/apiary-relay/apiary/services/fanout/internal/feed"
 	"github.com/apiary-relay/apiary/services/fanout/internal/index"
-	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
 )
 
 // Request limits. These are a backstop: gateways enforce the limits advertised to clients.
 const (
-	maxCommands     = 1024
-	maxFilters      = nostrpb.MaxFilters
-	maxKeys         = 16
-	maxChannelBytes = 64
+	maxCommands = 1024
+	maxFilters  = nostrpb.MaxFilters
+	maxKeys     = 16
 	// maxValues limits the total number of IDs, authors, kinds and tag values in a subscription.
 	maxValues = nostrpb.MaxValues
 )
@@ -36,7 +36,7 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 		return fault.New(fault.Overloaded, "fan-out node is not serving")
 	}
 	ctx, cancel := context.WithCancel(stream.Context())
-	r := &receiver{service: s, link: link, touched: make(map[uint32]struct{})}
+	r := &receiver{service: s, link: link}
 	sent := make(chan error, 1)
 	received := make(chan error, 1)
 	var wg sync.WaitGroup
@@ -50,7 +50,9 @@ func (s *Service) Attach(stream grpc.BidiStreamingServer[fanoutv1.AttachRequest,
 			defer s.links.remove(link)
 			wg.Wait()
 			link.Close()
-			r.detach()
+			for _, h := range link.UnregisterAll() {
+				s.feeds.Unsubscribe(h)
+			}
 		}()
 	}()
 	select {
@@ -86,7 +88,6 @@ func send(ctx context.Context, link *deliver.Link, stream grpc.ServerStream) err
 type receiver struct {
 	service *Service
 	link    *deliver.Link
-	touched map[uint32]struct{} // partitions that have received commands for this link
 }
 
 // receive executes commands until the stream ends. It stops reading while the link's queue is full,
@@ -108,98 +109,72 @@ func (r *receiver) receive(
 		if n := len(req.GetCommands()); n > maxCommands {
 			return fault.New(fault.Invalid, fmt.Sprintf("request has %d commands, maximum is %d", n, maxCommands))
 		}
-		if err := r.execute(ctx, req.GetCommands()); err != nil {
+		if err := r.execute(req.GetCommands()); err != nil {
 			return err
 		}
 	}
 }
 
-// execute sends each partition its commands as one ordered batch, so subscriptions that resume
-// together share a replay.
-func (r *receiver) execute(ctx context.Context, commands []*fanoutv1.Command) error {
-	batches := make(map[uint32][]partition.Command)
+func (r *receiver) execute(commands []*fanoutv1.Command) error {
 	for _, c := range commands {
 		switch c := c.GetCommand().(type) {
 		case *fanoutv1.Command_Subscribe:
-			r.subscribe(c.Subscribe, batches)
+			r.subscribe(c.Subscribe)
 		case *fanoutv1.Command_Unsubscribe:
-			addUnsubscribe(batches, r.link.Unregister(c.Unsubscribe.GetHandle()))
+			r.unsubscribe(c.Unsubscribe.GetHandle())
 		default:
 			return fault.New(fault.Unsupported, "unknown command")
-		}
-	}
-	for n, batch := range batches {
-		r.touched[n] = struct{}{}
-		if err := r.service.partitions[n].Send(ctx, batch...); err != nil {
-			return err
 		}
 	}
 	return nil
 }
 
-func addUnsubscribe(batches map[uint32][]partition.Command, h *deliver.Handle) {
-	if h != nil {
-		batches[h.Partition()] = append(batches[h.Partition()], partition.Command{Unsubscribe: h})
+func (r *receiver) unsubscribe(id uint64) {
+	if h := r.link.Unregister(id); h != nil {
+		r.service.feeds.Unsubscribe(h)
 	}
 }
 
-func (r *receiver) subscribe(m *fanoutv1.Subscribe, batches map[uint32][]partition.Command) {
+func (r *receiver) subscribe(m *fanoutv1.Subscribe) {
+	r.unsubscribe(m.GetHandle())
 	if !r.service.links.isServing() {
-		addUnsubscribe(batches, r.link.Unregister(m.GetHandle()))
 		r.link.Reject(m.GetHandle(), fault.Overloaded, "node is draining")
 		return
 	}
 	c, err := parseSubscribe(m)
 	if err != nil {
-		addUnsubscribe(batches, r.link.Unregister(m.GetHandle()))
 		r.link.Reject(m.GetHandle(), fault.Invalid, err.Error())
 		return
 	}
-	n := placement.Partition(c.Community, c.Channel, r.service.cfg.Partitions)
-	h, replaced, err := r.link.Register(m.GetHandle(), n)
-	addUnsubscribe(batches, replaced)
+	c.Handle, err = r.link.Register(m.GetHandle(), m.GetCommunity())
 	if err != nil {
 		r.link.Reject(m.GetHandle(), fault.Overloaded, err.Error())
 		return
 	}
-	c.Handle = h
-	batches[n] = append(batches[n], partition.Command{Subscribe: c})
+	r.service.feeds.Subscribe(c)
 }
 
 // parseSubscribe validates a Subscribe command and plans its filters.
-func parseSubscribe(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
+func parseSubscribe(m *fanoutv1.Subscribe) (*feed.Subscribe, error) {
 	keys := m.GetPrincipal().GetPubkeys()
 	switch {
 	case m.GetCommunity() <= 0:
 		return nil, errors.New("community is required")
-	case len(m.GetChannel()) > maxChannelBytes:
-		return nil, fmt.Errorf("channel ID has %d bytes, maximum is %d", len(m.GetChannel()), maxChannelBytes)
+	case m.GetAfter() == nil:
+		return nil, errors.New("position is required")
 	case len(m.GetFilters()) > maxFilters:
 		return nil, fmt.Errorf("subscription has %d filters, maximum is %d", len(m.GetFilters()), maxFilters)
 	case len(keys) == 0 || len(keys) > maxKeys:
 		return nil, fmt.Errorf("principal has %d keys, want 1 to %d", len(keys), maxKeys)
 	}
-	c := &partition.Subscribe{
-		Community: m.GetCommunity(), Channel: m.GetChannel(), ResumeAfter: m.GetResumeAfter(),
-		ClientReplay: m.GetClientReplay(), Keys: make([]nostr.PubKey, 0, len(keys)),
+	topics, err := planTopics(m.GetFilters())
+	if err != nil {
+		return nil, err
 	}
-	filters := make([]nostr.Filter, 0, len(m.GetFilters()))
-	values := 0
-	for _, f := range m.GetFilters() {
-		parsed, err := nostrpb.FilterFromProto(f)
-		if err != nil {
-			return nil, err
-		}
-		values += len(parsed.IDs) + len(parsed.Authors) + len(parsed.Kinds)
-		for _, t := range parsed.Tags {
-			values += len(t.Values)
-		}
-		filters = append(filters, *parsed)
+	c := &feed.Subscribe{Topics: topics, Readable: make(map[string]bool), After: m.GetAfter(), Moved: m.GetMoved()}
+	for _, channel := range m.GetReadableChannels() {
+		c.Readable[channel] = true
 	}
-	if values > maxValues {
-		return nil, fmt.Errorf("filters have %d values, maximum is %d", values, maxValues)
-	}
-	c.Plan = index.NewPlan(filters)
 	for _, k := range keys {
 		if len(k) != len(nostr.PubKey{}) {
 			return nil, fmt.Errorf("public key has %d bytes, want 32", len(k))
@@ -209,9 +184,35 @@ func parseSubscribe(m *fanoutv1.Subscribe) (*partition.Subscribe, error) {
 	return c, nil
 }
 
-// detach removes the link's subscriptions from all partitions. Call it after receive has returned.
-func (r *receiver) detach() {
-	for n := range r.touched {
-		r.service.partitions[n].Detach(r.link)
+// planTopics groups filters by topic. It removes their #h conditions, which the topic implies.
+// Reactions, deletions and channel state belong to a channel even without the tag.
+func planTopics(filters []*commonv1.Filter) (map[string]index.Plan, error) {
+	topics := make(map[string]index.Plan)
+	values := 0
+	for _, encoded := range filters {
+		f, err := nostrpb.FilterFromProto(encoded)
+		if err != nil {
+			return nil, err
+		}
+		values += len(f.IDs) + len(f.Authors) + len(f.Kinds)
+		for _, t := range f.Tags {
+			values += len(t.Values)
+		}
+		if values > maxValues {
+			return nil, fmt.Errorf("filters have more than %d values", maxValues)
+		}
+		channels, scoped := f.Tag('h')
+		if slices.ContainsFunc(channels, func(h string) bool { return !nostr.ValidChannelID(h) }) {
+			return nil, errors.New("a value of #h is not a channel ID")
+		}
+		if !scoped {
+			channels = []string{""}
+		}
+		f.Tags = slices.DeleteFunc(f.Tags, func(t nostr.TagCondition) bool { return t.Name == 'h' })
+		plan := index.NewPlan([]nostr.Filter{*f})
+		for _, channel := range channels {
+			topics[channel] = topics[channel].Or(plan)
+		}
 	}
+	return topics, nil
 }

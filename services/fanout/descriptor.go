@@ -18,17 +18,13 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:  cfg,
 		Peers:   []string{"search"},
 		Callers: rpc.Callers{"gateway": {fanoutv1.FanoutService_Attach_FullMethodName}},
-		NATS: bus.Permissions{
-			Consume: []string{subject.StreamEvents, subject.StreamEphemeral},
-			Publish: []string{subject.RolledBack},
-		},
+		NATS:    bus.Permissions{Subscribe: []string{subject.AllLogs, subject.AllEphemeral}},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_fanout_delivered_total",
 			clusterstatus.Subscriptions: "apiary_fanout_subscriptions",
 			clusterstatus.Backlog:       "apiary_fanout_pending_messages",
 		},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
-			cfg.Shared = env.Shared
 			return New(*cfg, Deps{
 				Bus: env.Bus, Search: NewSearch(env.Peers["search"]), Draining: env.Draining,
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,

@@ -1,29 +1,24 @@
 // Package fanout matches committed events against the live subscriptions of gateways.
 //
 // A node holds only soft state: the subscriptions registered on its Attach streams, an index of
-// their filters, and its position in each partition. Any node can serve any partition. When a node
-// fails, gateways resume their subscriptions on another node from the last known position.
+// their filters, and its position in the log of each of their communities. Any node can serve any
+// community. When a node fails, gateways resume their subscriptions on another from the last position.
 //
 // # Data flow
 //
-//	stream receiver ──commands──▶ partition ──deliveries──▶ link ──▶ stream sender
-//	                               ▲     ▲
-//	                    JetStream ─┘     └─▶ search (access checks, journal)
+//	stream receiver ──commands──▶ feed ──deliveries──▶ link ──▶ stream sender
+//	                              ▲  ▲
+//	                        NATS ─┘  └─▶ search (access checks, the log)
 //
-// Each partition runs in its own goroutine and never blocks on a gateway. A stalled gateway or a
-// partition waiting for search therefore delays no others. See internal/partition for ordering and
+// Each community's feed runs in its own goroutine and never blocks on a gateway. A stalled gateway or
+// a feed waiting for search therefore delays no others. See internal/feed for ordering and
 // internal/deliver for backpressure.
 //
 // # Guarantees
 //
-//   - A subscription receives each matching event once, and only if its principal can read it.
-//   - A node never silently skips a committed event. It ends the subscription with Lost instead.
-//     Lost is always the last item for a handle.
-//   - Events arrive in stream order for each handle. A resumed handle's replay may interleave with
-//     live events for other handles. A Watermark that lists the handle marks the end of its replay.
-//   - A node reports when NATS becomes unavailable and when it recovers. Subscriptions stay
-//     registered in between and catch up afterward.
-//   - A position with index math.MaxUint32 refers to the end of its message.
-//   - Ephemeral events are guaranteed only while their stream retains them (60 seconds). If they
-//     expire or NATS restarts, they are skipped without Lost.
+//   - A subscription receives each matching stored event after its position once, in commit order, and
+//     only if its principal can read it. It may skip an event that has been deleted or replaced.
+//   - A node that cannot keep that promise ends the subscription with Lost, which is always the last
+//     item for a handle.
+//   - Without NATS, stored events are delayed by about a second and ephemeral events are lost.
 package fanout

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,34 +14,33 @@ import (
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
-	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
-	"github.com/apiary-relay/apiary/services/fanout/internal/partition"
+	"github.com/apiary-relay/apiary/services/fanout/internal/feed"
 )
 
 // Bus is the subset of *bus.Bus that the service uses.
 type Bus interface {
-	partition.Bus
+	// Listen calls handle for each message on a subject until ctx is done.
+	Listen(ctx context.Context, subject string, handle func(context.Context, bus.Msg), resync func(context.Context)) error
 	// Ping makes a round trip to the NATS server.
 	Ping(ctx context.Context) error
 }
 
 // Search is the subset of the search API that the service uses. See NewSearch.
-type Search interface {
-	access.Checker
-	partition.Journal
-}
+type Search = feed.Search
 
 // Deps holds the service's dependencies.
 type Deps struct {
 	// Bus must reconnect automatically. The service does not close it.
 	Bus Bus
-	// Search serves access checks and journal reads.
+	// Search serves access checks and log reads.
 	Search Search
 	// Draining starts a drain when it is closed, ahead of the call to Drain. It may be nil.
 	Draining <-chan struct{}
@@ -76,12 +77,12 @@ func (d Deps) withDefaults() (Deps, error) {
 type Service struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
-	cfg        Config
-	log        *slog.Logger
-	bus        Bus
-	draining   <-chan struct{}
-	partitions []*partition.Partition
-	links      linkSet
+	cfg      Config
+	log      *slog.Logger
+	bus      Bus
+	draining <-chan struct{}
+	feeds    *feed.Set
+	links    linkSet
 }
 
 // New validates cfg and creates a Service. It performs no I/O.
@@ -93,23 +94,15 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := partition.NewMetrics(deps.Meter)
+	m, err := feed.NewMetrics(deps.Meter)
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	shared := partition.Deps{
-		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Bus: deps.Bus, Access: deps.Search,
-		Journal: deps.Search, Metrics: m, ReplaySlots: limit.NewFairSemaphore(cfg.MaxReplays, nil),
-		ClientReplaySlots: limit.NewFairSemaphore(cfg.MaxReplays, nil),
-	}
-	s := &Service{
-		cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining,
-		partitions: make([]*partition.Partition, cfg.Partitions),
-		links:      newLinkSet(),
-	}
-	for n := range s.partitions {
-		s.partitions[n] = partition.New(uint32(n), cfg.partition(), shared)
-	}
+	s := &Service{cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining, links: newLinkSet()}
+	s.feeds = feed.NewSet(cfg.feed(), feed.Deps{
+		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Search: deps.Search, Metrics: m,
+		BusUnavailable: s.links.isBusUnavailable,
+	})
 	if err := s.registerGauges(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
@@ -119,12 +112,21 @@ func New(cfg Config, deps Deps) (*Service, error) {
 // Register adds the service to a gRPC server.
 func (s *Service) Register(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutServiceServer(r, s) }
 
-// Run serves until ctx is done. It calls ready immediately, even if NATS is unavailable.
+// Run serves until ctx is done. It becomes ready even if NATS is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
-	var running sync.WaitGroup
-	for _, p := range s.partitions {
-		running.Go(func() { p.Run(ctx) })
+	group, ctx := errgroup.WithContext(ctx)
+	var listening sync.WaitGroup
+	for _, pattern := range []string{subject.AllLogs, subject.AllEphemeral} {
+		listening.Add(1)
+		// A gateway must not be told that a subscription is attached before the node listens. Without
+		// NATS, nothing is published to miss.
+		done := sync.OnceFunc(listening.Done)
+		time.AfterFunc(s.cfg.BusTimeout, done)
+		group.Go(func() error { return s.listen(ctx, pattern, done) })
 	}
+	listening.Wait()
+	var running sync.WaitGroup
+	running.Go(func() { s.feeds.Run(ctx) })
 	running.Go(func() { s.monitorBus(ctx) })
 	s.links.serve()
 	ready()
@@ -137,7 +139,22 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	s.links.kill()
 	running.Wait()
 	s.links.wait()
-	return nil
+	return group.Wait()
+}
+
+// listen passes the messages of all communities to their feeds until ctx is done. It calls onActive
+// once NATS has the subscription. Lost messages need no handling, because the poll finds them.
+func (s *Service) listen(ctx context.Context, pattern string, onActive func()) error {
+	prefix := strings.TrimSuffix(pattern, "*")
+	err := s.bus.Listen(ctx, pattern, func(ctx context.Context, m bus.Msg) {
+		if community, err := strconv.ParseInt(strings.TrimPrefix(m.Subject, prefix), 10, 64); err == nil {
+			s.feeds.Receive(ctx, community, m.Data, pattern == subject.AllEphemeral)
+		}
+	}, func(context.Context) { onActive() })
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // the node is stopping
+	}
+	return err
 }
 
 // Drain drains the node and blocks until every stream has ended or ctx is done.
@@ -233,6 +250,12 @@ func (ls *linkSet) broadcastBusStatus(unavailable bool) bool {
 	changed := ls.busUnavailable != unavailable
 	ls.busUnavailable = unavailable
 	return changed
+}
+
+func (ls *linkSet) isBusUnavailable() bool {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return ls.busUnavailable
 }
 
 func (ls *linkSet) remove(l *deliver.Link) {

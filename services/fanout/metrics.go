@@ -18,20 +18,12 @@ func (s *Service) registerGauges(m metric.Meter) error {
 	gateways := gauge("apiary_fanout_gateways", "", "Attached gateways.")
 	items := gauge("apiary_fanout_queue_depth", "", "Items queued for gateways.")
 	bytes := gauge("apiary_fanout_queue", "By", "Bytes queued for gateways.")
-	partitions := gauge("apiary_fanout_partitions", "", "Partitions that this node is consuming.")
-	subscriptions := gauge("apiary_fanout_subscriptions", "",
-		"Subscriptions on this node, including those not yet attached.")
-	lag := gauge("apiary_fanout_pending_messages", "", "Unconsumed stream messages in this node's active partitions.")
+	feeds := gauge("apiary_fanout_feeds", "", "Communities that have subscriptions on this node.")
+	subscriptions := gauge("apiary_fanout_subscriptions", "", "Subscriptions on this node.")
+	catchingUp := gauge("apiary_fanout_catching_up", "", "Subscriptions that have not reached their feed's position.")
+	pending := gauge("apiary_fanout_pending_messages", "", "NATS messages that wait for their feeds.")
 	_, err := m.RegisterCallback(func(_ context.Context, o metric.Observer) error {
-		var open, subs, pending, queued, size int64
-		for _, p := range s.partitions {
-			st := p.Stats()
-			if st.Open {
-				open++
-			}
-			subs += int64(st.Subscriptions)
-			pending += int64(st.Lag)
-		}
+		var queued, size int64
 		links := s.links.all()
 		for _, l := range links {
 			n, b := l.Depth()
@@ -41,10 +33,12 @@ func (s *Service) registerGauges(m metric.Meter) error {
 		o.ObserveInt64(gateways, int64(len(links)))
 		o.ObserveInt64(items, queued)
 		o.ObserveInt64(bytes, size)
-		o.ObserveInt64(partitions, open)
-		o.ObserveInt64(subscriptions, subs)
-		o.ObserveInt64(lag, pending)
+		stats := s.feeds.Stats()
+		o.ObserveInt64(feeds, int64(stats.Feeds))
+		o.ObserveInt64(subscriptions, stats.Subscriptions)
+		o.ObserveInt64(catchingUp, stats.CatchingUp)
+		o.ObserveInt64(pending, int64(stats.Queued))
 		return nil
-	}, gateways, items, bytes, partitions, subscriptions, lag)
+	}, gateways, items, bytes, feeds, subscriptions, catchingUp, pending)
 	return errors.Join(append(errs, err)...)
 }

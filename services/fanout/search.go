@@ -13,7 +13,7 @@ import (
 )
 
 // hedgeDelay is how long to wait for one replica before also calling another. Health checks take
-// too long to detect a hung replica, and the partition is blocked in the meantime.
+// too long to detect a hung replica, and the community is blocked in the meantime.
 const hedgeDelay = 500 * time.Millisecond
 
 // NewSearch returns a Search that hedges calls across peers. If a call fails with a retryable error
@@ -32,12 +32,21 @@ func (s searchPeers) CheckAccess(
 	})
 }
 
-// ReadJournal implements Search.
-func (s searchPeers) ReadJournal(
-	ctx context.Context, in *searchv1.ReadJournalRequest, opts ...grpc.CallOption,
-) (*searchv1.ReadJournalResponse, error) {
-	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.ReadJournalResponse, error) {
-		return searchv1.NewJournalServiceClient(peer.Conn).ReadJournal(ctx, in, opts...)
+// ReadHeads implements Search.
+func (s searchPeers) ReadHeads(
+	ctx context.Context, in *searchv1.ReadHeadsRequest, opts ...grpc.CallOption,
+) (*searchv1.ReadHeadsResponse, error) {
+	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.ReadHeadsResponse, error) {
+		return searchv1.NewLogServiceClient(peer.Conn).ReadHeads(ctx, in, opts...)
+	})
+}
+
+// ReadLog implements Search.
+func (s searchPeers) ReadLog(
+	ctx context.Context, in *searchv1.ReadLogRequest, opts ...grpc.CallOption,
+) (*searchv1.ReadLogResponse, error) {
+	return hedge(ctx, s.peers, func(ctx context.Context, peer rpc.Peer) (*searchv1.ReadLogResponse, error) {
+		return searchv1.NewLogServiceClient(peer.Conn).ReadLog(ctx, in, opts...)
 	})
 }
 

@@ -45,8 +45,8 @@ type Config struct {
 	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32"`
 	HostCacheTTL        time.Duration `help:"Time to cache the community of a hostname, at most 5s." default:"5s" max:"5s" advanced:""`
 	RevalidateInterval  time.Duration `help:"Interval between access checks of open connections, which catch missed revocations. 0 disables them." default:"30s" min:"0" advanced:""`
-	SpreadSubscriptions int           `help:"Number of subscriptions to one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
-	SpreadDeliveries    int           `help:"Deliveries per second on one topic above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
+	SpreadSubscriptions int           `help:"Number of subscriptions in one community above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
+	SpreadDeliveries    int           `help:"Deliveries per second in one community above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
 
 	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
 	MaxConnectionsPerIP     int `help:"Maximum number of WebSocket connections per client IP address, and of its concurrent HTTP requests. 0 disables the limit." default:"2000" min:"0" group:"Client limits"`
@@ -89,8 +89,7 @@ type Config struct {
 	SlowStrikes   int           `help:"Seconds a client's send queue may stay full before the client is disconnected." default:"15" name:"slow-client-seconds" advanced:"" group:"Timeouts"`
 	SubmitTimeout time.Duration `help:"Maximum time to wait for ingest to accept or reject an event, including a retry." default:"15s" advanced:"" group:"Timeouts"`
 	AttachTimeout time.Duration `help:"Maximum time to register a new subscription with fanout." default:"5s" advanced:"" group:"Timeouts"`
-	ResumeTimeout time.Duration `help:"Maximum time a subscription may have no fanout replica before it is closed as lagged." default:"30s" advanced:"" group:"Timeouts"`
-	CursorTTL     time.Duration `help:"Time during which a client can resume a subscription from a cursor, at most 24h." default:"1h" min:"1m" max:"24h" group:"Timeouts"`
+	ResumeTimeout time.Duration `help:"Maximum time a subscription may take to catch up on a fanout replica before it is closed as lagged." default:"30s" advanced:"" group:"Timeouts"`
 	RPCTimeout    time.Duration `help:"Maximum time to wait for one response from another service." default:"10s" advanced:"" group:"Timeouts"`
 	QueryTimeout  time.Duration `help:"Maximum duration of a stored-event query, including the time the client takes to read the results." default:"2m" group:"Timeouts"`
 
@@ -99,8 +98,6 @@ type Config struct {
 	SendQueueFrames    int   `help:"Maximum number of events queued for one connection." default:"1000" advanced:"" group:"Buffers"`
 	SendQueueSize      int   `help:"Maximum size of the events queued for one connection." default:"8MiB" type:"size" group:"Buffers"`
 	TotalSendQueueSize int64 `help:"Combined size of all send queues above which each is limited to 1/32 of --gateway.send-queue-size. 0 disables the limit." default:"1GiB" type:"size" min:"0" group:"Buffers"`
-	LiveBufferEvents   int   `help:"Maximum number of live events buffered per subscription while its stored events are sent." default:"1000" advanced:"" group:"Buffers"`
-	LiveBufferSize     int   `help:"Maximum size of the live events buffered per subscription while its stored events are sent." default:"8MiB" type:"size" advanced:"" group:"Buffers"`
 	HistoryBufferSize  int64 `help:"Maximum combined size of query results buffered for slow clients. One connection may use 1/8 of it." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
 	TotalPendingSize   int64 `help:"Maximum combined size of the events that are waiting for ingest." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
 
@@ -220,7 +217,6 @@ func (c *Config) session() session.Config {
 		MaxPendingEvents: c.MaxPendingEvents,
 		MaxCounts:        maxCounts, Workers: c.Workers,
 		MaxQueriesPerConn: c.MaxQueriesPerConn, HistoryBytes: c.HistoryBufferSize,
-		LiveBufferEvents: c.LiveBufferEvents, LiveBufferBytes: c.LiveBufferSize,
 		AttachTimeout: c.AttachTimeout, RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
 	}
 }
@@ -274,7 +270,7 @@ func (c *Config) rateLimits(u *usage.Tracker) ratelimit.Config {
 
 func (c *Config) live() live.Config {
 	return live.Config{
-		Partitions: c.Partitions, AttachTimeout: c.ResumeTimeout, Warmup: settleTime,
+		ResumeTimeout: c.ResumeTimeout, Warmup: settleTime,
 		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: c.SpreadDeliveries},
 	}
 }

@@ -165,10 +165,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
-		Cursors: &cursor.Issuer{
-			Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest), Partitions: cfg.Partitions, TTL: cfg.CursorTTL,
-		},
-		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
+		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
+		Live:    s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {

@@ -5,9 +5,11 @@
 // attestations can expire without a version change, so a verdict may also have an expiry time. It
 // then applies only to events authorized before that time. All times come from the database clock.
 //
-// A missing or stale verdict grants nothing: the caller must refresh it with Check before
+// A verdict is also bound to the channel's surrogate key. A group ID can be reused after its channel
+// is deleted, and the readers of one channel must not receive the events of the other.
+//
+// A missing or stale verdict grants nothing: the caller must refresh it with Topic.Check before
 // delivering. Per-event restrictions, such as gift wrap recipients, are handled by kind.AudienceOf.
 //
-// A Topic is not safe for concurrent use. Check does not touch a Topic and may run in any
-// goroutine.
+// A Topic is not safe for concurrent use.
 package access

@@ -1,6 +1,6 @@
 // Package deliver implements the bounded outbound queue between a fan-out node and one gateway.
 //
-// A Link holds the queue and the gateway's subscription handles. Partitions enqueue items, the
+// A Link holds the queue and the gateway's subscription handles. Feeds enqueue items, the
 // stream's receiver registers handles, and the stream's sender dequeues batches.
 //
 // Enqueuing never blocks, so a stalled gateway cannot delay others. If a delivery does not fit, the

@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
-	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
 const (
@@ -49,7 +48,7 @@ type Limits struct {
 type Handle struct {
 	link      *Link
 	id        uint64
-	partition uint32
+	community int64
 	alive     bool // guarded by the link's mu
 }
 
@@ -59,8 +58,8 @@ func (h *Handle) Link() *Link { return h.link }
 // ID returns the gateway-assigned ID.
 func (h *Handle) ID() uint64 { return h.id }
 
-// Partition returns the partition that serves the handle.
-func (h *Handle) Partition() uint32 { return h.partition }
+// Community returns the community of the subscription.
+func (h *Handle) Community() int64 { return h.community }
 
 // Link is the outbound side of one gateway's stream. It is safe for concurrent use and never calls
 // into other components while locked.
@@ -79,8 +78,8 @@ type Link struct {
 	closed  bool
 }
 
-// element is a queued item. Only deliveries and watermarks count toward the limits. Other items are
-// bounded by the handle limit and by WaitWritable.
+// element is a queued item. Only deliveries and periodic watermarks count toward the limits. Other
+// items are bounded by the handle limit and by WaitWritable.
 type element struct {
 	item    *fanoutv1.Item
 	size    int // in bytes, excluding handles, because a queued Lost can gain more
@@ -103,19 +102,16 @@ func NewLink(limits Limits) *Link {
 	}
 }
 
-// Register creates a handle served by the given partition. If id is in use, Register unregisters
-// the old handle and returns it as replaced, even on error. The caller must remove replaced from
-// its partition.
-func (l *Link) Register(id uint64, partition uint32) (h, replaced *Handle, err error) {
+// Register creates a handle for a subscription in a community. id must not be in use.
+func (l *Link) Register(id uint64, community int64) (*Handle, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	replaced = l.unregisterLocked(id)
 	if len(l.handles) >= l.limits.Handles {
-		return nil, replaced, ErrTooManyHandles
+		return nil, ErrTooManyHandles
 	}
-	h = &Handle{link: l, id: id, partition: partition, alive: true}
+	h := &Handle{link: l, id: id, community: community, alive: true}
 	l.handles[id] = h
-	return h, replaced, nil
+	return h, nil
 }
 
 // Unregister removes and returns the handle with the given ID, or nil if it is not registered.
@@ -141,33 +137,34 @@ func (l *Link) Handles() int {
 	return len(l.handles)
 }
 
-// Alive reports whether h is still registered.
-func (l *Link) Alive(h *Handle) bool {
+// UnregisterAll removes and returns all handles.
+func (l *Link) UnregisterAll() []*Handle {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return h.alive
+	handles := make([]*Handle, 0, len(l.handles))
+	for id := range l.handles {
+		handles = append(handles, l.unregisterLocked(id))
+	}
+	return handles
 }
 
-// Attached queues the acknowledgment of a Subscribe, unless h has been unregistered.
-func (l *Link) Attached(h *Handle, from position.Cursor) {
+// Attached queues the acknowledgment of a Subscribe. It returns false if h has been unregistered.
+func (l *Link) Attached(h *Handle) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !h.alive || l.closed {
-		return
+		return false
 	}
-	l.pushLocked(element{size: itemBytes, item: &fanoutv1.Item{Item: &fanoutv1.Item_Attached{Attached: &fanoutv1.Attached{
-		Handle: h.id, Partition: h.partition, From: from.Proto(),
-	}}}})
+	attached := &fanoutv1.Attached{Handle: h.id}
+	l.pushLocked(element{size: itemBytes, item: &fanoutv1.Item{Item: &fanoutv1.Item_Attached{Attached: attached}}})
+	return true
 }
 
 // Delivery is an event to send to a gateway.
 type Delivery struct {
-	Partition uint32
-	Stream    position.Stream
-	Position  position.Position
-	Envelope  *commonv1.Envelope
-	// Recovered is true if the event was read from the journal after its stream was lost.
-	Recovered bool
+	Envelope *commonv1.Envelope
+	// History is the database history of the seq in the header.
+	History int64
 	// Size is the encoded size of Envelope in bytes.
 	Size int
 }
@@ -198,38 +195,31 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 		return 0, false
 	}
 	l.pushLocked(element{size: size, counted: true, item: &fanoutv1.Item{
-		Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
-			Partition: d.Partition,
-			Stream:    d.Stream.Proto(),
-			Position:  d.Position.Proto(),
-			Handles:   ids,
-			Envelope:  d.Envelope,
-			Recovered: d.Recovered,
-		}},
+		Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{Handles: ids, Envelope: d.Envelope, History: d.History}},
 	}})
 	return len(ids), true
 }
 
-// Watermark queues a partition's progress and up to MaxCaughtUp handles that have finished their
-// replays. It omits unregistered handles, and returns false if the queue is full or closed.
-func (l *Link) Watermark(partition uint32, cursor position.Cursor, caughtUp ...*Handle) bool {
+// Watermark queues a community's position and up to MaxCaughtUp handles that have just reached it. It
+// omits unregistered handles. A full queue skips a watermark without handles, which a later one
+// replaces.
+func (l *Link) Watermark(community int64, position *commonv1.Position, caughtUp ...*Handle) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || l.counted >= l.limits.Items {
-		return false
-	}
 	var ids []uint64
 	for _, h := range caughtUp {
 		if h.alive {
 			ids = append(ids, h.id)
 		}
 	}
-	l.pushLocked(element{size: itemBytes, counted: true, item: &fanoutv1.Item{
+	if l.closed || len(ids) == 0 && l.counted >= l.limits.Items {
+		return
+	}
+	l.pushLocked(element{size: itemBytes, counted: len(ids) == 0, item: &fanoutv1.Item{
 		Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
-			Partition: partition, Cursor: cursor.Proto(), CaughtUp: ids,
+			Community: community, Position: position, CaughtUp: ids,
 		}},
 	}})
-	return true
 }
 
 // BusStatus queues the node's NATS status, overwriting any status that has not been sent yet.

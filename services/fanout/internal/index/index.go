@@ -13,9 +13,6 @@ const maxPairs = 64
 // anyKind marks a key that matches every kind.
 const anyKind = -1
 
-// groupTag is the NIP-29 channel tag. All events in a topic share its value, so it is not indexed.
-const groupTag = 'h'
-
 // dimension is the event attribute that a key refers to.
 type dimension uint8
 

@@ -30,6 +30,14 @@ func NewPlan(filters []nostr.Filter) Plan {
 	return p
 }
 
+// Or returns a plan that matches what either p or q matches.
+func (p Plan) Or(q Plan) Plan {
+	if len(p.filters) == 0 {
+		return q
+	}
+	return Plan{slices.Concat(p.filters, q.filters)}
+}
+
 // plan returns the distinct index keys for f and the conditions that they do not cover. Every event
 // that matches f hits at least one key.
 func plan(f *nostr.Filter) ([]key, nostr.Filter) {
@@ -67,14 +75,13 @@ func plan(f *nostr.Filter) ([]key, nostr.Filter) {
 }
 
 // selectiveTag returns the position of the best tag condition to index, or -1 if none qualifies. It
-// prefers #p, then the condition with the fewest values, and never picks #h.
+// prefers #p, then the condition with the fewest values.
 func selectiveTag(tags []nostr.TagCondition) int {
 	best := -1
 	for i := range tags {
 		switch {
 		case tags[i].Name == 'p':
 			return i
-		case tags[i].Name == groupTag:
 		case best < 0 || len(tags[i].Values) < len(tags[best].Values):
 			best = i
 		}

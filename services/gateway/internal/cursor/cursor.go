@@ -1,5 +1,5 @@
-// Package cursor encrypts the stream positions that clients use to resume subscriptions. Positions
-// count the messages of all communities, so clients must not be able to read or forge them.
+// Package cursor encrypts the log positions that clients use to resume subscriptions. Positions count
+// hidden events too, so clients must not be able to read or forge them.
 package cursor
 
 import (
@@ -18,14 +18,17 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
+
+// TTL is how long a cursor is valid.
+const TTL = 30 * 24 * time.Hour
 
 const (
 	// keyTTL is how soon a gateway follows a rotation of the relay key.
 	keyTTL       = time.Minute
 	fetchTimeout = 5 * time.Second
-	timeBytes    = 8
 )
 
 // ErrExpired means that a cursor is too old, malformed, or from another subscription.
@@ -35,10 +38,6 @@ var ErrExpired = fault.New(fault.Invalid, "cursor expired")
 type Issuer struct {
 	// Ingest provides the key.
 	Ingest ingestv1.OverlayServiceClient
-	// Partitions is the cluster's number of partitions.
-	Partitions uint32
-	// TTL is how long a cursor is valid.
-	TTL time.Duration
 
 	key   atomic.Pointer[key]
 	fetch singleflight.Group
@@ -60,7 +59,7 @@ func (i *Issuer) Codec(ctx context.Context, community int64, channels []string) 
 			}
 		}
 	}
-	scope := fmt.Appendf(nil, "v1 %d %d %q", i.Partitions, community, slices.Sorted(slices.Values(channels)))
+	scope := fmt.Appendf(nil, "v2 %d %q", community, slices.Sorted(slices.Values(channels)))
 	return &Codec{issuer: i, scope: sha256.Sum256(scope)}, nil
 }
 
@@ -80,31 +79,39 @@ func (i *Issuer) fetchKey(ctx context.Context) error {
 	return nil
 }
 
-// Codec converts between checkpoints and cursors for one set of topics. It is safe for concurrent
+// Codec converts between positions and cursors for one set of topics. It is safe for concurrent
 // use.
 type Codec struct {
 	issuer *Issuer
 	scope  [sha256.Size]byte
 }
 
-// Seal returns a cursor for checkpoint. Every call returns a different one.
-func (c *Codec) Seal(checkpoint []byte, now time.Time) string {
+// contents is the plaintext of a cursor. Its size is fixed, so that a cursor's length reveals nothing.
+type contents struct{ SealedAt, History, Seq int64 }
+
+// Seal returns a cursor for position. Every call returns a different one.
+func (c *Codec) Seal(position *commonv1.Position, now time.Time) string {
 	nonce := make([]byte, chacha20poly1305.NonceSizeX)
 	_, _ = rand.Read(nonce) // never fails
-	plain := append(binary.BigEndian.AppendUint64(nil, uint64(now.UnixMilli())), checkpoint...)
+	v := contents{SealedAt: now.UnixMilli(), History: position.GetHistory(), Seq: position.GetSeq()}
+	plain, _ := binary.Append(nil, binary.BigEndian, v) // fails only for types of variable size
 	return base64.RawURLEncoding.EncodeToString(c.issuer.key.Load().Seal(nonce, nonce, plain, c.scope[:]))
 }
 
-// Open returns the checkpoint in cursor, or ErrExpired.
-func (c *Codec) Open(cursor string, now time.Time) ([]byte, error) {
+// Open returns the position in cursor, or ErrExpired.
+func (c *Codec) Open(cursor string, now time.Time) (*commonv1.Position, error) {
 	const n = chacha20poly1305.NonceSizeX
 	sealed, err := base64.RawURLEncoding.DecodeString(cursor)
 	if err != nil || len(sealed) < n {
 		return nil, ErrExpired
 	}
 	plain, err := c.issuer.key.Load().Open(nil, sealed[:n], sealed[n:], c.scope[:])
-	if err != nil || now.Sub(time.UnixMilli(int64(binary.BigEndian.Uint64(plain)))) > c.issuer.TTL {
+	if err != nil {
 		return nil, ErrExpired
 	}
-	return plain[timeBytes:], nil
+	var v contents
+	if _, err := binary.Decode(plain, binary.BigEndian, &v); err != nil || now.Sub(time.UnixMilli(v.SealedAt)) > TTL {
+		return nil, ErrExpired
+	}
+	return &commonv1.Position{History: v.History, Seq: v.Seq}, nil
 }

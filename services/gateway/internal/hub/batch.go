@@ -13,9 +13,7 @@ const (
 // Batch is a sequence of events for the same set of subscriptions. Delivering a batch to a
 // subscription costs little more than delivering one event. It is not safe for concurrent use.
 type Batch struct {
-	events          []*Event
-	minXID          uint64
-	hasChannelState bool
+	events []*Event
 
 	lastID  string
 	last    []wsframe.Frame // cached result of Frames for lastID
@@ -30,31 +28,7 @@ type sharedFrames struct {
 }
 
 // NewBatch returns a batch of the given events.
-func NewBatch(events ...*Event) *Batch {
-	b := &Batch{}
-	for _, ev := range events {
-		b.Add(ev)
-	}
-	return b
-}
-
-// Add appends an event. It must not be called after Frames.
-func (b *Batch) Add(ev *Event) {
-	b.events = append(b.events, ev)
-	if xid := ev.Header.GetCommitXid(); xid != 0 && (b.minXID == 0 || xid < b.minXID) {
-		b.minXID = xid
-	}
-	b.hasChannelState = b.hasChannelState || IsChannelState(ev.Header.GetKind())
-}
-
-// Events returns the events in order. The caller must not modify the slice.
-func (b *Batch) Events() []*Event { return b.events }
-
-// MinXID returns the lowest commit transaction ID in the batch, or 0 if all events are ephemeral.
-func (b *Batch) MinXID() uint64 { return b.minXID }
-
-// HasChannelState reports whether IsChannelState is true for any event.
-func (b *Batch) HasChannelState() bool { return b.hasChannelState }
+func NewBatch(events ...*Event) *Batch { return &Batch{events: events} }
 
 // Frames returns the batch's EVENT frames for subID. prefix must be Prefix(subID). The result is
 // cached per ID and must not be modified.

@@ -1,27 +1,17 @@
 package hub
 
 import (
-	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // Event is a live event whose bytes are shared by all recipients. It is immutable.
 type Event struct {
-	Header *commonv1.Header
-
 	body []byte // the event's JSON and the closing bracket of the EVENT message
 }
 
-// NewEvent prepares an envelope for delivery. Its raw bytes are copied once.
-func NewEvent(env *commonv1.Envelope) *Event {
-	return &Event{Header: env.GetHeader(), body: Body(env.GetRaw())}
-}
-
-// Size returns the approximate size of the event's frame in bytes.
-func (e *Event) Size() int { return len(e.body) }
+// NewEvent prepares an event's JSON for delivery. It copies raw.
+func NewEvent(raw []byte) *Event { return &Event{body: Body(raw)} }
 
 // Raw returns the event's JSON. The caller must not modify it.
 func (e *Event) Raw() []byte { return e.body[:len(e.body)-1] }
@@ -49,7 +39,3 @@ func Stored(prefix, raw []byte) wsframe.Frame {
 		return append(dst, ']')
 	})
 }
-
-// IsChannelState reports whether a kind is a channel's relay-signed state (NIP-29), which is
-// delivered on two topics: the channel's and the community's global one.
-func IsChannelState(k uint32) bool { return kind.Of(nostr.Kind(k)).Scope == kind.State }

@@ -1,44 +1,24 @@
 // Package live registers subscriptions with fan-out nodes and delivers their events. When a node
-// fails, is overloaded or is no longer the preferred one, it resumes the subscription on another
-// node from the last position seen.
+// fails, is overloaded or is no longer the preferred one, it moves the subscription to another node,
+// which continues from the last position.
 //
-// Each event is delivered at most once and in stream order. If a gap cannot be avoided, the Target
-// is notified.
+// Each stored event is delivered once and in commit order, or the Target is told that it was lost.
+// Ephemeral events that are published during a move are missed.
 //
-// An Attachment is one subscription to one topic. A link is a gRPC stream to one node. A binding is
-// an attachment's registration on a link; there are two during a migration.
+// A Registration is one subscription. A link is a gRPC stream to one node. A registration is bound to
+// at most one link at a time, under a new handle each time. Deliveries for an earlier handle are
+// ignored, so a move needs no deduplication.
 //
-// # Goroutines
+//	deferred ──▶ unbound ──Subscribe──▶ catching up ──Watermark──▶ caught up
+//	                ▲                        │                         │
+//	                └────────────────────────┴─────────────────────────┘ move
 //
-// A single event loop owns placement. Other goroutines post operations to it without blocking. Each
-// link has a sender and a receiver goroutine. The receiver delivers events directly to Targets,
-// bypassing the loop.
+// A registration that is catching up has the position of its last delivery. Those that are caught up
+// share one position per link and community, so an idle subscription advances too. One that stays
+// behind for Config.ResumeTimeout is lost.
 //
-// Locks are acquired in this order: Attachment.mu, the Target's locks, inbox.mu. The loop holds no
-// lock when it calls a Target.
+// # Concurrency
 //
-// # Attachment states
-//
-//	waiting ──Subscribe──▶ subscribed ──Attached──▶ attached ◀──▶ migrating
-//	   ▲                       │                       │
-//	   └───────────────────────┴───────────────────────┘ link down, or node overloaded
-//
-// Migration is make-before-break: the old binding is removed after the new node confirms. An
-// attachment is lost if it stays unattached for Config.AttachTimeout, or if its node drops it for
-// any reason other than overload.
-//
-// # Positions
-//
-// An attachment records the last position delivered in each stream. Its mutex is held during
-// delivery, so two nodes cannot reorder events during a migration.
-//
-// A link records its node's progress in each partition, from all deliveries and watermarks. An idle
-// attachment resumes from there rather than from its own last event. The exception is a binding
-// that is still replaying, which lasts until a watermark lists it as caught up.
-//
-// # Groups
-//
-// A Group exports the positions of one subscription's attachments as a checkpoint, from which any
-// gateway can continue. A replay can exceed every queue, so its Sink may refuse events. The
-// attachment then returns to the waiting state until the Sink is ready.
+// Live.mu guards placement and positions, and is held during calls to a Target. Each link has a sender
+// and a receiver goroutine, and Run handles timeouts. Lock order: Live.mu, the Target's locks, inbox.mu.
 package live

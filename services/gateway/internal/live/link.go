@@ -3,27 +3,34 @@ package live
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 const (
 	// maxCommands is the fan-out API's limit on commands per message.
 	maxCommands = 1024
 	// maxCommandBytes limits the size of a message with several commands, because an oversized message
-	// would break the link for all subscriptions. It exceeds rpc.BatchBytes because subscriptions that
-	// resume in the same message share a replay.
+	// would break the link for all subscriptions.
 	maxCommandBytes = 1 << 20
 	// maxQueued is the queue length at which a node is considered failed. Two more commands are
-	// allowed per binding, to absorb a mass failover.
+	// allowed per registration, to absorb a mass failover.
 	maxQueued = 1 << 17
+
+	// heartbeatTimeout is how long a node may send nothing before it is considered frozen or
+	// unreachable.
+	heartbeatTimeout = 1500 * time.Millisecond
+	// stallThreshold is the gap between ticks that indicates that this process itself was stalled.
+	stallThreshold = 500 * time.Millisecond
 )
 
 var (
@@ -39,238 +46,172 @@ type link struct {
 	cancel context.CancelCauseFunc
 	wake   chan struct{}
 
-	backlog *backlog // shared by all links
-
-	// Owned by the loop.
-	bindings map[uint64]*binding
-	leaving  bool // the node is shutting down
-
-	// Owned by the receiver.
-	pending     pendingBatch
-	unannounced bool // post opLinkUp when the first message arrives
-	busDown     bool // last bus status posted to the loop
-
-	// lastReceived is the time of the last message in Unix nanoseconds, or 0 before the first
-	// heartbeat.
-	lastReceived atomic.Int64
-
-	mu    sync.Mutex
-	ended bool
-	queue []*fanoutv1.Command
-	items uint64 // received so far
-	parts map[uint32]*progress
+	// Guarded by Live.mu.
+	registrations map[uint64]*Registration // by handle
+	progress      map[int64]*progress      // by community
+	queue         []*fanoutv1.Command
+	leaving       bool      // the node is shutting down
+	busDown       bool      // the node cannot reach NATS
+	lastReceived  time.Time // zero before the first heartbeat
 }
 
-// progress is a link's position in one partition.
-type progress struct {
-	done      cursor // everything up to here was received
-	watermark uint64 // item count at the last watermark
+// serve keeps a link to n open until ctx is done, or until n has left and has no registrations.
+func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
+	timedOut := false
+	rpc.Reconnect(ctx, left, func() (bool, error) {
+		err := lv.runLink(ctx, n, left, timedOut)
+		timedOut = errors.Is(err, errHeartbeat)
+		return errors.Is(err, errDrained), err
+	}, func(err error) {
+		lv.log.LogAttrs(ctx, slog.LevelWarn, "fan-out stream failed, reconnecting",
+			slog.String(telemetry.KeyPeer, n.Name), slog.Any(telemetry.KeyError, err))
+	})
 }
 
-// enqueue queues a command; it never blocks. Only the loop calls it.
+// runLink opens a stream, runs it until it fails, and moves its registrations. If the previous stream
+// timed out, the new one gets none until its first message arrives.
+func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, timedOut bool) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stream, err := fanoutv1.NewFanoutServiceClient(n.Conn).Attach(ctx)
+	if err != nil {
+		return err
+	}
+	l := &link{
+		name: n.Name, rpc: stream, cancel: cancel, wake: make(chan struct{}, 1),
+		registrations: make(map[uint64]*Registration), progress: make(map[int64]*progress),
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { lv.send(ctx, l) })
+	wg.Go(func() {
+		select {
+		case <-left:
+			lv.onLeaving(l)
+		case <-ctx.Done():
+		}
+	})
+	lv.metrics.Linked(ctx, 1)
+	up := sync.OnceFunc(func() { lv.onUp(l) })
+	if !timedOut {
+		up()
+	}
+	for {
+		resp, err := stream.Recv()
+		if err != nil {
+			cancel(err)
+			break
+		}
+		up()
+		lv.receive(ctx, l, resp.GetItems())
+	}
+	wg.Wait()
+	lv.metrics.Linked(ctx, -1)
+	lv.onDown(ctx, l)
+	return context.Cause(ctx)
+}
+
+func (lv *Live) onUp(l *link) {
+	lv.mu.Lock()
+	defer lv.mu.Unlock()
+	if l.leaving {
+		return
+	}
+	lv.links[l] = struct{}{}
+	lv.nodesChanged(lv.cfg.Warmup)
+	for r := range lv.behind {
+		if r.link == nil {
+			lv.assign(r, nil)
+		}
+	}
+}
+
+// onLeaving starts moving registrations off a node that is shutting down.
+func (lv *Live) onLeaving(l *link) {
+	lv.mu.Lock()
+	defer lv.mu.Unlock()
+	l.leaving = true
+	delete(lv.links, l)
+	lv.nodesChanged(0)
+	l.endIfDrained()
+}
+
+func (lv *Live) onDown(ctx context.Context, l *link) {
+	lv.mu.Lock()
+	defer lv.mu.Unlock()
+	delete(lv.links, l)
+	lv.nodesChanged(lv.cfg.Warmup)
+	n := int64(len(l.registrations))
+	for _, r := range l.registrations {
+		lv.move(r)
+	}
+	if n > 0 {
+		lv.metrics.Resumed(ctx, metrics.OutcomeNodeLost, n)
+		lv.log.LogAttrs(ctx, slog.LevelInfo, "resuming subscriptions after losing a fan-out node",
+			slog.String(telemetry.KeyPeer, l.name), slog.Int64("subscriptions", n))
+	}
+}
+
+// checkHeartbeats closes links whose heartbeats have stopped. After a stall of this process, it
+// first allows a full timeout for buffered messages to be read. It requires Live.mu.
+func (lv *Live) checkHeartbeats(now time.Time) {
+	if now.Sub(lv.lastTick) > stallThreshold {
+		lv.runningSince = now
+	}
+	lv.lastTick = now
+	for l := range lv.links {
+		if !l.lastReceived.IsZero() && min(now.Sub(l.lastReceived), now.Sub(lv.runningSince)) > heartbeatTimeout {
+			l.cancel(errHeartbeat)
+		}
+	}
+}
+
+// endIfDrained closes the link to a departing node once it has no registrations. It requires Live.mu.
+func (l *link) endIfDrained() {
+	if l.leaving && len(l.registrations) == 0 {
+		l.cancel(errDrained)
+	}
+}
+
+// enqueue queues a command without blocking. It requires Live.mu.
 func (l *link) enqueue(c *fanoutv1.Command) {
-	l.mu.Lock()
-	if l.ended {
-		l.mu.Unlock()
-		return // opLinkDown is on its way
-	}
-	full := len(l.queue) >= maxQueued+2*len(l.bindings)
-	if !full {
-		l.queue = append(l.queue, c)
-		l.backlog.add(1)
-	}
-	l.mu.Unlock()
-	if full {
+	if len(l.queue) >= maxQueued+2*len(l.registrations) {
 		l.cancel(errQueueFull)
 		return
 	}
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	l.queue = append(l.queue, c)
+	signal(l.wake)
 }
 
-// nextBatch removes the next message's worth of commands. Only the sender calls it.
-func (l *link) nextBatch() []*fanoutv1.Command {
-	l.mu.Lock()
-	next := l.queue[:min(len(l.queue), maxCommands)]
-	l.mu.Unlock()
-	// No lock is needed to compute sizes: other goroutines only append.
-	n := 0
-	bytes := 0
-	for ; n < len(next); n++ {
-		size := proto.Size(next[n])
-		if n > 0 && bytes+size > maxCommandBytes {
-			break
-		}
-		bytes += size
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.queue = l.queue[n:]
-	if len(l.queue) == 0 {
-		l.queue = nil
-	}
-	l.backlog.add(-n)
-	return next[:n:n]
-}
-
-// end discards queued and future commands.
-func (l *link) end() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.backlog.add(-len(l.queue))
-	l.ended = true
-	l.queue = nil
-}
-
-// progress returns the position in a partition and the item number of its last watermark.
-func (l *link) progress(partition uint32) (done cursor, watermark uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if p := l.parts[partition]; p != nil {
-		return p.done, p.watermark
-	}
-	return cursor{}, 0
-}
-
-// count counts an item and returns its number.
-func (l *link) count() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.items++
-	return l.items
-}
-
-// advance records progress in a partition. watermark is the item number of a watermark, or 0 for a
-// delivery.
-func (l *link) advance(partition uint32, to cursor, watermark uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	p := l.parts[partition]
-	if p == nil {
-		p = &progress{}
-		l.parts[partition] = p
-	}
-	p.done.raise(to)
-	if watermark > 0 {
-		// These move backward if the stream was restored from a backup.
-		p.done = to
-		p.watermark = watermark
-	}
-}
-
-// rewind moves a partition's progress back to at. It has an effect only if the stream was
-// restored from a backup.
-func (l *link) rewind(partition uint32, at cursor) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if p := l.parts[partition]; p != nil {
-		p.done.lower(at)
-	}
-}
-
-// send sends commands until ctx ends.
-func (l *link) send(ctx context.Context) error {
+// send sends commands until ctx is done or the stream fails, which Recv then reports.
+func (lv *Live) send(ctx context.Context, l *link) {
 	for {
-		for batch := l.nextBatch(); len(batch) > 0; batch = l.nextBatch() {
-			if err := l.rpc.Send(&fanoutv1.AttachRequest{Commands: batch}); err != nil {
-				<-ctx.Done() // Recv reports the actual error
-				return context.Cause(ctx)
-			}
-		}
 		select {
 		case <-l.wake:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return
 		}
-	}
-}
-
-// receive processes the node's messages until the stream fails.
-func (l *link) receive(lv *Live) error {
-	for {
-		resp, err := l.rpc.Recv()
-		if err != nil {
-			return err
-		}
-		if l.lastReceived.Load() != 0 {
-			l.lastReceived.Store(time.Now().UnixNano())
-		}
-		if l.unannounced {
-			l.unannounced = false
-			lv.post(op{kind: opLinkUp, link: l})
-		}
-		for _, item := range resp.GetItems() {
-			n := l.count()
-			if delivery := item.GetDelivery(); delivery != nil {
-				l.collect(lv, delivery)
-				continue
+		lv.mu.Lock()
+		commands := l.queue
+		l.queue = nil
+		lv.mu.Unlock()
+		for len(commands) > 0 {
+			n := batchLen(commands)
+			if err := l.rpc.Send(&fanoutv1.AttachRequest{Commands: commands[:n]}); err != nil {
+				return
 			}
-			l.flush(lv) // earlier deliveries must take effect first
-			switch it := item.GetItem().(type) {
-			case *fanoutv1.Item_Attached:
-				l.onAttached(lv, it.Attached)
-			case *fanoutv1.Item_Watermark:
-				l.onWatermark(lv, it.Watermark, n)
-			case *fanoutv1.Item_Lost:
-				l.onLost(lv, it.Lost)
-			case *fanoutv1.Item_Bus:
-				l.onHeartbeat(lv, it.Bus.GetUnavailable())
-			}
-		}
-		l.flush(lv)
-	}
-}
-
-func (l *link) onAttached(lv *Live, a *fanoutv1.Attached) {
-	b, ok := lv.bindings.Get(a.GetHandle())
-	if !ok || b.link != l {
-		return
-	}
-	if a.GetPartition() != b.att.partition {
-		// The node is configured with a different partition count, so its positions are unusable.
-		lv.post(op{kind: opLost, binding: b, reason: fault.Invalid})
-		return
-	}
-	from := cursorOf(a.GetFrom())
-	if !b.resumed {
-		l.rewind(a.GetPartition(), from)
-	}
-	b.confirm(from)
-	lv.post(op{kind: opAttached, binding: b})
-}
-
-func (l *link) onWatermark(lv *Live, w *fanoutv1.Watermark, item uint64) {
-	l.advance(w.GetPartition(), cursorOf(w.GetCursor()), item)
-	for _, handle := range w.GetCaughtUp() {
-		if b, ok := lv.bindings.Get(handle); ok && b.link == l {
-			b.att.mu.Lock()
-			b.caughtUpAt = item
-			b.att.mu.Unlock()
+			commands = commands[n:]
 		}
 	}
 }
 
-// onHeartbeat handles a heartbeat, which carries the state of the node's bus connection.
-func (l *link) onHeartbeat(lv *Live, busDown bool) {
-	l.lastReceived.Store(time.Now().UnixNano())
-	if busDown != l.busDown {
-		l.busDown = busDown
-		lv.post(op{kind: opBus, link: l, busDown: busDown})
-	}
-}
-
-func (l *link) onLost(lv *Live, lost *fanoutv1.Lost) {
-	for _, handle := range lost.GetHandles() {
-		b, ok := lv.bindings.Get(handle)
-		if !ok || b.link != l {
-			continue
+// batchLen returns how many of commands fit in one message. The first always does.
+func batchLen(commands []*fanoutv1.Command) int {
+	bytes := 0
+	for n, c := range commands {
+		bytes += proto.Size(c)
+		if n == maxCommands || n > 0 && bytes > maxCommandBytes {
+			return n
 		}
-		// Sync now: by the time the loop runs, the link may have advanced without this binding.
-		b.syncPosition()
-		b.unconfirm()
-		lv.bindings.Remove(handle)
-		lv.post(op{kind: opLost, binding: b, reason: lost.GetReason(), message: lost.GetMessage()})
 	}
+	return len(commands)
 }

@@ -3,53 +3,49 @@ package live
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/placement"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
 const (
-	// sampleInterval is the time between samples of topic load.
+	// sampleInterval is the time between samples of the communities' load.
 	sampleInterval = time.Second
-	// shrinkSamples is the number of consecutive low samples before a topic shrinks to fewer nodes.
-	// The hysteresis avoids needless replays.
+	// shrinkSamples is the number of consecutive low samples before a community shrinks to fewer nodes.
+	// The hysteresis avoids needless moves.
 	shrinkSamples = 30
+	// maxMoves limits the planned moves per tick, because deliveries wait for them.
+	maxMoves = 8192
 )
 
-// Spread limits the load that one gateway puts on one fan-out node for one topic. A topic above
-// either limit is spread over more nodes. Zero means no limit.
+// Spread limits the load that one gateway puts on one fan-out node for one community. A community
+// above either limit is spread over more nodes. Zero means no limit.
 type Spread struct {
-	// Subscriptions is the maximum number of attachments.
+	// Subscriptions is the maximum number of registrations.
 	Subscriptions int
 	// Deliveries is the maximum number of deliveries per second.
 	Deliveries int
 }
 
-type topicKey struct {
-	community int64
-	channel   string
-}
-
-// topic tracks this gateway's load on one topic. Gateways need not agree on its width, because any
-// node can serve any partition.
-type topic struct {
-	// delivered is incremented by the links' receivers.
-	delivered atomic.Int64
-
-	// Owned by the loop.
-	attachments   int
-	lastDelivered int64 // value of delivered at the last sample
-	width         int   // number of nodes, at least 1
-	lowSamples    int   // consecutive samples in which twice the load would fit on fewer nodes
+// community tracks this gateway's load on one community. Gateways need not agree on its width, because
+// any node can serve it. Live.mu guards it, and is required by the methods of Live in this file.
+type community struct {
+	registrations map[*Registration]struct{}
+	ranked        []*link // the candidates in order of preference; nil until needed
+	unbalanced    bool    // some registrations may not be on their preferred node
+	delivered     int     // since the last sample
+	width         int     // number of nodes, at least 1
+	lowSamples    int     // consecutive samples in which twice the load would fit on fewer nodes
 }
 
 // nodesNeeded returns the number of nodes for a load. rate is in deliveries per second.
-func (s Spread) nodesNeeded(attachments, rate int) int {
+func (s Spread) nodesNeeded(registrations, rate int) int {
 	nodes := 1
 	if s.Subscriptions > 0 {
-		nodes = max(nodes, (attachments+s.Subscriptions-1)/s.Subscriptions)
+		nodes = max(nodes, (registrations+s.Subscriptions-1)/s.Subscriptions)
 	}
 	if s.Deliveries > 0 {
 		nodes = max(nodes, (rate+s.Deliveries-1)/s.Deliveries)
@@ -58,100 +54,125 @@ func (s Spread) nodesNeeded(attachments, rate int) int {
 }
 
 // resize applies a sample and reports whether the width changed.
-func (t *topic) resize(s Spread, rate, nodes int) bool {
-	if needs := min(s.nodesNeeded(t.attachments, rate), nodes); needs > t.width {
-		t.width = needs
-		t.lowSamples = 0
+func (c *community) resize(s Spread, registrations, rate, nodes int) bool {
+	if needs := min(s.nodesNeeded(registrations, rate), nodes); needs > c.width {
+		c.width = needs
+		c.lowSamples = 0
 		return true
 	}
-	enough := s.nodesNeeded(2*t.attachments, 2*rate)
-	if enough >= t.width {
-		t.lowSamples = 0
+	enough := s.nodesNeeded(2*registrations, 2*rate)
+	if enough >= c.width {
+		c.lowSamples = 0
 		return false
 	}
-	t.lowSamples++
-	if t.lowSamples < shrinkSamples {
+	c.lowSamples++
+	if c.lowSamples < shrinkSamples {
 		return false
 	}
-	t.width = enough
-	t.lowSamples = 0
+	c.width = enough
+	c.lowSamples = 0
 	return true
 }
 
-// joinTopic adds a to its topic and sets a.seq.
-func (lv *Live) joinTopic(a *Attachment) {
-	key := topicKey{a.spec.Community, a.spec.Channel}
-	t := lv.state.topics[key]
-	if t == nil {
-		t = &topic{width: 1}
-		lv.state.topics[key] = t
+func (lv *Live) join(r *Registration) {
+	c := lv.communities[r.spec.Community]
+	if c == nil {
+		c = &community{registrations: make(map[*Registration]struct{}), width: 1}
+		lv.communities[r.spec.Community] = c
 	}
-	t.attachments++
-	lv.state.lastSeq++
-	a.topic = t
-	a.seq = lv.state.lastSeq
+	c.registrations[r] = struct{}{}
+	r.community = c
 }
 
-func (lv *Live) leaveTopic(a *Attachment) {
-	a.topic.attachments--
-	if a.topic.attachments == 0 {
-		delete(lv.state.topics, topicKey{a.spec.Community, a.spec.Channel})
+func (lv *Live) leave(r *Registration) {
+	delete(r.community.registrations, r)
+	if len(r.community.registrations) == 0 {
+		delete(lv.communities, r.spec.Community)
 	}
+	r.community = nil
 }
 
-// sampleTopics samples all topics once per interval and queues the resized ones for rebalancing.
-func (lv *Live) sampleTopics(ctx context.Context, now time.Time) {
-	elapsed := now.Sub(lv.state.lastSample)
+// sampleLoad resizes the communities once per interval.
+func (lv *Live) sampleLoad(ctx context.Context, now time.Time) {
+	elapsed := now.Sub(lv.lastSample)
 	if elapsed < sampleInterval {
 		return
 	}
-	lv.state.lastSample = now
-	for key, t := range lv.state.topics {
-		delivered := t.delivered.Load()
-		rate := int(float64(delivered-t.lastDelivered) / elapsed.Seconds())
-		t.lastDelivered = delivered
-		if !t.resize(lv.cfg.Spread, rate, len(lv.state.candidates)) {
-			continue
-		}
-		lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fan-out nodes for a topic", slog.Int("nodes", t.width),
-			slog.Int("attachments", t.attachments), slog.Int("deliveries_per_second", rate))
-		p := placement.Partition(key.community, key.channel, lv.cfg.Partitions)
-		if !slices.Contains(lv.state.rebalanceQueue, p) {
-			lv.state.rebalanceQueue = append(lv.state.rebalanceQueue, p)
+	lv.lastSample = now
+	for _, c := range lv.communities {
+		rate := int(float64(c.delivered) / elapsed.Seconds())
+		c.delivered = 0
+		if c.resize(lv.cfg.Spread, len(c.registrations), rate, len(lv.links)) {
+			c.unbalanced = true
+			lv.log.LogAttrs(ctx, slog.LevelInfo, "changed the number of fan-out nodes for a community",
+				slog.Int("nodes", c.width), slog.Int("subscriptions", len(c.registrations)),
+				slog.Int("deliveries_per_second", rate))
 		}
 	}
 }
 
-// preferredLink returns the preferred link for a other than avoid, or nil. A topic's attachments
-// are divided deterministically among the top width nodes of its partition's ranking.
-func (lv *Live) preferredLink(a *Attachment, avoid *link) *link {
-	names := lv.state.candidates
-	if a.topic.width <= 1 && (avoid == nil || lv.state.links[avoid.name] != avoid) {
-		name, ok := placement.Owner(a.partition, names)
-		if !ok {
-			return nil
-		}
-		return lv.state.links[name]
+// preferredLink returns the preferred link for r other than avoid, or nil. A community's connections
+// are divided among the first nodes of its ranking.
+func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
+	c := r.community
+	if c.ranked == nil {
+		c.ranked = lv.candidates()
+		slices.SortFunc(c.ranked, func(a, b *link) int { return placement.Compare(r.spec.Community, a.name, b.name) })
 	}
-	rank := lv.rank(a.partition)
-	if len(rank) == 0 {
-		return nil
-	}
-	first := int(a.seq % uint64(min(a.topic.width, len(rank))))
-	for i := range rank {
-		if l := lv.state.links[rank[(first+i)%len(rank)]]; l != avoid {
+	for i := range c.ranked {
+		first := int(r.spec.Connection % uint64(min(c.width, len(c.ranked))))
+		if l := c.ranked[(first+i)%len(c.ranked)]; l != avoid {
 			return l
 		}
 	}
 	return nil
 }
 
-// rank returns the candidates in a partition's rendezvous hashing order.
-func (lv *Live) rank(partition uint32) []string {
-	rank, ok := lv.state.ranks[partition]
-	if !ok {
-		rank = placement.Rank(partition, lv.state.candidates)
-		lv.state.ranks[partition] = rank
+// candidates returns the links whose nodes can reach NATS, or all links if none can.
+func (lv *Live) candidates() []*link {
+	links := slices.Collect(maps.Keys(lv.links))
+	isDown := func(l *link) bool { return l.busDown }
+	if connected := slices.DeleteFunc(slices.Clone(links), isDown); len(connected) > 0 {
+		return connected
 	}
-	return rank
+	return links
+}
+
+// nodesChanged applies a change of the candidates to new registrations at once, and to the others
+// within delay.
+func (lv *Live) nodesChanged(delay time.Duration) {
+	for _, c := range lv.communities {
+		c.ranked = nil
+	}
+	if at := time.Now().Add(delay); lv.rebalanceAt.IsZero() || at.Before(lv.rebalanceAt) {
+		lv.rebalanceAt = at
+	}
+}
+
+// rebalance moves the registrations that are not on their preferred node.
+func (lv *Live) rebalance(ctx context.Context, now time.Time) {
+	all := !lv.rebalanceAt.IsZero() && !now.Before(lv.rebalanceAt)
+	if all {
+		lv.rebalanceAt = time.Time{}
+	}
+	moves := 0
+	for _, c := range lv.communities {
+		c.unbalanced = c.unbalanced || all
+		if !c.unbalanced {
+			continue
+		}
+		for r := range c.registrations {
+			if moves == maxMoves {
+				break
+			}
+			if to := lv.preferredLink(r, nil); r.link != nil && to != nil && to != r.link {
+				lv.move(r)
+				moves++
+			}
+		}
+		c.unbalanced = moves == maxMoves
+	}
+	if moves > 0 {
+		lv.metrics.Resumed(ctx, metrics.OutcomeRebalanced, int64(moves))
+	}
 }

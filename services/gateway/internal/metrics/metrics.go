@@ -37,7 +37,6 @@ type Metrics struct {
 	lagged         metric.Int64Counter
 	liveDeliveries *atomicCounter
 	fanoutEvents   *atomicCounter
-	liveDuplicates *atomicCounter
 	cursors        metric.Int64Counter
 	tokens         metric.Int64Counter
 	resumes        metric.Int64Counter
@@ -57,37 +56,35 @@ var seconds = metric.WithExplicitBucketBoundaries(
 
 // Values of the outcome label.
 const (
-	OutcomeAccepted       = "accepted"
-	OutcomeFull           = "connection_limit"
-	OutcomeIPLimit        = "ip_limit"
-	OutcomeDraining       = "draining"
-	OutcomeUnknownHost    = "unknown_host"
-	OutcomeUnavailable    = "unavailable"
-	OutcomeHandshake      = "bad_handshake"
-	OutcomePeer           = "client_closed"
-	OutcomeSlow           = "slow_client"
-	OutcomeStuck          = "write_stalled"
-	OutcomeNoPong         = "no_pong"
-	OutcomeAuth           = "unauthenticated"
-	OutcomePolicy         = "policy"
-	OutcomeTooBig         = "message_too_big"
-	OutcomeRestart        = "restart"
-	OutcomeQueueFull      = "queue_full"
-	OutcomeBufferFull     = "buffer_full"
-	OutcomeNodeLost       = "node_lost"
-	OutcomeBusUnavailable = "bus_unavailable"
-	OutcomeOverloaded     = "overloaded"
-	OutcomeRebalanced     = "rebalanced"
-	OutcomePositionLost   = "position_lost"
-	OutcomeBlocked        = "blocked"
-	OutcomeInvalid        = "invalid"
-	OutcomePanic          = "panic"
+	OutcomeAccepted     = "accepted"
+	OutcomeFull         = "connection_limit"
+	OutcomeIPLimit      = "ip_limit"
+	OutcomeDraining     = "draining"
+	OutcomeUnknownHost  = "unknown_host"
+	OutcomeUnavailable  = "unavailable"
+	OutcomeHandshake    = "bad_handshake"
+	OutcomePeer         = "client_closed"
+	OutcomeSlow         = "slow_client"
+	OutcomeStuck        = "write_stalled"
+	OutcomeNoPong       = "no_pong"
+	OutcomeAuth         = "unauthenticated"
+	OutcomePolicy       = "policy"
+	OutcomeTooBig       = "message_too_big"
+	OutcomeRestart      = "restart"
+	OutcomeQueueFull    = "queue_full"
+	OutcomeNodeLost     = "node_lost"
+	OutcomeOverloaded   = "overloaded"
+	OutcomeRebalanced   = "rebalanced"
+	OutcomePositionLost = "position_lost"
+	OutcomeBlocked      = "blocked"
+	OutcomeInvalid      = "invalid"
+	OutcomePanic        = "panic"
 )
 
 var outcomes = []string{
 	OutcomeAccepted, OutcomeFull, OutcomeDraining, OutcomeUnknownHost, OutcomeUnavailable, OutcomeHandshake,
 	OutcomePeer, OutcomeSlow, OutcomeStuck, OutcomeNoPong, OutcomeAuth, OutcomePolicy, OutcomeTooBig,
-	OutcomeRestart, OutcomeQueueFull, OutcomeBufferFull, OutcomeNodeLost, OutcomeBusUnavailable, OutcomeOverloaded,
+	OutcomeRestart, OutcomeQueueFull, OutcomeNodeLost, OutcomeOverloaded,
 	OutcomeRebalanced, OutcomePositionLost, OutcomeBlocked, OutcomeInvalid, OutcomePanic, OutcomeIPLimit,
 }
 
@@ -114,14 +111,13 @@ func New(m metric.Meter) (*Metrics, error) {
 		fanoutEvents: b.atomicCounter("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
 		liveDeliveries: b.atomicCounter("apiary_gateway_live_deliveries_total",
 			"Live events delivered, once per subscription."),
-		liveDuplicates: b.atomicCounter("apiary_gateway_live_duplicates_total", "Live deliveries skipped as duplicates."),
-		resumes:        b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
-		cursors:        b.counter("apiary_gateway_cursors_total", "Cursors presented by clients, by outcome."),
-		tokens:         b.counter("apiary_gateway_api_token_checks_total", "API token checks, by reason."),
-		retries:        b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
-		links:          b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
-		ipRejections:   b.counter("apiary_gateway_ip_rejections_total", "Requests and connections over a per-IP limit."),
-		httpRequests:   b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
+		resumes:      b.counter("apiary_gateway_fanout_resumes_total", "Subscriptions resumed on fan-out, by cause."),
+		cursors:      b.counter("apiary_gateway_cursors_total", "Cursors presented by clients, by outcome."),
+		tokens:       b.counter("apiary_gateway_api_token_checks_total", "API token checks, by reason."),
+		retries:      b.counter("apiary_gateway_submit_retries_total", "Events resubmitted to ingest."),
+		links:        b.gauge("apiary_gateway_fanout_streams", "Open streams to fan-out nodes."),
+		ipRejections: b.counter("apiary_gateway_ip_rejections_total", "Requests and connections over a per-IP limit."),
+		httpRequests: b.counter("apiary_gateway_http_requests_total", "HTTP API requests, by outcome."),
 
 		frameLabels: make(map[wire.Label]metric.AddOption),
 		okReasons:   make(map[fault.Reason]metric.AddOption),
@@ -191,7 +187,7 @@ func (x *Metrics) Flushed(frames, bytes int) {
 	x.bytesOut.Add(int64(bytes))
 }
 
-// Dropped counts n live events that were dropped because a queue or buffer was full.
+// Dropped counts n live events that were dropped because a queue was full.
 func (x *Metrics) Dropped(ctx context.Context, outcome string, n int64) {
 	x.drops.Add(ctx, n, labelsFor(x.outcomes, outcome))
 }
@@ -226,12 +222,10 @@ func (x *Metrics) Lagged(ctx context.Context, outcome string) {
 	x.lagged.Add(ctx, 1, labelsFor(x.outcomes, outcome))
 }
 
-// Delivery counts events received from fan-out, the resulting deliveries to subscriptions, and the
-// deliveries skipped as duplicates.
-func (x *Metrics) Delivery(events, deliveries, duplicates int64) {
+// Delivery counts events received from fan-out and the resulting deliveries to subscriptions.
+func (x *Metrics) Delivery(events, deliveries int64) {
 	x.fanoutEvents.Add(events)
 	x.liveDeliveries.Add(deliveries)
-	x.liveDuplicates.Add(duplicates)
 }
 
 // CursorPresented counts a REQ that continues from a cursor.

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -101,10 +102,14 @@ func (e *Executor) Stored(ctx context.Context, c Caller, filters []nostr.Filter,
 // Result describes the stored events that Run emitted.
 type Result struct {
 	// Position is where live delivery or the next page of a resume continues. It is nil if the plan
-	// needed no query.
+	// has neither stored nor live events.
 	Position *commonv1.Position
 	// More is true if a resume has not reached the end of the log.
 	More bool
+	// Events is the number of stored events.
+	Events int
+	// Readable lists the channels of a subscription that the caller can read.
+	Readable []string
 }
 
 // Run is like Stored for an existing plan.
@@ -115,21 +120,34 @@ type Result struct {
 func (e *Executor) Run(
 	ctx context.Context, c Caller, plan *Plan, after *commonv1.Position, emit EmitFunc,
 ) (Result, error) {
-	switch {
-	case plan.graph != nil:
+	if plan.graph != nil {
 		return Result{}, e.emitGraph(ctx, c, plan.graph, emit)
-	case after != nil:
-		if len(plan.filters) == 0 {
-			return Result{}, nil
+	}
+	req := &searchv1.QueryRequest{After: after}
+	if after == nil {
+		if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored && !plan.subscription {
+			return Result{}, err
 		}
-		first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, After: after}, emit)
-		return Result{Position: first.GetPosition(), More: first.GetTruncated()}, err
 	}
-	if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored {
-		return Result{}, err
+	switch {
+	case after != nil:
+		req.Filters = plan.filters
+	case plan.stored:
+		req.Filters = plan.filters
+		req.Paging = plan.paging
 	}
-	first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: plan.paging}, emit)
-	return Result{Position: first.GetPosition()}, err
+	if plan.subscription {
+		req.Channels = slices.DeleteFunc(slices.Clone(plan.Topics), func(channel string) bool { return channel == "" })
+	}
+	events := 0
+	first, err := e.stream(ctx, c, req, func(raw []byte) error {
+		events++
+		return emit(raw)
+	})
+	return Result{
+		Position: first.GetPosition(), More: after != nil && first.GetTruncated(), Events: events,
+		Readable: first.GetReadableChannels(),
+	}, err
 }
 
 // StoredPage emits one page of the stored events that match f. It reports whether search truncated

@@ -12,20 +12,17 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-// Topic is a live subscription target and the filters that apply to it.
-type Topic struct {
-	Channel string // empty for the community's global topic
-	Filters []*commonv1.Filter
-}
-
 // Plan holds the validated filters of a request, grouped by the backend that serves them.
 type Plan struct {
-	// Topics are the live topics to subscribe to, in order of first appearance.
-	Topics []Topic
+	// Live are the filters that apply to live events.
+	Live []*commonv1.Filter
+	// Topics are their distinct channels, sorted. The global topic is "".
+	Topics []string
 	// Invites are the filters that request a new NIP-43 invite.
 	Invites []*commonv1.Filter
 
-	topicIndex      map[string]int     // position in Topics, by channel
+	subscription    bool               // live delivery follows, so a query is needed even without stored events
+	liveValues      int                // values in Live, counted once for each topic of their filter
 	filters         []*commonv1.Filter // served by search
 	paging          []*searchv1.Paging // parallel to filters; nil for first pages
 	stored          bool               // at least one of filters has a positive limit
@@ -46,15 +43,21 @@ func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0
 
 // Cost estimates the memory of a live subscription, in filter values. A filter counts once for each
 // of its topics.
-func (p *Plan) Cost() int64 {
-	n := 0
-	for _, t := range p.Topics {
-		n += topicCost
-		for _, f := range t.Filters {
-			n += countValues(f)
-		}
+func (p *Plan) Cost() int64 { return int64(topicCost*len(p.Topics) + p.liveValues) }
+
+// ExpectsLiveEvents reports whether a subscription must be registered before its EOSE, given the result
+// of its query. That is the case if it asked only for live events, or if an ephemeral event can match.
+func (p *Plan) ExpectsLiveEvents(r Result) bool {
+	if !p.stored {
+		return true
 	}
-	return int64(n)
+	if len(p.Live) == 1 && len(p.Live[0].GetIds()) > 0 && r.Events >= len(p.Live[0].GetIds()) {
+		return false // every ID belongs to a stored event
+	}
+	return slices.ContainsFunc(p.Live, func(f *commonv1.Filter) bool {
+		isEphemeral := func(k uint32) bool { return nostr.Kind(k).IsEphemeral() }
+		return len(f.GetKinds()) == 0 || slices.ContainsFunc(f.GetKinds(), isEphemeral)
+	})
 }
 
 func countValues(f *commonv1.Filter) int {
@@ -72,12 +75,18 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 	return e.plan(principal, filters, e.cfg.MaxChannels)
 }
 
-// PlanSubscription is like Plan for a REQ. It allows more channels if no filter needs a query.
+// PlanSubscription is like Plan for a REQ. It allows more channels if no filter asks for stored events.
 func (e *Executor) PlanSubscription(principal *commonv1.Principal, filters []nostr.Filter) (*Plan, error) {
+	maxChannels := e.cfg.MaxLiveChannels
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.Limit == nil || *f.Limit > 0 }) {
-		return e.Plan(principal, filters)
+		maxChannels = e.cfg.MaxChannels
 	}
-	return e.plan(principal, filters, e.cfg.MaxLiveChannels)
+	p, err := e.plan(principal, filters, maxChannels)
+	if err != nil {
+		return nil, err
+	}
+	p.subscription = len(p.Topics) > 0
+	return p, nil
 }
 
 func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, maxChannels int) (*Plan, error) {
@@ -87,7 +96,7 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 		}
 		return &Plan{graph: &filters[0]}, nil
 	}
-	p := &Plan{topicIndex: make(map[string]int)}
+	p := &Plan{}
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return isSearch(f) != isSearch(filters[0]) }) {
 		return nil, fault.New(fault.Invalid, "mixed search and non-search filters not supported")
 	}
@@ -96,7 +105,7 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 	paged := slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.BeforeID != nil })
 	for i := range filters {
 		f := &filters[i]
-		values, scoped := f.Tag('h')
+		values, _ := f.Tag('h')
 		channels += len(values)
 		if channels > maxChannels {
 			return nil, fault.New(fault.Invalid, fmt.Sprintf("too many explicit channels (maximum %d)", maxChannels))
@@ -125,7 +134,7 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 			if err := p.addPresenceFilter(f, limit); err != nil {
 				return nil, err
 			}
-			p.addToTopic("", pb)
+			p.addLive(pb, nil)
 			continue
 		}
 		p.filters = append(p.filters, pb)
@@ -133,20 +142,12 @@ func (e *Executor) plan(principal *commonv1.Principal, filters []nostr.Filter, m
 			p.paging = append(p.paging, cursorOf(f))
 		}
 		p.stored = p.stored || limit > 0
-		switch {
-		case f.Search != "":
-		case !scoped:
-			p.addToTopic("", pb)
-		default:
-			seen := make(map[string]bool, len(values))
-			for _, h := range values {
-				if !seen[h] {
-					seen[h] = true
-					p.addToTopic(h, narrowToChannel(pb, h))
-				}
-			}
+		if f.Search == "" {
+			p.addLive(pb, values)
 		}
 	}
+	slices.Sort(p.Topics)
+	p.Topics = slices.Compact(p.Topics)
 	if err := checkAudience(principal, filters); err != nil {
 		return nil, err
 	}
@@ -193,27 +194,14 @@ func cursorOf(f *nostr.Filter) *searchv1.Paging {
 
 func isSearch(f nostr.Filter) bool { return f.Search != "" }
 
-func (p *Plan) addToTopic(channel string, f *commonv1.Filter) {
-	i, ok := p.topicIndex[channel]
-	if !ok {
-		i = len(p.Topics)
-		p.topicIndex[channel] = i
-		p.Topics = append(p.Topics, Topic{Channel: channel})
+// addLive adds a live filter whose #h condition has the given values.
+func (p *Plan) addLive(f *commonv1.Filter, channels []string) {
+	p.Live = append(p.Live, f)
+	if len(channels) == 0 {
+		p.Topics = append(p.Topics, "")
+		p.liveValues += countValues(f)
+		return
 	}
-	p.Topics[i].Filters = append(p.Topics[i].Filters, f)
-}
-
-// narrowToChannel returns a shallow copy of f whose #h condition has only one channel. This avoids
-// sending the full channel list to every topic.
-func narrowToChannel(f *commonv1.Filter, channel string) *commonv1.Filter {
-	narrowed := &commonv1.Filter{
-		Ids: f.GetIds(), Authors: f.GetAuthors(), Kinds: f.GetKinds(),
-		Since: f.Since, Until: f.Until, Limit: f.Limit, Tags: slices.Clone(f.GetTags()),
-	}
-	for i, t := range narrowed.Tags {
-		if t.GetName() == "h" {
-			narrowed.Tags[i] = &commonv1.TagCondition{Name: "h", Values: [][]byte{[]byte(channel)}}
-		}
-	}
-	return narrowed
+	p.Topics = append(p.Topics, channels...)
+	p.liveValues += len(channels) * (countValues(f) - len(channels) + 1)
 }

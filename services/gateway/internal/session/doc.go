@@ -14,13 +14,14 @@
 // events arrive on goroutines shared by all connections, so those callbacks only enqueue frames. A
 // panic in the read loop, a worker, a verdict or a delivery closes only the affected connection.
 //
-// Lock order: live.Attachment, Session.mu, subscription.mu, the connection's send queue.
+// Lock order: live.Live.mu, Session.mu, subscription.mu, the connection's send queue.
 //
 // # Subscription phases
 //
-//	attaching ──▶ history ──EOSE──▶ catch-up ──buffer empty──▶ live
+//	history ──▶ attaching ──EOSE──▶ live
+//	   └────────────EOSE─────────────▲
 //
-// A subscription can close in any phase. Until it is live, incoming events go to a bounded buffer.
-// Events visible in the history query's snapshot are dropped as duplicates in every phase.
-// A resumable subscription has no buffer: it refuses events, and package live replays them later.
+// A subscription can close in any phase. It registers with fanout after its history, at the position
+// where the query ended. One that is likely to be a lookup gets its EOSE first and registers a moment
+// later, if it is still open. A resumed one gets its EOSE before the events that it missed.
 package session

@@ -35,6 +35,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 		release()
 		s.inFlight.done()
 	}
+	s.srv.Live.Expedite(s.community.ID)
 	ev := submit.Event{Community: s.community.ID, Principal: principal, ID: id, Raw: f.RawEvent}
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()

@@ -27,31 +27,35 @@ type historySender struct {
 }
 
 // sendHistory runs the plan's query and sends the results. It waits for capacity in the send queue
-// before it starts the query.
-func (s *Session) sendHistory(ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal) error {
+// before it starts the query. If after is not nil, it sends the next page of a resume instead.
+func (s *Session) sendHistory(
+	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal, after *commonv1.Position,
+) (result query.Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.srv.cfg.QueryTimeout)
 	defer cancel()
-	if err := s.conn.WaitWritable(ctx); err != nil {
-		return err
+	if after != nil || plan.HasHistory() {
+		if err := s.conn.WaitWritable(ctx); err != nil {
+			return result, err
+		}
 	}
 	h := &historySender{s: s, sub: sub, stallBudget: maxSlotStall}
 	defer h.discard()
-	err := s.withQuerySlot(ctx, func() error {
-		emit := func(raw []byte) error { return h.add(ctx, raw) }
-		return s.srv.Queries.Run(ctx, s.caller(p), plan, sub.setSnapshot, emit)
+	err = s.withQuerySlot(ctx, func() (err error) {
+		result, err = s.srv.Queries.Run(ctx, s.caller(p), plan, after, func(raw []byte) error { return h.add(ctx, raw) })
+		return err
 	})
 	if err != nil {
-		return cmp.Or(context.Cause(ctx), err)
+		return result, cmp.Or(context.Cause(ctx), err)
 	}
 	for len(h.overflow) > 0 {
 		if err := s.conn.WaitWritable(ctx); err != nil {
-			return err
+			return result, err
 		}
 		if err := h.sendBuffered(); err != nil {
-			return err
+			return result, err
 		}
 	}
-	return nil
+	return result, nil
 }
 
 // withQuerySlot calls f within the connection's limit on concurrent queries.

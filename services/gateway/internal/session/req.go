@@ -8,7 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
+	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
@@ -44,8 +44,8 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	// The job may stay queued for a long time. It does not capture the plan, so closing the
 	// subscription frees the filters.
 	s.enqueue(func() {
-		if text := s.serveReq(sub, p); text != "" {
-			sub.fail(text)
+		if err := s.serveReq(sub, p); err != nil {
+			sub.fail(fault.Frame(err))
 		}
 		s.srv.Metrics.Req(s.ctx, time.Since(start).Seconds())
 	})
@@ -106,52 +106,51 @@ func (s *Session) unsubscribeAll() {
 // errEnded is the cancellation cause of a job whose subscription has ended.
 var errEnded = fault.New(fault.Canceled, "")
 
-// serveReq takes a subscription from attaching to live. On failure it returns the CLOSED message.
-// It returns "" if the subscription is live or has already ended.
-func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) string {
+// serveReq sends a subscription's stored events and registers it for the later ones. The query returns
+// the position at which it ended, so no event falls between the two and none is in both.
+func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) error {
 	// Closing the connection ends the subscription, which cancels ctx. Deriving directly from s.ctx
 	// would allocate a child map that lives as long as the connection.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(s.ctx))
 	defer cancel(nil)
 	plan, ok := sub.startJob(func() { cancel(errEnded) })
 	if !ok {
-		return ""
+		return nil
 	}
 	defer sub.finishJob()
 
-	// Attach before querying, so that no event falls between history and live delivery. Live events
-	// are buffered meanwhile, and the query's snapshot identifies the duplicates.
-	if err := s.attach(ctx, sub, p); err != nil {
-		return fault.Frame(err)
+	result, err := s.sendStored(ctx, sub, plan, p)
+	if err != nil {
+		return err
 	}
-	if !sub.startHistory() {
-		return ""
+	if len(plan.Topics) == 0 { // a search has no live events
+		sub.sendEOSE()
+		return nil
 	}
-	if len(plan.Invites) > 0 && p != anonymousPrincipal && !sub.resumed() {
+	registration := sub.newRegistration(plan, p, result)
+	switch {
+	case registration == nil:
+		return nil
+	case sub.resume == nil && sub.cost < costPerAttachSlot && !plan.ExpectsLiveEvents(result):
+		sub.sendEOSE()
+		s.srv.Live.RegisterLater(registration)
+		return nil
+	default:
+		return s.attach(ctx, sub, registration, p)
+	}
+}
+
+// sendStored sends the events that precede live delivery.
+func (s *Session) sendStored(
+	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal,
+) (query.Result, error) {
+	if sub.resumed() {
+		return s.sendMissed(ctx, sub, plan, p)
+	}
+	if len(plan.Invites) > 0 && p != anonymousPrincipal {
 		s.sendInvite(ctx, sub, plan.Invites, p)
 	}
-	if plan.HasHistory() && !sub.resumed() {
-		if err := s.sendHistory(ctx, sub, plan, p); err != nil {
-			return fault.Frame(err)
-		}
-	}
-	if sub.resume != nil {
-		sub.refreshCursor()
-	}
-	if !sub.sendEOSE() {
-		return ""
-	}
-	for buffered, more := sub.takeBuffered(); more; buffered, more = sub.takeBuffered() {
-		for _, ev := range buffered {
-			if err := s.conn.WaitWritable(ctx); err != nil {
-				return ""
-			}
-			if !sub.send(ev.Frame(sub.prefix)) {
-				return ""
-			}
-		}
-	}
-	return ""
+	return s.sendHistory(ctx, sub, plan, p, nil)
 }
 
 // Fanout indexes new subscriptions serially, and a huge filter takes about a thousand times as long
@@ -162,8 +161,11 @@ const (
 	attachSlots       = 16
 )
 
-// attach blocks until fanout has confirmed all topics of sub.
-func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Principal) error {
+// attach registers sub and blocks until fanout has confirmed it. Only then is EOSE sent, because a
+// client that has seen EOSE expects the ephemeral events that are published afterward.
+func (s *Session) attach(
+	ctx context.Context, sub *subscription, registration *live.Registration, p *commonv1.Principal,
+) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.srv.cfg.AttachTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if n := int(sub.cost / costPerAttachSlot); n > 0 {
@@ -172,14 +174,9 @@ func (s *Session) attach(ctx context.Context, sub *subscription, p *commonv1.Pri
 		}
 		defer s.srv.attaching.Release(n)
 	}
-	if err := s.srv.Live.WaitCapacity(ctx); err != nil {
-		return err
-	}
-	if !sub.attach(p) {
-		return cursor.ErrExpired
-	}
+	s.srv.Live.Register(registration)
 	select {
-	case <-sub.ready:
+	case <-sub.attached:
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

@@ -6,15 +6,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
-	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
-	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 // A cursor follows cursorDelay after an event, and every cursorInterval otherwise. Cursors are not
-// sent when the position changes, because their timing would reveal other communities' traffic.
+// sent when the position changes, because their timing would reveal hidden events.
 const (
 	cursorDelay    = time.Second
 	cursorInterval = 30 * time.Second
@@ -22,12 +21,12 @@ const (
 
 // resumeState is the additional state of a resumable subscription.
 type resumeState struct {
-	// Set before the subscription attaches.
+	// Set before the subscription's job starts.
 	codec *cursor.Codec
-	from  []byte // the checkpoint to continue from; nil for a new subscription
+	from  *commonv1.Position // where to continue; nil for a new subscription
 
 	// Guarded by subscription.mu.
-	timer *time.Timer // calls refreshCursor; nil until the first cursor is scheduled
+	timer *time.Timer // calls refreshCursor; nil until the first cursor is sent
 	due   bool        // timer is set to cursorDelay
 }
 
@@ -36,11 +35,7 @@ func (s *Session) newResumeState(ctx context.Context, plan *query.Plan, text str
 	if len(plan.Topics) == 0 {
 		return nil, fault.New(fault.Invalid, "a search cannot have a cursor")
 	}
-	channels := make([]string, len(plan.Topics))
-	for i, t := range plan.Topics {
-		channels[i] = t.Channel
-	}
-	codec, err := s.srv.Cursors.Codec(ctx, s.community.ID, channels)
+	codec, err := s.srv.Cursors.Codec(ctx, s.community.ID, plan.Topics)
 	r := &resumeState{codec: codec}
 	if err == nil && text != "" {
 		r.from, err = codec.Open(text, time.Now())
@@ -52,69 +47,67 @@ func (s *Session) newResumeState(ctx context.Context, plan *query.Plan, text str
 // resumed reports whether the subscription continues from a cursor.
 func (sub *subscription) resumed() bool { return sub.resume != nil && sub.resume.from != nil }
 
-// Ready implements live.Sink.
-func (sub *subscription) Ready() bool {
-	sub.mu.Lock()
-	defer sub.mu.Unlock()
-	return sub.phase == phaseLive && sub.s.conn.Writable()
-}
-
-// Offer implements live.Sink. It never buffers, so every accepted event precedes the next cursor in
-// the send queue. Like history, it leaves half of that queue to other subscriptions.
-func (sub *subscription) Offer(events []*hub.Event) int {
-	defer sub.s.recoverPanic()
-	sub.mu.Lock()
-	defer sub.mu.Unlock()
-	for i, ev := range events {
-		if sub.phase != phaseLive || !sub.s.conn.Writable() {
-			return i
+// sendMissed sends EOSE and then the events after the subscription's cursor, as fast as the client
+// reads them. It returns the last page's result.
+func (s *Session) sendMissed(
+	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal,
+) (query.Result, error) {
+	sub.sendEOSE()
+	page := query.Result{Position: sub.resume.from, More: true}
+	for page.More {
+		var err error
+		page, err = s.sendHistory(ctx, sub, plan, p, page.Position)
+		if fault.ReasonOf(err) == fault.NotFound {
+			return page, cursor.ErrExpired
 		}
-		if !sub.isDuplicateLocked(ev) {
-			sub.s.conn.SendHistory(ev.Frame(sub.prefix))
-			sub.scheduleCursorLocked(cursorDelay)
+		if err != nil {
+			return page, err
 		}
 	}
-	return len(events)
+	return page, nil
 }
 
-// scheduleCursorLocked sets the timer, unless it is about to fire.
-func (sub *subscription) scheduleCursorLocked(delay time.Duration) {
+// sendCursorLocked sends a cursor and schedules the next one. Every event up to position must be in
+// the send queue.
+func (sub *subscription) sendCursorLocked(position *commonv1.Position) {
 	r := sub.resume
-	switch {
-	case r.due:
-		return
-	case r.timer == nil:
-		r.timer = time.AfterFunc(delay, sub.refreshCursor)
-	default:
-		r.timer.Reset(delay)
+	text := r.codec.Seal(position, time.Now())
+	sub.s.conn.SendHistory(wsframe.Build(len(sub.id)+len(text)+16, func(b []byte) []byte {
+		return wire.AppendCursor(b, sub.id, text)
+	}))
+	if r.timer == nil {
+		r.timer = time.AfterFunc(cursorInterval, sub.refreshCursor)
+	} else if !r.due {
+		r.timer.Reset(cursorInterval)
 	}
-	r.due = delay == cursorDelay
 }
 
-// refreshCursor sends a cursor and schedules the next one. It waits for replays to finish, because
-// a new cursor for an old position would extend that position's lifetime.
+// scheduleCursorLocked makes a cursor follow soon.
+func (sub *subscription) scheduleCursorLocked() {
+	if r := sub.resume; r != nil && !r.due {
+		r.due = true
+		r.timer.Reset(cursorDelay)
+	}
+}
+
 func (sub *subscription) refreshCursor() {
 	defer sub.s.recoverPanic()
 	sub.mu.Lock()
-	group := live.Group(sub.attachments)
+	registration := sub.registration
 	sub.resume.due = false
 	sub.mu.Unlock()
-	if group == nil {
+	if registration == nil {
 		return
 	}
-	checkpoint, caughtUp := group.Checkpoint()
+	position := sub.s.srv.Live.Position(registration)
 
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
 	switch {
-	case sub.phase == phaseClosed:
-	case sub.phase == phaseHistory && !sub.resumed(), sub.phase == phaseLive && caughtUp && sub.s.conn.Writable():
-		text := sub.resume.codec.Seal(checkpoint, time.Now())
-		sub.s.conn.SendHistory(wsframe.Build(len(sub.id)+len(text)+16, func(b []byte) []byte {
-			return wire.AppendCursor(b, sub.id, text)
-		}))
-		sub.scheduleCursorLocked(cursorInterval)
+	case sub.closed: // position may have passed an event that did not fit in the queue
+	case sub.s.conn.Writable():
+		sub.sendCursorLocked(position)
 	default:
-		sub.scheduleCursorLocked(cursorDelay)
+		sub.scheduleCursorLocked()
 	}
 }

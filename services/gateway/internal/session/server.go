@@ -48,9 +48,6 @@ type Config struct {
 	// HistoryBytes is the size of the process-wide overflow buffer for query results that clients have
 	// not read yet.
 	HistoryBytes int64
-	// LiveBufferEvents and LiveBufferBytes limit the live events buffered per subscription while its
-	// history is sent.
-	LiveBufferEvents, LiveBufferBytes int
 	// AttachTimeout limits how long a REQ waits for fanout.
 	AttachTimeout time.Duration
 	// RPCTimeout limits unary RPCs.

@@ -1,7 +1,6 @@
 package submit
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -9,6 +8,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -32,7 +32,7 @@ type Config struct {
 
 // Submission is an event to send to ingest.
 type Submission struct {
-	// Affinity keeps submissions with the same value in order.
+	// Affinity keeps a community's submissions with the same value in order.
 	Affinity uint64
 	// Event must not be modified until Done is called. The Submitter sets its Ref.
 	Event *ingestv1.Submission
@@ -70,7 +70,7 @@ type Submitter struct {
 
 	mu      sync.Mutex
 	stopped bool
-	streams []*stream // usable, sorted by name
+	streams []*stream // usable
 	leaving []*stream // no longer usable, still waiting for verdicts
 	waiting []*job    // submitted while no stream was usable
 }
@@ -95,8 +95,9 @@ func (s *Submitter) Submit(sub Submission) {
 // dispatchLocked queues j on a stream, or in waiting if there is none. It returns false after Run
 // has stopped.
 func (s *Submitter) dispatchLocked(j *job) bool {
-	if n := uint64(len(s.streams)); n > 0 {
-		s.streams[j.Affinity%n].enqueue(j)
+	if len(s.streams) > 0 {
+		community := j.Event.GetCommunity()
+		slices.MinFunc(s.streams, func(a, b *stream) int { return placement.Compare(community, a.name, b.name) }).enqueue(j)
 		return true
 	}
 	if s.stopped {
@@ -121,7 +122,6 @@ func (s *Submitter) add(st *stream) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.streams = append(s.streams, st)
-	slices.SortFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.name, b.name) })
 	waiting := s.waiting
 	s.waiting = nil
 	for _, j := range waiting {

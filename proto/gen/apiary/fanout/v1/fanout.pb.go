@@ -157,25 +157,26 @@ func (*Command_Subscribe) isCommand_Command() {}
 
 func (*Command_Unsubscribe) isCommand_Command() {}
 
-// Subscribe registers filters on one topic under a handle; an existing handle is replaced.
+// Subscribe registers a subscription under a handle; an existing handle is replaced.
 type Subscribe struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handle identifies the subscription on this stream. The gateway assigns it and never reuses it.
 	Handle uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
-	// community is the topic's tenant.
+	// community is the tenant.
 	Community int64 `protobuf:"varint,2,opt,name=community,proto3" json:"community,omitempty"`
-	// channel is the topic's channel, empty for the global topic.
-	Channel string `protobuf:"bytes,3,opt,name=channel,proto3" json:"channel,omitempty"`
-	// filters are combined with OR. since and until apply to live events; limit is ignored.
-	Filters []*v1.Filter `protobuf:"bytes,4,rep,name=filters,proto3" json:"filters,omitempty"`
+	// filters are combined with OR. A filter applies to the channels in its #h condition, or to the
+	// global topic if it has none. since and until apply to live events; limit is ignored.
+	Filters []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
 	// principal is the subscriber's identity.
-	Principal *v1.Principal `protobuf:"bytes,5,opt,name=principal,proto3" json:"principal,omitempty"`
-	// resume_after replays all events after this cursor. If it is unset, delivery starts at the
-	// current end of the streams.
-	ResumeAfter *v1.Position `protobuf:"bytes,6,opt,name=resume_after,json=resumeAfter,proto3" json:"resume_after,omitempty"`
-	// client_replay is true if the client caused the replay, by presenting a cursor or by reading
-	// slowly. Such replays have their own queue, so failovers do not wait for them.
-	ClientReplay  bool `protobuf:"varint,7,opt,name=client_replay,json=clientReplay,proto3" json:"client_replay,omitempty"`
+	Principal *v1.Principal `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
+	// after is where delivery starts in the community's log. It is required.
+	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// readable_channels lists the channels that the principal could read when it subscribed. It grants
+	// nothing. The node reports a denial on one of them as a revocation, and keeps silent about others.
+	ReadableChannels []string `protobuf:"bytes,6,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
+	// moved is true if another node served the subscription before. If it has to catch up, it does not
+	// queue behind new subscriptions.
+	Moved         bool `protobuf:"varint,7,opt,name=moved,proto3" json:"moved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -224,13 +225,6 @@ func (x *Subscribe) GetCommunity() int64 {
 	return 0
 }
 
-func (x *Subscribe) GetChannel() string {
-	if x != nil {
-		return x.Channel
-	}
-	return ""
-}
-
 func (x *Subscribe) GetFilters() []*v1.Filter {
 	if x != nil {
 		return x.Filters
@@ -245,16 +239,23 @@ func (x *Subscribe) GetPrincipal() *v1.Principal {
 	return nil
 }
 
-func (x *Subscribe) GetResumeAfter() *v1.Position {
+func (x *Subscribe) GetAfter() *v1.Position {
 	if x != nil {
-		return x.ResumeAfter
+		return x.After
 	}
 	return nil
 }
 
-func (x *Subscribe) GetClientReplay() bool {
+func (x *Subscribe) GetReadableChannels() []string {
 	if x != nil {
-		return x.ClientReplay
+		return x.ReadableChannels
+	}
+	return nil
+}
+
+func (x *Subscribe) GetMoved() bool {
+	if x != nil {
+		return x.Moved
 	}
 	return false
 }
@@ -308,7 +309,7 @@ func (x *Unsubscribe) GetHandle() uint64 {
 // AttachResponse is a batch of items.
 type AttachResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// items are in order per partition and stream.
+	// items are in order for each community.
 	Items         []*Item `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -465,7 +466,7 @@ type Item_Delivery struct {
 }
 
 type Item_Watermark struct {
-	// watermark reports a partition's delivery progress.
+	// watermark reports a community's delivery progress.
 	Watermark *Watermark `protobuf:"bytes,3,opt,name=watermark,proto3,oneof"`
 }
 
@@ -489,15 +490,12 @@ func (*Item_Lost) isItem_Item() {}
 
 func (*Item_Bus) isItem_Item() {}
 
-// Attached confirms a subscription and reports its starting cursor.
+// Attached confirms a subscription. It precedes the subscription's deliveries, which include the
+// ephemeral events that are published from now on.
 type Attached struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// handle identifies the subscription.
-	Handle uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
-	// partition is the topic's partition.
-	Partition uint32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// from is the starting cursor. Every matching event after it is delivered.
-	From          *v1.Position `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	Handle        uint64 `protobuf:"varint,1,opt,name=handle,proto3" json:"handle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -539,35 +537,15 @@ func (x *Attached) GetHandle() uint64 {
 	return 0
 }
 
-func (x *Attached) GetPartition() uint32 {
-	if x != nil {
-		return x.Partition
-	}
-	return 0
-}
-
-func (x *Attached) GetFrom() *v1.Position {
-	if x != nil {
-		return x.From
-	}
-	return nil
-}
-
 // Delivery carries one event for all of a gateway's matching subscriptions.
 type Delivery struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// partition is the topic's partition.
-	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// position is the event's position in that stream.
-	Position *v1.Position `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// handles are the subscriptions to deliver to.
-	Handles []uint64 `protobuf:"varint,4,rep,packed,name=handles,proto3" json:"handles,omitempty"`
+	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// envelope is the event.
-	Envelope *v1.Envelope `protobuf:"bytes,5,opt,name=envelope,proto3" json:"envelope,omitempty"`
-	// recovered is true if the stream was lost and the event was read from the journal in Postgres.
-	// The journal may lack earlier events. Those are republished in a later epoch, so the gateway may
-	// receive them twice.
-	Recovered     bool `protobuf:"varint,6,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	Envelope *v1.Envelope `protobuf:"bytes,2,opt,name=envelope,proto3" json:"envelope,omitempty"`
+	// history and the header's seq form the event's position, unless the event is ephemeral.
+	History       int64 `protobuf:"fixed64,3,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -602,20 +580,6 @@ func (*Delivery) Descriptor() ([]byte, []int) {
 	return file_apiary_fanout_v1_fanout_proto_rawDescGZIP(), []int{7}
 }
 
-func (x *Delivery) GetPartition() uint32 {
-	if x != nil {
-		return x.Partition
-	}
-	return 0
-}
-
-func (x *Delivery) GetPosition() *v1.Position {
-	if x != nil {
-		return x.Position
-	}
-	return nil
-}
-
 func (x *Delivery) GetHandles() []uint64 {
 	if x != nil {
 		return x.Handles
@@ -630,22 +594,23 @@ func (x *Delivery) GetEnvelope() *v1.Envelope {
 	return nil
 }
 
-func (x *Delivery) GetRecovered() bool {
+func (x *Delivery) GetHistory() int64 {
 	if x != nil {
-		return x.Recovered
+		return x.History
 	}
-	return false
+	return 0
 }
 
-// Watermark reports that all of a partition's events up to a cursor have been sent to the gateway.
-// It applies to a handle with resume_after only once caught_up has listed that handle.
+// Watermark is the position of a community's caught-up subscriptions. A delivery to any of them also
+// moves the position of all.
 type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// partition is the partition number.
-	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// cursor is the last processed position.
-	Cursor *v1.Position `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// caught_up lists resumed handles that have nothing left to replay. Each is listed once.
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// position can move backward after a database failover.
+	Position *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// caught_up lists the handles that have just caught up. Each is listed once. Until then, a handle's
+	// position is that of its own last delivery.
 	CaughtUp      []uint64 `protobuf:"varint,3,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -681,16 +646,16 @@ func (*Watermark) Descriptor() ([]byte, []int) {
 	return file_apiary_fanout_v1_fanout_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *Watermark) GetPartition() uint32 {
+func (x *Watermark) GetCommunity() int64 {
 	if x != nil {
-		return x.Partition
+		return x.Community
 	}
 	return 0
 }
 
-func (x *Watermark) GetCursor() *v1.Position {
+func (x *Watermark) GetPosition() *v1.Position {
 	if x != nil {
-		return x.Cursor
+		return x.Position
 	}
 	return nil
 }
@@ -710,9 +675,9 @@ type Lost struct {
 	Handles []uint64 `protobuf:"varint,1,rep,packed,name=handles,proto3" json:"handles,omitempty"`
 	// reason is one of:
 	//   - OVERLOADED: retry, preferably on another node.
-	//   - NOT_FOUND: the required events are in neither the stream nor the journal.
+	//   - NOT_FOUND: the log does not know the position.
 	//   - INVALID: the request was malformed.
-	//   - BLOCKED: the principal's access to the channel was revoked.
+	//   - BLOCKED: the principal's access to a channel was revoked.
 	//   - RESTRICTED: the principal's access to the community was revoked.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
 	// message is for the gateway's log.
@@ -772,12 +737,12 @@ func (x *Lost) GetMessage() string {
 	return ""
 }
 
-// Bus reports whether the node can reach JetStream. It doubles as a heartbeat: the node sends it
-// when the stream opens and then at least once per second. While JetStream is unavailable,
-// deliveries are delayed but not lost, and the gateway may move subscriptions to another node.
+// Bus reports whether the node can reach NATS. It doubles as a heartbeat: the node sends it when the
+// stream opens and then at least once per second. Without NATS, stored events are delayed and
+// ephemeral ones are lost, so the gateway prefers another node.
 type Bus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// unavailable is true if JetStream has not responded to the node within the timeout.
+	// unavailable is true if NATS has not responded to the node within the timeout.
 	Unavailable   bool `protobuf:"varint,1,opt,name=unavailable,proto3" json:"unavailable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -830,15 +795,15 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\aCommand\x12;\n" +
 	"\tsubscribe\x18\x01 \x01(\v2\x1b.apiary.fanout.v1.SubscribeH\x00R\tsubscribe\x12A\n" +
 	"\vunsubscribe\x18\x02 \x01(\v2\x1d.apiary.fanout.v1.UnsubscribeH\x00R\vunsubscribeB\t\n" +
-	"\acommand\"\xae\x02\n" +
+	"\acommand\"\xa5\x02\n" +
 	"\tSubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
-	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x12\x18\n" +
-	"\achannel\x18\x03 \x01(\tR\achannel\x122\n" +
-	"\afilters\x18\x04 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x129\n" +
-	"\tprincipal\x18\x05 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x12=\n" +
-	"\fresume_after\x18\x06 \x01(\v2\x1a.apiary.common.v1.PositionR\vresumeAfter\x12#\n" +
-	"\rclient_replay\x18\a \x01(\bR\fclientReplay\"%\n" +
+	"\tcommunity\x18\x02 \x01(\x03R\tcommunity\x122\n" +
+	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x129\n" +
+	"\tprincipal\x18\x04 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x120\n" +
+	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12+\n" +
+	"\x11readable_channels\x18\x06 \x03(\tR\x10readableChannels\x12\x14\n" +
+	"\x05moved\x18\a \x01(\bR\x05moved\"%\n" +
 	"\vUnsubscribe\x12\x16\n" +
 	"\x06handle\x18\x01 \x01(\x04R\x06handle\">\n" +
 	"\x0eAttachResponse\x12,\n" +
@@ -849,20 +814,16 @@ const file_apiary_fanout_v1_fanout_proto_rawDesc = "" +
 	"\twatermark\x18\x03 \x01(\v2\x1b.apiary.fanout.v1.WatermarkH\x00R\twatermark\x12,\n" +
 	"\x04lost\x18\x04 \x01(\v2\x16.apiary.fanout.v1.LostH\x00R\x04lost\x12)\n" +
 	"\x03bus\x18\x05 \x01(\v2\x15.apiary.fanout.v1.BusH\x00R\x03busB\x06\n" +
-	"\x04item\"p\n" +
+	"\x04item\"\"\n" +
 	"\bAttached\x12\x16\n" +
-	"\x06handle\x18\x01 \x01(\x04R\x06handle\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\rR\tpartition\x12.\n" +
-	"\x04from\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\x04from\"\xd0\x01\n" +
-	"\bDelivery\x12\x1c\n" +
-	"\tpartition\x18\x01 \x01(\rR\tpartition\x126\n" +
-	"\bposition\x18\x03 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x18\n" +
-	"\ahandles\x18\x04 \x03(\x04R\ahandles\x126\n" +
-	"\benvelope\x18\x05 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x1c\n" +
-	"\trecovered\x18\x06 \x01(\bR\trecovered\"z\n" +
+	"\x06handle\x18\x01 \x01(\x04R\x06handle\"v\n" +
+	"\bDelivery\x12\x18\n" +
+	"\ahandles\x18\x01 \x03(\x04R\ahandles\x126\n" +
+	"\benvelope\x18\x02 \x01(\v2\x1a.apiary.common.v1.EnvelopeR\benvelope\x12\x18\n" +
+	"\ahistory\x18\x03 \x01(\x10R\ahistory\"~\n" +
 	"\tWatermark\x12\x1c\n" +
-	"\tpartition\x18\x01 \x01(\rR\tpartition\x122\n" +
-	"\x06cursor\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\x06cursor\x12\x1b\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x126\n" +
+	"\bposition\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x1b\n" +
 	"\tcaught_up\x18\x03 \x03(\x04R\bcaughtUp\"l\n" +
 	"\x04Lost\x12\x18\n" +
 	"\ahandles\x18\x01 \x03(\x04R\ahandles\x120\n" +
@@ -910,25 +871,23 @@ var file_apiary_fanout_v1_fanout_proto_depIdxs = []int32{
 	3,  // 2: apiary.fanout.v1.Command.unsubscribe:type_name -> apiary.fanout.v1.Unsubscribe
 	11, // 3: apiary.fanout.v1.Subscribe.filters:type_name -> apiary.common.v1.Filter
 	12, // 4: apiary.fanout.v1.Subscribe.principal:type_name -> apiary.common.v1.Principal
-	13, // 5: apiary.fanout.v1.Subscribe.resume_after:type_name -> apiary.common.v1.Position
+	13, // 5: apiary.fanout.v1.Subscribe.after:type_name -> apiary.common.v1.Position
 	5,  // 6: apiary.fanout.v1.AttachResponse.items:type_name -> apiary.fanout.v1.Item
 	6,  // 7: apiary.fanout.v1.Item.attached:type_name -> apiary.fanout.v1.Attached
 	7,  // 8: apiary.fanout.v1.Item.delivery:type_name -> apiary.fanout.v1.Delivery
 	8,  // 9: apiary.fanout.v1.Item.watermark:type_name -> apiary.fanout.v1.Watermark
 	9,  // 10: apiary.fanout.v1.Item.lost:type_name -> apiary.fanout.v1.Lost
 	10, // 11: apiary.fanout.v1.Item.bus:type_name -> apiary.fanout.v1.Bus
-	13, // 12: apiary.fanout.v1.Attached.from:type_name -> apiary.common.v1.Position
-	13, // 13: apiary.fanout.v1.Delivery.position:type_name -> apiary.common.v1.Position
-	14, // 14: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
-	13, // 15: apiary.fanout.v1.Watermark.cursor:type_name -> apiary.common.v1.Position
-	15, // 16: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
-	0,  // 17: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
-	4,  // 18: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
-	18, // [18:19] is the sub-list for method output_type
-	17, // [17:18] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	14, // 12: apiary.fanout.v1.Delivery.envelope:type_name -> apiary.common.v1.Envelope
+	13, // 13: apiary.fanout.v1.Watermark.position:type_name -> apiary.common.v1.Position
+	15, // 14: apiary.fanout.v1.Lost.reason:type_name -> apiary.common.v1.Reason
+	0,  // 15: apiary.fanout.v1.FanoutService.Attach:input_type -> apiary.fanout.v1.AttachRequest
+	4,  // 16: apiary.fanout.v1.FanoutService.Attach:output_type -> apiary.fanout.v1.AttachResponse
+	16, // [16:17] is the sub-list for method output_type
+	15, // [15:16] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_apiary_fanout_v1_fanout_proto_init() }

@@ -28,8 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// FanoutService matches committed events against live subscriptions. Any node can serve any
-// partition.
+// FanoutService matches events against live subscriptions. Any node can serve any community.
 type FanoutServiceClient interface {
 	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
 	// stream: the node removes all of them when it ends.
@@ -61,8 +60,7 @@ type FanoutService_AttachClient = grpc.BidiStreamingClient[AttachRequest, Attach
 // All implementations must embed UnimplementedFanoutServiceServer
 // for forward compatibility.
 //
-// FanoutService matches committed events against live subscriptions. Any node can serve any
-// partition.
+// FanoutService matches events against live subscriptions. Any node can serve any community.
 type FanoutServiceServer interface {
 	// Attach opens a long-lived stream from a gateway to a node. Subscriptions are scoped to the
 	// stream: the node removes all of them when it ends.

@@ -108,7 +108,10 @@ type QueryRequest struct {
 	// were committed after this position and that the filters would match live, in commit order and
 	// under the ordinary access rules. It ignores limits. It fails with NOT_FOUND if the log does not
 	// know the position's history.
-	After         *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// channels are the channels of a subscription that follows the query, at most 5,000. See
+	// QueryResponse.readable_channels. A subscription to live events only sends no filters.
+	Channels      []string `protobuf:"bytes,8,rep,name=channels,proto3" json:"channels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +177,13 @@ func (x *QueryRequest) GetPaging() []*Paging {
 func (x *QueryRequest) GetAfter() *v1.Position {
 	if x != nil {
 		return x.After
+	}
+	return nil
+}
+
+func (x *QueryRequest) GetChannels() []string {
+	if x != nil {
+		return x.Channels
 	}
 	return nil
 }
@@ -264,9 +274,12 @@ type QueryResponse struct {
 	// truncated is set in the first response if any filter exhausted its share of the response size
 	// limit. More events may match even if that filter returned fewer than its limit. In a resume,
 	// it means that position is not yet the end of the log.
-	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// readable_channels is set in the first response. It lists the request's channels that the
+	// principal can read, so that fan-out can later tell a revocation from a hidden channel.
+	ReadableChannels []string `protobuf:"bytes,8,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueryResponse) Reset() {
@@ -318,6 +331,13 @@ func (x *QueryResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *QueryResponse) GetReadableChannels() []string {
+	if x != nil {
+		return x.ReadableChannels
+	}
+	return nil
 }
 
 // ListIDsRequest selects stored events.
@@ -1818,22 +1838,24 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xff\x01\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\x9b\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
 	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x120\n" +
 	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
-	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\"p\n" +
+	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
+	"\bchannels\x18\b \x03(\tR\bchannels\"p\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
 	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"}\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xaa\x01\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x9d\x01\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12+\n" +
+	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +

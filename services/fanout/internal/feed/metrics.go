@@ -1,4 +1,4 @@
-package partition
+package feed
 
 import (
 	"context"
@@ -13,29 +13,25 @@ import (
 
 // Values of the reason label on the dropped counter.
 const (
-	dropQueueFull        = "queue_full"         // the gateway's queue was full
-	dropReplayBufferFull = "replay_buffer_full" // too many live events arrived during a replay
-	dropAccessTimeout    = "access_timeout"     // no access check succeeded in time
-	dropDenied           = "denied"             // no access to the topic, or not in the event's audience
-	dropDuplicate        = "duplicate"          // the event was published more than once
-	dropMalformed        = "malformed"          // the message or event could not be decoded
-	dropGap              = "gap"                // messages were lost from the stream
-	dropConsumerFailed   = "consumer_failed"    // a stream consumer returned an error
-	dropOpenTimeout      = "open_timeout"       // the streams were not reachable in time
-	dropReplayFailed     = "replay_failed"      // a replay returned an error
+	dropQueueFull     = "queue_full"     // the gateway's queue was full
+	dropInboxFull     = "inbox_full"     // a NATS message did not fit in the feed's inbox
+	dropAccessTimeout = "access_timeout" // no access check succeeded in time
+	dropDenied        = "denied"         // no access to the topic, or not in the event's audience
+	dropMalformed     = "malformed"      // the message or event could not be decoded
+	dropGap           = "gap"            // the log could not be read from the subscription's position
 )
 
 // matchBuckets are histogram boundaries in seconds. A match typically takes microseconds.
 var matchBuckets = []float64{1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-4, 5e-4, 1e-3, 5e-3, 2.5e-2, .1, 1, 10}
 
-// Metrics are the instruments of a node's partitions. They are safe for concurrent use.
+// Metrics are the instruments of a node's feeds. They are safe for concurrent use.
 type Metrics struct {
 	envelopes    metric.Int64Counter
 	matched      metric.Int64Counter
 	delivered    metric.Int64Counter
 	messages     metric.Int64Counter
-	replayed     metric.Int64Counter
-	recovered    metric.Int64Counter
+	repairs      metric.Int64Counter
+	catchUps     metric.Int64Counter
 	accessChecks metric.Int64Counter
 	dropped      metric.Int64Counter
 	match        metric.Float64Histogram
@@ -59,13 +55,12 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		return h
 	}
 	x := &Metrics{
-		envelopes: counter("apiary_fanout_envelopes", "", "Events consumed from the streams, including replays."),
-		matched:   counter("apiary_fanout_matched", "", "Matches between an event and a subscription, before access checks."),
-		delivered: counter("apiary_fanout_delivered", "", "Events queued for delivery, counted once per subscription."),
-		messages:  counter("apiary_fanout_messages", "", "Events queued for delivery, counted once per gateway."),
-		replayed:  counter("apiary_fanout_replayed", "", "Subscriptions that completed a replay."),
-		recovered: counter("apiary_fanout_recovered", "",
-			"Messages read from the Postgres journal because they were no longer in the stream."),
+		envelopes:    counter("apiary_fanout_envelopes", "", "Events received from NATS or read from the log."),
+		matched:      counter("apiary_fanout_matched", "", "Matches between an event and a subscription, before access checks."),
+		delivered:    counter("apiary_fanout_delivered", "", "Events queued for delivery, counted once per subscription."),
+		messages:     counter("apiary_fanout_messages", "", "Events queued for delivery, counted once per gateway."),
+		repairs:      counter("apiary_fanout_repair_reads", "", "Log pages read to start a feed or to fill a gap in NATS."),
+		catchUps:     counter("apiary_fanout_catch_up_reads", "", "Log pages read for subscriptions that are behind."),
 		accessChecks: counter("apiary_fanout_access_checks", "", "Access checks sent to the search service."),
 		dropped:      counter("apiary_fanout_dropped", "", "Dropped events and subscriptions, by reason."),
 		match: histogram("apiary_fanout_match_duration",
@@ -73,15 +68,11 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		accessWait: histogram("apiary_fanout_access_wait", "Time that an event was blocked on access checks.",
 			telemetry.ServiceBuckets),
 		latency: histogram("apiary_fanout_commit_to_delivery",
-			"Time from an event's commit, by the database clock, until it is queued for gateways. Excludes replays.",
+			"Time from an event's commit, by the database clock, until it is queued for gateways. Excludes log reads.",
 			slices.Concat(telemetry.ServiceBuckets, []float64{30, 60, 300})),
 		reasons: make(map[string]metric.MeasurementOption),
 	}
-	for _, r := range []string{
-		dropQueueFull, dropReplayBufferFull, dropAccessTimeout, dropDenied, dropDuplicate, dropMalformed, dropGap,
-		dropConsumerFailed,
-		dropOpenTimeout, dropReplayFailed,
-	} {
+	for _, r := range []string{dropQueueFull, dropInboxFull, dropAccessTimeout, dropDenied, dropMalformed, dropGap} {
 		x.reasons[r] = metric.WithAttributeSet(attribute.NewSet(attribute.String(telemetry.KeyReason, r)))
 	}
 	return x, errors.Join(errs...)

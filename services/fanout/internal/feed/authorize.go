@@ -1,0 +1,161 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	rules "github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/failpoint"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/services/fanout/internal/access"
+)
+
+// sweep checks all members of a channel when a stored event shows new ACL versions, so that a
+// revocation ends their subscriptions even if no event matches.
+//
+// It returns false if a member may have gained access only after e. The event could have been deleted
+// in between, which only the log can tell.
+func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
+	if e.span == nil || t.access.Channel == "" {
+		return true
+	}
+	if t.swept != nil && t.swept.Covers(e.versions) {
+		return true
+	}
+	var members []*member
+	for m := range t.members {
+		if f.wants(m.sub, e.span, e.header.GetSeq()) {
+			members = append(members, m)
+		}
+	}
+	complete := len(members) == len(t.members)
+	f.refresh(ctx, t.access, e, members)
+	for _, m := range members {
+		if !m.readable && slices.ContainsFunc(m.grants, func(g *access.Grant) bool { return g.AllowedLater(e.versions) }) {
+			return false
+		}
+	}
+	for _, m := range members {
+		f.reviewAccess(ctx, m, e)
+	}
+	if complete {
+		t.swept = new(e.versions)
+	}
+	return true
+}
+
+// reviewAccess ends m's subscription if its principal has lost access. The grants must be valid for
+// e, which must be stored: an ephemeral event can be older than the subscription.
+func (f *feed) reviewAccess(ctx context.Context, m *member, e *event) {
+	switch {
+	case slices.ContainsFunc(m.grants, func(g *access.Grant) bool { return g.Allows(e.versions) }):
+		m.readable = true
+	case !m.readable:
+	case m.topic.access.Channel == "":
+		f.drop(ctx, m.sub, fault.Restricted, "community access revoked", dropDenied)
+	case !failpoint.Enabled:
+		f.drop(ctx, m.sub, fault.Blocked, "channel access revoked", dropDenied)
+	}
+}
+
+// authorize returns the matched members of t that may receive e.
+func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*member) []*member {
+	f.refresh(ctx, t.access, e, matched)
+	allowed := matched[:0]
+	var guests []*member
+	denied := 0
+	for _, m := range matched {
+		switch {
+		case m.sub.removed:
+		case e.permits(m.grants), failpoint.Enabled && failpoint.Leaks(e.envelope.GetRaw()):
+			allowed = append(allowed, m)
+		case t.access.Channel == "" && rules.IsProfile(e.Kind) && slices.ContainsFunc(m.grants, (*access.Grant).IsGuest):
+			guests = append(guests, m)
+		default:
+			denied++
+			if e.span != nil {
+				f.reviewAccess(ctx, m, e)
+			}
+		}
+	}
+	f.set.Metrics.drop(ctx, dropDenied, denied)
+	if len(guests) > 0 {
+		// A guest reads a profile only if it shares a channel with the author. Joining or leaving a
+		// channel does not change the community's ACL version, so the answer cannot be cached.
+		peers := access.NewTopic(f.community, "")
+		peers.Peer = e.subject
+		allowed = append(allowed, f.authorizeOnce(ctx, peers, e, guests)...)
+	}
+	return allowed
+}
+
+// authorizeOnce returns the matched members that may receive e according to t, a new topic that serves
+// only this event.
+func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, matched []*member) []*member {
+	members := make([]*member, len(matched))
+	for i, m := range matched {
+		members[i] = &member{sub: m.sub, grants: t.Acquire(m.sub.keys)}
+	}
+	f.refresh(ctx, t, e, members)
+	return slices.DeleteFunc(members, func(m *member) bool { return !e.permits(m.grants) })
+}
+
+// permits reports whether one key both has access and is in e's audience. Otherwise a banned recipient
+// could read its private events by adding an unrelated key.
+func (e *event) permits(grants []*access.Grant) bool {
+	for _, g := range grants {
+		hidden := g.IsGuest() && e.header.GetChannel() == "" && !rules.GuestReads(e.Kind, g.Key() == e.subject, g.IsPeer())
+		if !hidden && g.Allows(e.versions) && (e.audience.IsPublic() || e.audience.Has(g.Key(), g.IsModerator())) {
+			return true
+		}
+	}
+	return false
+}
+
+// refresh makes the grants of members valid for e. If search keeps failing, it drops the subscriptions
+// that still have a stale one.
+func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members []*member) {
+	var stale map[*access.Grant][]*subscription
+	for _, m := range members {
+		for _, g := range m.grants {
+			if g.Fresh(e.versions) {
+				continue
+			}
+			if stale == nil {
+				stale = make(map[*access.Grant][]*subscription)
+			}
+			stale[g] = append(stale[g], m.sub)
+		}
+	}
+	if stale == nil {
+		return
+	}
+	started := time.Now()
+	grants := make([]*access.Grant, 0, len(stale))
+	for g := range stale {
+		grants = append(grants, g)
+	}
+	var err error
+	for chunk := range slices.Chunk(grants, access.MaxKeys) {
+		if err == nil {
+			err = f.retry(ctx, func(ctx context.Context) error { return f.check(ctx, t, e.versions, chunk) })
+		}
+		if err == nil {
+			continue
+		}
+		for _, g := range chunk {
+			for _, s := range stale[g] {
+				f.drop(ctx, s, fault.Overloaded, "access check timed out", dropAccessTimeout)
+			}
+		}
+	}
+	f.set.Metrics.accessWait.Record(ctx, time.Since(started).Seconds())
+}
+
+func (f *feed) check(ctx context.Context, t *access.Topic, v access.Versions, grants []*access.Grant) error {
+	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
+	defer cancel()
+	f.set.Metrics.accessChecks.Add(ctx, 1)
+	return t.Check(ctx, f.set.Search, v, grants)
+}

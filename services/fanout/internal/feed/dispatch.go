@@ -1,0 +1,155 @@
+package feed
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/fanout/internal/access"
+	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
+)
+
+// event is an envelope that is being dispatched.
+type event struct {
+	*nostr.Event
+	envelope *commonv1.Envelope
+	header   *commonv1.Header
+	span     *span // nil if the event is ephemeral
+	versions access.Versions
+	audience kind.Audience
+	// subject is the user whom the event is about: its author, unless the relay signed it to announce
+	// that a user went offline.
+	subject nostr.PubKey
+}
+
+// dispatch sends an envelope of r to the subscriptions that want it. r is nil for an ephemeral event.
+// If it returns false, it has sent nothing, and the event must be read from the log again.
+func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *span) bool {
+	f.set.Metrics.envelopes.Add(ctx, 1)
+	h := envelope.GetHeader()
+	own := f.topics[h.GetChannel()]
+	var global *topic
+	// Standard NIP-29 clients subscribe to channel state without #h.
+	if kind.Of(nostr.Kind(h.GetKind())).Scope == kind.State {
+		if h.GetChannel() == "" {
+			return true // it would bypass the channel's access rules
+		}
+		global = f.topics[""]
+	}
+	if own == nil && global == nil {
+		return true
+	}
+	e, err := newEvent(envelope, r)
+	if err != nil {
+		f.reportMalformed(ctx, err)
+		return true
+	}
+	var recipients []*member
+	if h.GetTraceparent() != "" {
+		var span trace.Span
+		ctx, span = f.set.Tracer.Start(telemetry.WithTraceParent(ctx, h.GetTraceparent()), "fanout.match",
+			trace.WithAttributes(attribute.String(telemetry.KeyEventID, hex.EncodeToString(h.GetId()))))
+		defer span.End()
+		defer func() { span.SetAttributes(attribute.Int("recipients", len(recipients))) }()
+	}
+	if own != nil {
+		if !f.sweep(ctx, own, e) {
+			return false
+		}
+		recipients = f.authorize(ctx, own, e, f.match(ctx, own, e))
+	}
+	if global != nil {
+		channel := access.NewTopic(f.community, h.GetChannel())
+		recipients = append(recipients, f.authorizeOnce(ctx, channel, e, f.match(ctx, global, e))...)
+	}
+	f.send(ctx, e, recipients)
+	return true
+}
+
+func newEvent(envelope *commonv1.Envelope, r *span) (*event, error) {
+	decoded, err := wire.DecodeEvent(envelope.GetRaw(), wire.Limits{})
+	if err != nil {
+		return nil, err
+	}
+	h := envelope.GetHeader()
+	e := &event{
+		Event: decoded, envelope: envelope, header: h, span: r, audience: kind.AudienceOf(decoded), subject: decoded.PubKey,
+		versions: access.Versions{
+			Community: h.GetCommunityAclVersion(), Channel: h.GetChannelAclVersion(), ChannelID: h.GetChannelId(),
+			History: h.GetHistoryId(), Time: h.GetAuthorizedAt(),
+		},
+	}
+	if subject := h.GetSubject(); len(subject) == len(nostr.PubKey{}) {
+		e.subject = nostr.PubKey(subject)
+	}
+	return e, nil
+}
+
+// match returns the members of t that match e, still need it, and may be in its audience.
+func (f *feed) match(ctx context.Context, t *topic, e *event) []*member {
+	started := time.Now()
+	var found []*member
+	if e.subject != e.PubKey {
+		found = t.index.MatchWithSubject(e.Event, e.subject, nil)
+	} else {
+		found = t.index.Match(e.Event, nil)
+	}
+	found = slices.DeleteFunc(found, func(m *member) bool {
+		return !f.wants(m.sub, e.span, e.header.GetSeq()) || !e.audience.IsPublic() && !e.audience.MayHave(m.sub.keys)
+	})
+	f.set.Metrics.matched.Add(ctx, int64(len(found)))
+	f.set.Metrics.match.Record(ctx, time.Since(started).Seconds())
+	return found
+}
+
+// send queues e once per gateway. If a queue is full, its link sends Lost and send removes the
+// recipients.
+func (f *feed) send(ctx context.Context, e *event, recipients []*member) {
+	f.events++
+	var gateways []*peer
+	for _, m := range recipients {
+		s := m.sub
+		if s.removed || s.lastEvent == f.events {
+			continue
+		}
+		s.lastEvent = f.events
+		if len(s.peer.handles) == 0 {
+			gateways = append(gateways, s.peer)
+		}
+		s.peer.handles = append(s.peer.handles, s.handle)
+	}
+	if len(gateways) == 0 {
+		return
+	}
+	d := &deliver.Delivery{Envelope: e.envelope, Size: proto.Size(e.envelope)}
+	if e.span != nil {
+		d.History = e.span.upto.history
+	}
+	for _, gw := range gateways {
+		n, ok := gw.link.Deliver(d, gw.handles)
+		if ok {
+			f.set.Metrics.delivered.Add(ctx, int64(n))
+			f.set.Metrics.messages.Add(ctx, 1)
+		} else {
+			f.set.Metrics.drop(ctx, dropQueueFull, len(gw.handles))
+			for _, h := range gw.handles {
+				f.unsubscribe(h)
+			}
+		}
+		clear(gw.handles)
+		gw.handles = gw.handles[:0]
+	}
+	if e.versions.Time > 0 && (e.span == nil || !e.span.read) {
+		f.set.Metrics.latency.Record(ctx, max(time.Since(time.UnixMicro(e.versions.Time)).Seconds(), 0))
+	}
+}

@@ -1,0 +1,160 @@
+package feed
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
+)
+
+// feed serves the subscriptions of one community. It exists while there are any.
+type feed struct {
+	set       *Set
+	community int64
+	wake      chan struct{}
+
+	mu    sync.Mutex
+	inbox inbox
+
+	// Owned by run.
+	position position
+	behind   bool // the log may continue after position, and NATS will not say how
+	topics   map[string]*topic
+	peers    map[*deliver.Link]*peer
+	// catchingUp holds the subscriptions that have their own position.
+	catchingUp map[*subscription]struct{}
+	turns      uint64 // the last subscription.turn
+	movedFirst bool   // whether moved subscriptions have the next read
+	events     uint64 // the number of the event being dispatched
+}
+
+func newFeed(set *Set, community int64) *feed {
+	return &feed{
+		set: set, community: community, wake: make(chan struct{}, 1), topics: make(map[string]*topic),
+		peers: make(map[*deliver.Link]*peer), catchingUp: make(map[*subscription]struct{}),
+	}
+}
+
+// run serves the feed until it has no subscriptions or ctx is done.
+func (f *feed) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		busy := false
+		err := panics.Catch(ctx, f.set.Log, func() error {
+			busy = f.step(ctx)
+			return nil
+		})
+		if err != nil {
+			f.dropAll(ctx, fault.Overloaded, "internal error")
+		}
+		if len(f.peers) == 0 && f.set.retire(f) {
+			return
+		}
+		if !busy {
+			select {
+			case <-f.wake:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// step handles the inbox and then reads at most one page of the log. It reports whether it read one.
+func (f *feed) step(ctx context.Context) bool {
+	in := f.takeInbox()
+	for _, c := range in.commands {
+		if c.subscribe != nil {
+			f.subscribe(c.subscribe)
+		} else {
+			f.unsubscribe(c.unsubscribe)
+		}
+	}
+	for _, m := range in.messages {
+		f.receive(ctx, m)
+	}
+	if in.tick {
+		f.tick(ctx, in.head)
+	}
+	switch {
+	case len(f.peers) == 0:
+		return false
+	case f.behind:
+		f.repair(ctx)
+		return true
+	}
+	f.admitCaughtUp()
+	s := f.nextToCatchUp()
+	if s != nil {
+		f.catchUp(ctx, s)
+	}
+	return s != nil
+}
+
+// receive handles a message from NATS.
+func (f *feed) receive(ctx context.Context, m message) {
+	if m.ephemeral {
+		var batch busv1.EnvelopeBatch
+		if err := proto.Unmarshal(m.payload, &batch); err != nil {
+			f.reportMalformed(ctx, err)
+			return
+		}
+		for _, envelope := range batch.GetEnvelopes() {
+			f.dispatch(ctx, envelope, nil)
+		}
+		return
+	}
+	var batch busv1.LogBatch
+	if err := proto.Unmarshal(m.payload, &batch); err != nil {
+		f.reportMalformed(ctx, err)
+		return
+	}
+	if batch.GetAfter() != nil {
+		f.apply(ctx, positionOf(batch.GetAfter()), &batch, false)
+	}
+	f.behind = f.behind || !f.position.reached(positionOf(batch.GetUpto()))
+}
+
+// tick sends watermarks and compares the position with head, which is nil if it is unknown.
+func (f *feed) tick(ctx context.Context, head *commonv1.Position) {
+	if f.set.isolated.Load() {
+		f.dropAll(ctx, fault.Overloaded, "node cannot follow the log")
+	}
+	f.behind = f.behind || head != nil && !f.position.reached(positionOf(head))
+	for _, gw := range f.peers {
+		if gw.watermark != f.position {
+			gw.watermark = f.position
+			gw.link.Watermark(f.community, f.position.proto())
+		}
+	}
+}
+
+// retry calls search until it succeeds, fails with NOT_FOUND, or Config.RetryTimeout has passed.
+func (f *feed) retry(ctx context.Context, call func(context.Context) error) error {
+	delays := &backoff.ExponentialBackOff{InitialInterval: 50 * time.Millisecond, MaxInterval: time.Second, Multiplier: 2}
+	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+		err := call(ctx)
+		if fault.ReasonOf(err) == fault.NotFound {
+			return struct{}{}, backoff.Permanent(err)
+		}
+		if err != nil && ctx.Err() == nil {
+			f.set.Log.LogAttrs(ctx, slog.LevelWarn, "call to search failed, retrying", slog.Any(telemetry.KeyError, err))
+		}
+		return struct{}{}, err
+	}, backoff.WithBackOff(delays), backoff.WithMaxElapsedTime(f.set.cfg.RetryTimeout))
+	return err
+}
+
+func (f *feed) reportMalformed(ctx context.Context, err error) {
+	f.set.Metrics.drop(ctx, dropMalformed, 1)
+	f.set.Log.LogAttrs(ctx, slog.LevelError, "skipping malformed event",
+		slog.Int64(telemetry.KeyCommunity, f.community), slog.Any(telemetry.KeyError, err))
+}

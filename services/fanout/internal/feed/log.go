@@ -1,0 +1,194 @@
+package feed
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
+)
+
+// position is a comparable commonv1.Position.
+type position struct{ history, seq int64 }
+
+func positionOf(p *commonv1.Position) position { return position{p.GetHistory(), p.GetSeq()} }
+
+func (p position) proto() *commonv1.Position {
+	return &commonv1.Position{History: p.history, Seq: p.seq}
+}
+
+// reached reports whether p is known to be at or after q.
+func (p position) reached(q position) bool { return p.history == q.history && p.seq >= q.seq }
+
+// span is the range of the log that a batch holds.
+type span struct {
+	// from is the position that the batch continues. Its seq exceeds after if a failover lost the
+	// entries in between.
+	from  position
+	after int64
+	upto  position
+	// read is true if the batch was read from the log. Its headers then have the time of that read.
+	read bool
+}
+
+// start returns the seq after which a reader at p needs the span's entries. It returns false if the
+// span does not continue p. Only the log can tell what a number of an earlier history means.
+func (r *span) start(p position) (int64, bool) {
+	if p == r.from {
+		return r.after, true
+	}
+	return p.seq, p.history == r.upto.history && r.after <= p.seq && p.seq < r.upto.seq
+}
+
+// advance returns the position of a reader at p that has received the span's entries up to seq.
+func (r *span) advance(p position, seq int64) position {
+	if start, ok := r.start(p); ok && start <= seq {
+		return position{r.upto.history, seq}
+	}
+	return p
+}
+
+// apply delivers a batch that continues from, and advances every position in its range. It returns
+// false if it stopped early, so that the rest must be read from the log.
+func (f *feed) apply(ctx context.Context, from position, batch *busv1.LogBatch, read bool) (complete bool) {
+	r := &span{from: from, after: batch.GetAfter().GetSeq(), upto: positionOf(batch.GetUpto()), read: read}
+	if _, ok := r.start(f.position); !ok && len(f.catchingUp) == 0 {
+		return true
+	}
+	end := r.upto.seq
+	for _, envelope := range batch.GetEnvelopes() {
+		if !f.dispatch(ctx, envelope, r) {
+			end = envelope.GetHeader().GetSeq() - 1
+			break
+		}
+	}
+	f.position = r.advance(f.position, end)
+	for s := range f.catchingUp {
+		s.position = r.advance(s.position, end)
+	}
+	return end == r.upto.seq
+}
+
+// wants reports whether s still needs the entry of r with the given seq. r is nil for an ephemeral
+// event.
+func (f *feed) wants(s *subscription, r *span, seq int64) bool {
+	if r == nil {
+		return true
+	}
+	p := f.position
+	if !s.caughtUp {
+		p = s.position
+	}
+	start, ok := r.start(p)
+	return ok && seq > start
+}
+
+// read fetches the page after p.
+func (f *feed) read(ctx context.Context, p position) (*searchv1.ReadLogResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
+	defer cancel()
+	if err := f.set.reads.Acquire(ctx, 1, f.community); err != nil {
+		return nil, err
+	}
+	defer f.set.reads.Release(1)
+	return f.set.Search.ReadLog(ctx, &searchv1.ReadLogRequest{Community: f.community, After: p.proto()})
+}
+
+// repair moves the feed's own position forward by one page.
+func (f *feed) repair(ctx context.Context) {
+	f.set.Metrics.repairs.Add(ctx, 1)
+	var page *searchv1.ReadLogResponse
+	err := f.retry(ctx, func(ctx context.Context) (err error) {
+		page, err = f.read(ctx, f.position)
+		return err
+	})
+	if err == nil {
+		f.behind = !f.apply(ctx, f.position, page.GetBatch(), true) || page.GetMore()
+		return
+	}
+	if fault.ReasonOf(err) == fault.NotFound {
+		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
+			return s.caughtUp || s.position.history == f.position.history
+		})
+	}
+	// The others can try again with a feed that starts at one of their positions.
+	f.dropAll(ctx, fault.Overloaded, "reading the log failed")
+}
+
+// nextToCatchUp returns the subscription whose position the next read starts at, or nil. Moved and new
+// subscriptions alternate, so that clients cannot delay a failover. Within each class they take turns.
+func (f *feed) nextToCatchUp() *subscription {
+	var next *subscription
+	for s := range f.catchingUp {
+		// The feed soon reaches a subscription that is ahead, unless a failover has lost its position.
+		if s.position.reached(f.position) && time.Since(s.waitingSince) < 2*f.set.cfg.PollInterval {
+			continue
+		}
+		switch {
+		case next == nil:
+			next = s
+		case s.moved != next.moved:
+			if s.moved == f.movedFirst {
+				next = s
+			}
+		case s.turn < next.turn:
+			next = s
+		}
+	}
+	return next
+}
+
+// catchUp moves s forward by one page, and with it every subscription whose position is on that page.
+// It does not retry, because the subscriptions that are caught up would have to wait.
+func (f *feed) catchUp(ctx context.Context, s *subscription) {
+	f.set.Metrics.catchUps.Add(ctx, 1)
+	f.movedFirst = !s.moved
+	f.requeue(s)
+	from := s.position
+	page, err := f.read(ctx, from)
+	switch {
+	case fault.ReasonOf(err) == fault.NotFound:
+		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
+			return !s.caughtUp && s.position.history == from.history
+		})
+	case err != nil:
+		f.dropWhere(ctx, fault.Overloaded, "reading the log failed", func(s *subscription) bool { return !s.caughtUp })
+	case f.apply(ctx, from, page.GetBatch(), true) && !page.GetMore():
+		// The page ends at the head. If the feed is elsewhere, it is the one that must move.
+		f.behind = f.position != positionOf(page.GetBatch().GetUpto())
+	}
+}
+
+// requeue gives s the last turn.
+func (f *feed) requeue(s *subscription) {
+	f.turns++
+	s.turn = f.turns
+	s.waitingSince = time.Now()
+}
+
+// admitCaughtUp lets the subscriptions that have reached the feed share its position, and tells their
+// gateways.
+func (f *feed) admitCaughtUp() {
+	var admitted map[*peer][]*deliver.Handle
+	for s := range f.catchingUp {
+		if s.position != f.position {
+			continue
+		}
+		s.caughtUp = true
+		f.stopCatchingUp(s)
+		if admitted == nil {
+			admitted = make(map[*peer][]*deliver.Handle)
+		}
+		admitted[s.peer] = append(admitted[s.peer], s.handle)
+	}
+	for gw, handles := range admitted {
+		gw.watermark = f.position
+		for chunk := range slices.Chunk(handles, deliver.MaxCaughtUp) {
+			gw.link.Watermark(f.community, f.position.proto(), chunk...)
+		}
+	}
+}

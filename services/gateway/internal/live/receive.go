@@ -1,0 +1,134 @@
+package live
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/failpoint"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+)
+
+// busDownGrace is how long registrations stay on a node that has lost NATS. If NATS itself is down, all
+// nodes report that within this time and nothing moves.
+const busDownGrace = 300 * time.Millisecond
+
+// receive handles one message from a node.
+func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
+	lv.mu.Lock()
+	defer lv.mu.Unlock()
+	if !l.lastReceived.IsZero() {
+		l.lastReceived = time.Now()
+	}
+	for len(items) > 0 {
+		n := 1
+		switch item := items[0].GetItem().(type) {
+		case *fanoutv1.Item_Delivery:
+			// Failpoint builds do not batch, because failpoints act on single events.
+			for n < len(items) && !failpoint.Enabled &&
+				slices.Equal(item.Delivery.GetHandles(), items[n].GetDelivery().GetHandles()) {
+				n++
+			}
+			lv.deliver(l, items[:n])
+		case *fanoutv1.Item_Attached:
+			if r := l.registrations[item.Attached.GetHandle()]; r != nil && !r.attached {
+				r.attached = true
+				r.spec.Target.Attached()
+			}
+		case *fanoutv1.Item_Watermark:
+			lv.onWatermark(l, item.Watermark)
+		case *fanoutv1.Item_Lost:
+			lv.onLost(ctx, l, item.Lost)
+		case *fanoutv1.Item_Bus:
+			lv.onHeartbeat(ctx, l, item.Bus.GetUnavailable())
+		}
+		items = items[n:]
+	}
+}
+
+// deliver passes deliveries that have the same handles to their Targets as one batch.
+func (lv *Live) deliver(l *link, items []*fanoutv1.Item) {
+	events := make([]*hub.Event, len(items))
+	var last position // stays zero if all events are ephemeral
+	for i, item := range items {
+		d := item.GetDelivery()
+		events[i] = hub.NewEvent(d.GetEnvelope().GetRaw())
+		if seq := d.GetEnvelope().GetHeader().GetSeq(); seq > 0 {
+			last = position{d.GetHistory(), seq}
+		}
+	}
+	batch := hub.NewBatch(events...)
+	delivered := 0
+	for _, handle := range items[0].GetDelivery().GetHandles() {
+		r := l.registrations[handle]
+		if r == nil || failpoint.Enabled && failpoint.Drops(events[0].Raw()) {
+			continue
+		}
+		r.spec.Target.Deliver(batch)
+		if last.seq > 0 {
+			*r.current() = last
+		}
+		r.community.delivered += len(events)
+		delivered += len(events)
+		if failpoint.Enabled && failpoint.Duplicates(events[0].Raw()) {
+			r.spec.Target.Deliver(batch)
+		}
+		if failpoint.Enabled && failpoint.Closes(events[0].Raw()) {
+			lv.fail(r, fault.NotFound)
+		}
+	}
+	lv.metrics.Delivery(int64(len(events)), int64(delivered))
+}
+
+func (lv *Live) onWatermark(l *link, w *fanoutv1.Watermark) {
+	p := l.progress[w.GetCommunity()]
+	if p == nil {
+		p = &progress{}
+	}
+	p.position = positionOf(w.GetPosition())
+	for _, handle := range w.GetCaughtUp() {
+		if r := l.registrations[handle]; r != nil && r.shared == nil {
+			r.shared = p
+			r.rejections = 0
+			p.registrations++
+			l.progress[w.GetCommunity()] = p
+			delete(lv.behind, r)
+		}
+	}
+}
+
+func (lv *Live) onLost(ctx context.Context, l *link, lost *fanoutv1.Lost) {
+	lv.log.LogAttrs(ctx, slog.LevelDebug, "fan-out node dropped subscriptions", slog.String(telemetry.KeyPeer, l.name),
+		slog.String(telemetry.KeyReason, lost.GetReason().String()), slog.String("message", lost.GetMessage()))
+	for _, handle := range lost.GetHandles() {
+		switch r := l.registrations[handle]; {
+		case r == nil:
+		case lost.GetReason() == fault.Overloaded:
+			lv.metrics.Resumed(ctx, metrics.OutcomeOverloaded, 1)
+			lv.retry(r)
+		default:
+			lv.fail(r, lost.GetReason())
+		}
+	}
+}
+
+// onHeartbeat handles a heartbeat, which carries the state of the node's NATS connection.
+func (lv *Live) onHeartbeat(ctx context.Context, l *link, busDown bool) {
+	l.lastReceived = time.Now()
+	if busDown == l.busDown {
+		return
+	}
+	l.busDown = busDown
+	lv.log.LogAttrs(ctx, slog.LevelInfo, "fan-out node's NATS connection changed", slog.String(telemetry.KeyPeer, l.name),
+		slog.Bool("connected", !busDown))
+	if busDown {
+		lv.nodesChanged(busDownGrace)
+	} else {
+		lv.nodesChanged(lv.cfg.Warmup)
+	}
+}
