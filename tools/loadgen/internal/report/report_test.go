@@ -54,8 +54,8 @@ func TestMerge_DetectsBadShards(t *testing.T) {
 
 func TestRead_RejectsInvalidReports(t *testing.T) {
 	for content, want := range map[string]string{
-		`{"version":2}`: "report version is 2",
-		`{"version":1,"shutdown":{"ops":{"a":{"histogram":"AAAA"}}}}`: "decode histogram",
+		`{"version":1}`: "report version is 1",
+		`{"version":2,"shutdown":{"ops":{"a":{"histogram":"AAAA"}}}}`: "decode histogram",
 	} {
 		path := filepath.Join(t.TempDir(), "report.json")
 		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
