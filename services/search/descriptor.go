@@ -3,6 +3,8 @@ package search
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -30,6 +32,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				searchv1.DirectoryService_ServiceDesc.ServiceName, searchv1.IndexService_ServiceDesc.ServiceName,
 			},
 		},
+		NATS:  bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared

@@ -36,7 +36,7 @@ func wantCallers(method string) []string {
 		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
 		{"search.v1.DirectoryService/", "operator"},
 		{"search.v1.IndexService/", "operator"},
-		{"search.v1.JournalService/", "fanout"},
+		{"search.v1.LogService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},
 	} {
 		if strings.HasPrefix(method, "/apiary."+rule.prefix) {

@@ -66,10 +66,15 @@ delivery:
     - {title: Connection attempts, rate: apiary_gateway_upgrades_total, by: outcome}
     - {title: Closed connections, rate: apiary_gateway_closed_connections_total, by: outcome}
     - {title: Subscriptions per fanout replica, expr: "apiary_fanout_subscriptions{}", by: instance}
-    - {title: Unconsumed stream messages, expr: "apiary_fanout_pending_messages{}", by: instance}
+    - {title: NATS messages waiting, expr: "apiary_fanout_pending_messages{}", by: instance}
     - {title: Queued for gateways, expr: "apiary_fanout_queue_bytes{}", by: instance, unit: bytes}
     - {title: Matching, quantiles: apiary_fanout_match_duration_seconds}
     - {title: Events consumed, rate: apiary_fanout_envelopes_total, by: instance}
+    - title: Gaps filled from the log
+      help: Rises while messages from NATS are lost or late.
+      expr: "sum(rate(apiary_fanout_repair_reads_total{}[])) or vector(0)"
+      unit: ops
+    - {title: Subscriptions catching up, expr: "apiary_fanout_catching_up{}", by: instance}
     - {title: Subscriptions closed as lagged, rate: apiary_gateway_lagged_subscriptions_total, by: outcome}
 reads:
   title: Reads

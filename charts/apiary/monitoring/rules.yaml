@@ -142,19 +142,12 @@ groups:
         annotations:
           summary: "The {{ $labels.dependency }} health check is failing."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydependencyfailing
-      - alert: ApiaryDeliveryStalled
-        expr: max by (relay) (apiary_ingest_outbox_oldest_age_seconds{relay!=""}) > 30
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "Events are stored but not published for live delivery."
-          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeliverystalled
       - alert: ApiaryFanoutBacklog
         expr: max by (relay) (apiary_fanout_pending_messages{relay!=""}) > 1000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A fanout replica cannot keep up with the event stream."
+          summary: "A fanout replica cannot keep up with the committed events."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryfanoutbacklog
       - alert: ApiaryConsumerLagging
         expr: max by (relay, consumer) (apiary_ingest_log_consumer_lag_seconds{relay!=""}) > 60
@@ -164,17 +157,17 @@ groups:
           summary: "The {{ $labels.consumer }} consumer is behind the commit log."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconsumerlagging
       - alert: ApiaryConsumerLostData
-        expr: sum by (relay) (increase(apiary_ingest_log_dropped_batches_total{relay!=""}[1h])) > 0
+        expr: sum by (relay) (increase(apiary_ingest_log_dropped_entries_total{relay!=""}[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Commit log batches expired before a consumer processed them."
+          summary: "Commit log entries expired before a consumer processed them."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryconsumerlostdata
       - alert: ApiaryDeadLetters
         expr: max by (relay, consumer) (apiary_ingest_log_dead_letters{relay!=""}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.consumer }} consumer could not process some messages."
+          summary: "The {{ $labels.consumer }} consumer could not process some entries."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarydeadletters
       - alert: ApiaryPurgeStalled
         expr: max by (relay, consumer) (apiary_ingest_log_pending_purges{relay!=""}) > 0

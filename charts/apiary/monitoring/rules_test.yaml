@@ -82,18 +82,16 @@ tests:
       - expr: *firing
         eval_time: 8m
         exp_samples: []
-  - name: NATS quorum loss
+  - name: NATS outage
     interval: 1m
     input_series:
       - {series: 'apiary_dependency_up{relay="r", dependency="nats"}', values: 1x5 0x10}
       - {series: 'apiary_dependency_up{relay="r", dependency="postgres"}', values: 1x15}
-      - {series: 'apiary_ingest_outbox_oldest_age_seconds{relay="r"}', values: 0x5 60+60x10}
     promql_expr_test:
       - expr: *firing
         eval_time: 9m
         exp_samples:
           - {labels: '{alertname="ApiaryNATSFailing"}', value: 1}
-          - {labels: '{alertname="ApiaryDeliveryStalled"}', value: 1}
   - name: full Postgres disk with occasional writes
     interval: 1m
     input_series:
@@ -122,7 +120,7 @@ tests:
   - name: integrity problems
     interval: 1m
     input_series:
-      - {series: 'apiary_ingest_log_dropped_batches_total{relay="r"}', values: 0x5 3x10}
+      - {series: 'apiary_ingest_log_dropped_entries_total{relay="r"}', values: 0x5 3x10}
       - {series: 'apiary_ingest_log_dead_letters{relay="r", consumer="search"}', values: 0x5 1x10}
       - {series: 'apiary_audit_corrupt_logs{relay="r"}', values: 0x5 1x10}
       - {series: 'apiary_audit_resigned_logs_total{relay="r"}', values: 0x5 1x10}
