@@ -9,15 +9,9 @@ import (
 	"io"
 	"iter"
 	"net/http"
-	"slices"
-
-	"github.com/gabriel-vasile/mimetype"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
-
-// strippedTypes are the media types from which the relay can remove metadata.
-var strippedTypes = []string{"image/jpeg", "image/png", "image/gif", "image/webp", "video/mp4"}
 
 // UploadOptions configures an upload. The zero value is valid.
 type UploadOptions struct {
@@ -28,6 +22,9 @@ type UploadOptions struct {
 }
 
 // Upload stores size bytes of file (Blossom). Use [Attach] to add the result to a message.
+//
+// By default, the relay removes the metadata of images and videos, which changes their hash. If it
+// cannot, it stores the file unchanged and sets the result's Warning.
 func (c *Client) Upload(
 	ctx context.Context, file io.ReaderAt, size int64, opts UploadOptions,
 ) (d blossom.Descriptor, err error) {
@@ -36,13 +33,9 @@ func (c *Client) Upload(
 	if _, err := io.Copy(hash, open()); err != nil {
 		return d, err
 	}
-	detected, err := mimetype.DetectReader(open())
-	if err != nil {
-		return d, err
-	}
-	verb := blossom.Upload
-	if !opts.Original && slices.ContainsFunc(strippedTypes, detected.Is) {
-		verb = blossom.Media
+	verb := blossom.Media
+	if opts.Original {
+		verb = blossom.Upload
 	}
 	err = c.Retry(ctx, isRateLimited, func() (err error) {
 		body := io.TeeReader(open(), cmp.Or(opts.Progress, io.Discard))

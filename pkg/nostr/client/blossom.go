@@ -39,11 +39,16 @@ func (c Config) BlossomAuthorization(verb blossom.Verb, hash blossom.Hash) (stri
 }
 
 // Upload streams a blob with the given size and hash. verb is blossom.Upload to store it unchanged,
-// or blossom.Media to have its metadata stripped. Errors are as for [HTTPClient.Call].
+// or blossom.Media to have its metadata stripped. If the relay cannot do that, it stores the blob
+// unchanged and sets the descriptor's Warning. Errors are as for [HTTPClient.Call].
 func (c *HTTPClient) Upload(
 	ctx context.Context, verb blossom.Verb, body io.Reader, size int64, hash blossom.Hash,
 ) (d blossom.Descriptor, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, c.URL("/"+string(verb)), io.NopCloser(body))
+	path := "/upload"
+	if verb == blossom.Media {
+		path = "/media?fallback=original"
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, c.URL(path), io.NopCloser(body))
 	if err != nil {
 		return d, err
 	}

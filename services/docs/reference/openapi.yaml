@@ -641,6 +641,11 @@ paths:
       tags: [Media]
       summary: Upload media and strip its metadata
       security: [{blossom: []}, {apiToken: ["files:write"]}]
+      parameters:
+        - name: fallback
+          in: query
+          description: Store a file unchanged if its metadata cannot be removed.
+          schema: {type: string, enum: [original]}
       requestBody: {content: {"*/*": {}}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
@@ -1167,6 +1172,7 @@ components:
         blurhash: {type: string}
         thumb: {type: string}
         duration: {type: number}
+        warning: {type: string, description: Why metadata such as a GPS position could not be removed.}
         nip94: {type: array, items: {type: array, items: {type: string}}}
     Usage:
       type: object

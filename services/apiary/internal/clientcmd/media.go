@@ -33,7 +33,7 @@ type mediaCommands struct {
 type uploadCmd struct {
 	command.ClientFlags `embed:""`
 	File                string `arg:"" help:"File to upload, or - to read standard input."`
-	Original            bool   `help:"Store the file unchanged. By default, metadata such as the GPS position is removed from JPEG, PNG, GIF, WebP and MP4 files." env:"-"`
+	Original            bool   `help:"Store the file unchanged. By default, metadata such as the GPS position is removed from images and videos, or a warning is printed." env:"-"`
 }
 
 func (c *uploadCmd) Run(ctx context.Context, env command.Env) error {
@@ -57,11 +57,14 @@ func upload(
 		return d, fmt.Errorf("%s is not a regular file", name)
 	}
 	bar := progress.Bytes(env.Progress(), command.Printable(filepath.Base(name)), info.Size())
-	defer func() { _ = bar.Close() }()
 	err = flags.With(ctx, env, "upload "+name, func(ctx context.Context, relay *sdk.Client) (err error) {
 		d, err = relay.Upload(ctx, f, info.Size(), sdk.UploadOptions{Original: original, Progress: bar})
 		return err
 	})
+	_ = bar.Close()
+	if d.Warning != "" {
+		env.Notef("warning: %s: %s", name, d.Warning)
+	}
 	return d, err
 }
 

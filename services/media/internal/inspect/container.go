@@ -13,25 +13,26 @@ import (
 const (
 	// maxBlocks limits the segments, chunks or boxes of a file.
 	maxBlocks = 1 << 16
-	// maxJPEGScans limits decoding time, because each progressive scan visits every pixel.
-	maxJPEGScans = 64
 	// maxPeek is how much of a block is examined for metadata.
 	maxPeek = 64 << 10
 )
 
-var errTooManyBlocks = errors.New("file has too many blocks")
+var (
+	errTooManyBlocks = errors.New("the file has too many blocks")
+	errNoPixels      = errors.New("the file has no image data")
+)
 
 var parsers = map[string]func(*container){
-	"image/jpeg": (*container).parseJPEG,
+	typeJPEG:     (*container).parseJPEG,
 	"image/png":  (*container).parsePNG,
 	"image/gif":  (*container).parseGIF,
 	"image/webp": (*container).parseWebP,
 }
 
-// container walks the blocks of an image file without decoding pixels. The image decoders expose
-// neither the metadata nor the frame count.
+// container walks the blocks of an image file without decoding pixels. The image decoders do not
+// expose the metadata.
 type container struct {
-	frames      int64 // animation frames; may be 0 for a still image
+	pixelBlocks int // scans, frames or chunks of image data
 	orientation orientation
 	parts       []io.Reader // the file without its metadata
 	size        int64       // total length of parts
@@ -44,9 +45,15 @@ type container struct {
 	err    error // first error; later reads return zeros
 }
 
+// parseContainer accepts a file that is cut off after the start of its image data, as viewers do.
 func parseContainer(file *io.SectionReader, mediaType string) (*container, error) {
-	c := &container{file: file, r: bufio.NewReaderSize(rewind(file), maxPeek)}
+	c := &container{file: file, r: bufio.NewReaderSize(rewind(file), int(min(file.Size(), maxPeek)))}
 	parsers[mediaType](c)
+	if c.pixelBlocks == 0 {
+		c.fail(errNoPixels)
+	} else if errors.Is(c.err, io.EOF) {
+		c.err = nil
+	}
 	return c, c.err
 }
 
@@ -135,27 +142,25 @@ const (
 // jpegColorSegments holds the signatures of the application segments that affect rendering.
 var jpegColorSegments = map[byte]string{jpegAPP0: "JFIF\x00", jpegAPP2: "ICC_PROFILE\x00", jpegAPP14: "Adobe"}
 
+// jpegEnd is the marker that ends an image.
+const jpegEnd = "\xff\xd9"
+
+// parseJPEG keeps the first image. What follows it, such as the other images of a multi-picture file
+// or the video of a motion photo, has its own metadata. It leaves c.start at the end of the image.
 func (c *container) parseJPEG() {
 	c.keep(2)
-	for scans := 0; c.next(); {
+	for c.next() {
 		c.seekJPEGMarker() // decoders tolerate padding between segments
 		c.start = c.pos
 		marker := c.read(2)[1]
-		if marker == jpegEOI {
-			c.keep(0)
-			return
-		}
-		if marker < jpegSOF0 || marker == jpegSOI {
-			c.fail(errors.New("unexpected JPEG marker"))
+		if marker == jpegEOI || marker == jpegSOI {
+			break
 		}
 		n := max(int(binary.BigEndian.Uint16(c.read(2)))-2, 0)
 		signature, affectsColor := jpegColorSegments[marker]
 		switch {
 		case marker == jpegSOS:
-			scans++
-			if scans > maxJPEGScans {
-				c.fail(errors.New("JPEG has too many scans"))
-			}
+			c.pixelBlocks++
 			c.skip(n)
 			c.seekJPEGMarker()
 			c.keep(0)
@@ -170,14 +175,16 @@ func (c *container) parseJPEG() {
 			c.skip(n)
 		}
 	}
+	c.emit([]byte(jpegEnd))
 }
 
-// seekJPEGMarker skips entropy-coded data, including stuffed bytes and restart markers.
+// seekJPEGMarker skips entropy-coded data, including stuffed bytes, restart markers and the reserved
+// markers that damage produces.
 func (c *container) seekJPEGMarker() {
 	for c.err == nil {
 		data := c.peek(max(c.r.Buffered(), 2))
 		for i := range len(data) - 1 {
-			if m := data[i+1]; data[i] == 0xff && m != 0 && m != 0xff && (m < jpegRST0 || m > jpegRST7) {
+			if m := data[i+1]; data[i] == 0xff && m >= jpegSOF0 && m != 0xff && (m < jpegRST0 || m > jpegRST7) {
 				c.skip(i)
 				return
 			}
@@ -194,10 +201,11 @@ func (c *container) parsePNG() {
 		case "IEND":
 			c.keep(n)
 			return
-		case "fcTL":
-			c.frames++
+		case "IDAT":
+			c.pixelBlocks++
 			c.keep(n)
-		case "IHDR", "PLTE", "IDAT", "tRNS", "acTL", "fdAT", "gAMA", "cHRM", "sRGB", "iCCP", "cICP", "sBIT", "pHYs":
+		case "IHDR", "CgBI", "PLTE", "tRNS", "acTL", "fcTL", "fdAT",
+			"gAMA", "cHRM", "sRGB", "iCCP", "cICP", "cLLI", "mDCV", "sBIT", "pHYs":
 			c.keep(n)
 		case "eXIf":
 			if exif := c.readEXIF(n); exif != nil {
@@ -226,11 +234,8 @@ func (c *container) parseGIF() {
 	c.keep(paletteSize(c.read(13)[10]))
 	for c.next() && c.pos < c.file.Size() { // some encoders omit the trailer
 		switch c.readByte() {
-		case trailer:
-			c.keep(0)
-			return
 		case frame:
-			c.frames++
+			c.pixelBlocks++
 			c.skip(paletteSize(c.read(9)[8]) + 1)
 			skipSubBlocks()
 			c.keep(0)
@@ -241,8 +246,9 @@ func (c *container) parseGIF() {
 			if affectsPlayback {
 				c.keep(0)
 			}
-		default:
-			c.fail(errors.New("unknown GIF block"))
+		default: // browsers treat an unknown block as the trailer
+			c.emit([]byte{trailer})
+			return
 		}
 	}
 }
@@ -271,10 +277,10 @@ func (c *container) parseWebP() {
 				features[0] |= exifFlag
 				c.emit(slices.Concat(chunk[:4], []byte{byte(len(exif)), 0, 0, 0}, exif))
 			}
-		case name == "ANMF":
-			c.frames++
+		case slices.Contains([]string{"VP8 ", "VP8L", "ANMF"}, name):
+			c.pixelBlocks++
 			c.keep(n)
-		case slices.Contains([]string{"VP8 ", "VP8L", "ALPH", "ANIM", "ICCP"}, name):
+		case slices.Contains([]string{"ALPH", "ANIM", "ICCP"}, name):
 			c.keep(n)
 		default:
 			c.skip(n)

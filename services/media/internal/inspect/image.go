@@ -3,13 +3,13 @@ package inspect
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"image"
 	_ "image/gif" // register the decoder
 	"image/jpeg"
 	_ "image/png" // register the decoder
 	"io"
+	"strings"
 
 	"github.com/bbrks/go-blurhash"
 	"golang.org/x/image/draw"
@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	maxFrames = 2000
+	// maxViewablePixels protects clients from decompression bombs. It is over twice the size of the
+	// largest phone photos, and such an image needs 2 GiB to display.
+	maxViewablePixels = 1 << 29
+	// maxJPEGScans limits decoding time, because each progressive scan visits every pixel.
+	maxJPEGScans = 64
 	// maxDecoders limits concurrent decoding. Pixels alone do not bound memory: a tiny WebP image can
 	// need over 100 MB for its Huffman trees or data partitions.
 	maxDecoders = 4
-	// maxAnimationPixels limits the canvas size times the frame count. It protects clients; the
-	// service decodes only the first frame.
-	maxAnimationPixels = 1e9
 	// thumbnailSize is the maximum width and height of a thumbnail.
 	thumbnailSize = 320
 	// blurhashSize is the maximum width and height of the image that a blurhash is computed from.
@@ -31,25 +32,19 @@ const (
 )
 
 func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, info *Info) ([]byte, error) {
-	c, err := parseContainer(file, info.Type)
-	if err != nil {
-		return nil, invalid(err)
-	}
 	header, _, err := image.DecodeConfig(rewind(file))
-	if err != nil {
-		return nil, invalid(err)
-	}
 	pixels := int64(header.Width) * int64(header.Height)
-	switch {
-	case pixels == 0:
-		return nil, invalid(errors.New("image is empty"))
-	case pixels > in.maxPixels:
-		return nil, invalid(fmt.Errorf("image has %d pixels, the limit is %d", pixels, in.maxPixels))
-	case c.frames > maxFrames || c.frames*pixels > maxAnimationPixels:
-		return nil, invalid(fmt.Errorf("animation has %d frames, the limit at this size is %d",
-			c.frames, min(maxFrames, maxAnimationPixels/pixels)))
+	if err != nil || pixels == 0 {
+		return nil, nil //nolint:nilerr // the file is stored without a preview
 	}
+	if pixels > maxViewablePixels {
+		return nil, fmt.Errorf("%w: it has %d pixels, the limit is %d", ErrTooLarge, pixels, maxViewablePixels)
+	}
+	c, err := parseContainer(file, info.Type)
 	info.Width, info.Height = c.orientation.size(header.Width, header.Height)
+	if err != nil || pixels > in.maxPixels || info.Type == typeJPEG && c.pixelBlocks > maxJPEGScans {
+		return nil, nil //nolint:nilerr // the file is stored without a preview
+	}
 
 	weight := max(pixels, in.maxPixels/maxDecoders)
 	if err := in.decoding.Acquire(ctx, weight); err != nil {
@@ -57,10 +52,10 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	}
 	defer in.decoding.Release(weight)
 	var encoded io.Reader = rewind(file)
-	if info.Type == "image/jpeg" {
-		// Like libjpeg, complete a slightly short final scan with zeros. c.start is the end marker.
+	if info.Type == typeJPEG {
+		// Like libjpeg, complete a slightly short final scan with zeros.
 		encoded = io.MultiReader(io.LimitReader(encoded, c.start), io.LimitReader(zeros{}, 1<<10),
-			io.NewSectionReader(file, c.start, 2))
+			strings.NewReader(jpegEnd))
 	}
 	decoded, _, err := image.Decode(encoded)
 	if err != nil {

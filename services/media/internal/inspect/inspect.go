@@ -1,4 +1,4 @@
-// Package inspect detects the type of untrusted files, validates images and MP4 videos, creates
+// Package inspect detects the type of untrusted files, measures images and MP4 videos, creates
 // thumbnails and strips metadata.
 package inspect
 
@@ -8,18 +8,25 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/gabriel-vasile/mimetype"
 	"golang.org/x/sync/semaphore"
 )
 
-// ErrInvalid is wrapped by errors for media that is malformed or exceeds a limit. Their messages
-// are safe to show to clients.
-var ErrInvalid = errors.New("invalid media")
+// The messages of errors that wrap these are safe to show to clients.
+var (
+	// ErrTooLarge means that an image is too large to display.
+	ErrTooLarge = errors.New("the image is too large")
+	// ErrNotStripped means that a file's type is unsupported or its structure is damaged.
+	ErrNotStripped = errors.New("metadata such as the GPS position could not be removed")
+)
 
 const (
 	typeUnknown = "application/octet-stream"
+	typeJPEG    = "image/jpeg"
+	typeTIFF    = "image/tiff"
 	typeMP4     = "video/mp4"
 )
 
@@ -48,53 +55,78 @@ func Detect(file *io.SectionReader) (Info, error) {
 	return Info{Type: mediaType, Ext: cmp.Or(strings.TrimPrefix(detected.Extension(), "."), "bin")}, nil
 }
 
-// Supports reports whether Inspect and Strip understand mediaType: JPEG, PNG, GIF, WebP or MP4.
-func Supports(mediaType string) bool { return mediaType == typeMP4 || parsers[mediaType] != nil }
+// CanInspect reports whether Inspect understands mediaType: JPEG, PNG, GIF, WebP or MP4.
+func CanInspect(mediaType string) bool { return mediaType == typeMP4 || parsers[mediaType] != nil }
 
-// Inspector validates media files. It is safe for concurrent use.
+// Inspector measures media files. It is safe for concurrent use.
 type Inspector struct {
 	maxPixels int64
 	decoding  *semaphore.Weighted // pixels being decoded
 }
 
-// New returns an Inspector that accepts images of up to maxPixels. To bound memory use, the same
-// limit applies to the sum of all images that are being decoded.
+// New returns an Inspector that creates thumbnails for images of up to maxPixels. To bound memory
+// use, the same limit applies to the sum of all images that are being decoded.
 func New(maxPixels int64) *Inspector {
 	return &Inspector{maxPixels: maxPixels, decoding: semaphore.NewWeighted(maxPixels)}
 }
 
-// Inspect validates file and completes info, which must come from Detect. It returns a JPEG
-// thumbnail if it can decode the file. It does nothing for unsupported types.
+// Inspect completes info, which must come from Detect, as far as it can read the file. It returns a
+// JPEG thumbnail if it can decode the file. A damaged file is not an error, because viewers tolerate
+// more than Go's decoders do. It returns ErrTooLarge for an image that no browser displays.
 func (in *Inspector) Inspect(ctx context.Context, file *io.SectionReader, info *Info) (thumbnail []byte, err error) {
 	switch {
 	case info.Type == typeMP4:
-		_, err := parseMP4(file, info)
-		return nil, invalid(err)
-	case Supports(info.Type):
+		inspectMP4(file, info)
+	case CanInspect(info.Type):
 		return in.inspectImage(ctx, file, info)
 	}
 	return nil, nil
 }
 
-// Strip returns the contents of a supported file without its metadata, such as EXIF, XMP, comments
-// and trailing data. It keeps the orientation and color profile, and does not re-encode anything.
-func Strip(file *io.SectionReader, mediaType string) (io.Reader, error) {
-	if mediaType == typeMP4 {
-		parts, err := parseMP4(file, &Info{})
-		return io.MultiReader(parts...), invalid(err)
-	}
-	c, err := parseContainer(file, mediaType)
-	return io.MultiReader(c.parts...), invalid(err)
+// boxTypes are the media types that use the ISO base media file format.
+var boxTypes = []string{
+	typeMP4, "video/quicktime", "video/x-m4v", "video/3gpp", "video/3gpp2", "audio/mp4", "audio/x-m4a",
+	"image/heic", "image/heic-sequence", "image/heif", "image/heif-sequence", "image/avif",
 }
 
-func invalid(err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return fmt.Errorf("%w: the file is truncated", ErrInvalid)
+// CanStrip reports whether Strip understands mediaType.
+func CanStrip(mediaType string) bool {
+	return parsers[mediaType] != nil || mediaType == typeTIFF || slices.Contains(boxTypes, mediaType)
+}
+
+// MayHavePosition reports whether a camera may have recorded its position in a file of mediaType.
+// That includes unknown types, such as most raw formats.
+func MayHavePosition(mediaType string) bool {
+	if slices.Contains([]string{"image/svg+xml", "image/bmp", "image/x-icon"}, mediaType) {
+		return false
 	}
-	return fmt.Errorf("%w: %w", ErrInvalid, err)
+	return CanStrip(mediaType) || mediaType == typeUnknown ||
+		strings.HasPrefix(mediaType, "image/") || strings.HasPrefix(mediaType, "video/")
+}
+
+// Strip returns only the parts of a file that are needed to display or play it, which include the
+// orientation and color profile (ADR 75). It does not re-encode anything. It returns
+// ErrNotStripped if it cannot tell those parts from the rest.
+func Strip(file *io.SectionReader, mediaType string) (stripped io.Reader, err error) {
+	switch {
+	case !CanStrip(mediaType):
+		err = fmt.Errorf("the type %s is not supported", mediaType)
+	case mediaType == typeTIFF:
+		stripped, err = stripTIFF(file)
+	case parsers[mediaType] == nil:
+		stripped, err = stripBoxes(file)
+	default:
+		var c *container
+		c, err = parseContainer(file, mediaType)
+		stripped = io.MultiReader(c.parts...)
+	}
+	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		return nil, fmt.Errorf("%w: the file is truncated", ErrNotStripped)
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrNotStripped, err)
+	}
+	return stripped, nil
 }
 
 // rewind returns an independent reader positioned at the start of file.

@@ -128,29 +128,48 @@ func TestInspect_ReadsMP4(t *testing.T) {
 	require.Equal(t, 32, info.Width)
 }
 
-func TestInspect_RejectsHostileFiles(t *testing.T) {
-	files := testFiles(t, "*")
-	bomb, video := files["orientation6.png"], files["video.mp4"]
+func TestInspect_RejectsDecompressionBomb(t *testing.T) {
+	bomb := testFiles(t, "*")["orientation6.png"]
 	binary.BigEndian.PutUint64(bomb[16:], 100_000<<32|100_000)
 	binary.BigEndian.PutUint32(bomb[29:], crc32.ChecksumIEEE(bomb[12:29]))
-	for want, data := range map[string][]byte{
-		"10000000000 pixels":    bomb,
-		"at this size is 2000":  animation(1, maxFrames+1),
-		"at this size is 1000":  animation(1000, 1001),
-		"too many scans":        append([]byte("\xff\xd8"), bytes.Repeat([]byte("\xff\xda\x00\x02"), 100)...),
-		"too many blocks":       slices.Concat(video, bytes.Repeat([]byte("\x00\x00\x00\x08free"), maxBlocks)),
-		"no valid movie header": bytes.Replace(video, []byte("moov"), []byte("junk"), 1),
-		"no media data":         bytes.Replace(video, []byte("mdat"), []byte("junk"), 1),
-		"no video or audio":     bytes.Replace(video, []byte("vide"), []byte("junk"), 1),
+	_, _, err := inspect(t, bomb)
+	require.ErrorIs(t, err, ErrTooLarge)
+}
+
+func TestInspect_DoesNotDecodeExpensiveImages(t *testing.T) {
+	progressive := testFiles(t, "*")["orientation2.jpg"]
+	lastScan := progressive[bytes.LastIndex(progressive, []byte{0xff, jpegSOS}) : len(progressive)-2]
+	for name, data := range map[string][]byte{
+		"pixels": animation(1001, 1),
+		"scans":  slices.Concat(progressive[:len(progressive)-2], bytes.Repeat(lastScan, maxJPEGScans)),
 	} {
-		_, _, err := inspect(t, data)
-		require.ErrorIs(t, err, ErrInvalid, want)
-		require.ErrorContains(t, err, want)
+		info, err := Detect(section(data))
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel() // fails the wait for a decoder
+		thumbnail, err := New(testMaxPixels).Inspect(ctx, section(data), &info)
+		require.NoError(t, err, name)
+		require.Empty(t, thumbnail, name)
+		require.NotZero(t, info.Width, name)
 	}
-	for name, data := range files {
-		_, _, err := inspect(t, data[:len(data)-5])
-		require.ErrorContains(t, err, "truncated", name)
+}
+
+func TestInspect_AcceptsEveryTruncation(t *testing.T) {
+	for name, data := range testFiles(t, "[av]*") {
+		for size := range data {
+			_, _, err := inspect(t, data[:size])
+			require.NoError(t, err, "%s at %d bytes", name, size)
+		}
 	}
+}
+
+func TestInspect_CompletesJPEGWithoutEnd(t *testing.T) {
+	photo := testFiles(t, "*.jpg")["orientation1.jpg"]
+	_, want, err := inspect(t, photo)
+	require.NoError(t, err)
+	_, thumbnail, err := inspect(t, photo[:len(photo)-2])
+	require.NoError(t, err)
+	require.Equal(t, want, thumbnail)
 }
 
 func TestStrip_RemovesMetadataAndKeepsAppearance(t *testing.T) {
@@ -171,9 +190,10 @@ func TestStrip_RemovesMetadataAndKeepsAppearance(t *testing.T) {
 func TestStrip_KeepsFrames(t *testing.T) {
 	for name, data := range testFiles(t, "animated*") {
 		mediaType := "image/" + filepath.Ext(name)[1:]
-		c, err := parseContainer(section(strip(t, data, mediaType)), mediaType)
+		stripped := strip(t, data, mediaType)
+		c, err := parseContainer(section(stripped), mediaType)
 		require.NoError(t, err)
-		require.EqualValues(t, 3, c.frames, name)
+		require.Equal(t, 3, c.pixelBlocks+bytes.Count(stripped, []byte("fdAT")), name)
 	}
 }
 
@@ -182,10 +202,8 @@ func FuzzInspect(f *testing.F) {
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if info, _, err := inspect(t, data); err != nil {
-			require.ErrorIs(t, err, ErrInvalid)
-		} else if Supports(info.Type) {
-			strip(t, data, info.Type)
+		if _, _, err := inspect(t, data); err != nil {
+			require.ErrorIs(t, err, ErrTooLarge)
 		}
 	})
 }

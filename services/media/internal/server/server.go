@@ -30,7 +30,7 @@ import (
 // Config holds the settings of the HTTP endpoints.
 type Config struct {
 	MaxBlobSize int64         `help:"Maximum size of an uploaded file, up to 5GiB." default:"500MiB" type:"size"`
-	MaxPixels   int64         `help:"Maximum width times height of an image. Decoding can take 16 bytes of memory per pixel." default:"50000000"`
+	MaxPixels   int64         `help:"Maximum width times height of an image that gets a thumbnail. Decoding can take 16 bytes of memory per pixel." default:"50000000"`
 	AllowTypes  []string      `help:"Media types to accept, such as image/* or application/pdf." default:"*/*"`
 	DenyTypes   []string      `help:"Media types to reject even if they are allowed. The default lists executables and installers." default:"application/vnd.microsoft.portable-executable,application/x-elf,application/x-executable,application/x-sharedlib,application/x-mach-binary,application/x-ms-installer,application/vnd.android.package-archive" advanced:""`
 	MaxUploads  int           `help:"Maximum number of concurrent uploads per replica. A community may use half, an IP address a quarter, and a key an eighth." default:"128" min:"8" advanced:""`
@@ -152,7 +152,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	e, ok := errors.AsType[*statusError](err)
 	switch {
 	case ok:
-	case errors.Is(err, inspect.ErrInvalid):
+	case errors.Is(err, inspect.ErrTooLarge), errors.Is(err, inspect.ErrNotStripped):
 		e = &statusError{http.StatusUnprocessableEntity, err.Error()}
 	default:
 		f := fault.From(err)

@@ -40,6 +40,9 @@ type upload struct {
 	route route
 	hash  blossom.Hash // from X-SHA-256; zero if the header is absent
 	slot  *slot        // nil in a preflight request
+	// fallback makes mediaRoute store a file unchanged if it cannot be stripped, and set warning.
+	fallback bool
+	warning  string
 }
 
 // authorizeUpload runs the checks that need only the headers. size is negative if it is unknown.
@@ -55,7 +58,7 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 	if err := c.access.CheckUpload(c.signedAt); err != nil {
 		return nil, err
 	}
-	u := &upload{client: c, route: rt}
+	u := &upload{client: c, route: rt, fallback: r.URL.Query().Get("fallback") == "original"}
 	switch header := r.Header.Get("X-SHA-256"); {
 	case header != "":
 		if u.hash, err = blossom.ParseHash(header); err != nil {
@@ -86,11 +89,12 @@ func (s *server) preflight(rt route) handler {
 		if err != nil {
 			return fault.New(fault.Invalid, "X-Content-Length must be a number of bytes")
 		}
-		if _, err := s.authorizeUpload(r, rt, int64(size)); err != nil {
+		u, err := s.authorizeUpload(r, rt, int64(size))
+		if err != nil {
 			return err
 		}
 		if mediaType, _, _ := mime.ParseMediaType(r.Header.Get("X-Content-Type")); mediaType != "" {
-			return s.checkType(rt, mediaType)
+			return s.checkType(u, mediaType)
 		}
 		return nil
 	}
@@ -128,8 +132,10 @@ func (s *server) upload(rt route) handler {
 		if err != nil {
 			return err
 		}
+		d := describe(ctx, b)
+		d.Warning = u.warning
 		// BUD-02 specifies 201 for a new blob, but 200 is the only status that every client accepts.
-		httpjson.Write(w, http.StatusOK, describe(ctx, b))
+		httpjson.Write(w, http.StatusOK, d)
 		return nil
 	}
 }
@@ -174,18 +180,19 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 	if err != nil {
 		return b, err
 	}
-	if err := s.checkType(u.route, info.Type); err != nil {
+	if err := s.checkType(u, info.Type); err != nil {
 		return b, err
 	}
-	if u.route == mediaRoute {
-		stripped, err := inspect.Strip(file.Reader(), info.Type)
-		if err != nil {
+	if u.route == mediaRoute && file.Size > 0 && inspect.MayHavePosition(info.Type) {
+		switch stripped, err := s.strip(ctx, u, file, info.Type); {
+		case err == nil:
+			defer stripped.Close()
+			file = stripped
+		case u.fallback && errors.Is(err, inspect.ErrNotStripped):
+			u.warning = err.Error()
+		default:
 			return b, err
 		}
-		if file, err = s.receive(u.slot, stripped, func() {}); err != nil {
-			return b, err
-		}
-		defer file.Close()
 	}
 	b, err = s.Catalog.FindIntact(ctx, u.User, file.Hash)
 	created := errors.Is(err, catalog.ErrNotFound)
@@ -201,18 +208,32 @@ func (s *server) store(ctx context.Context, u *upload, file *spool.File) (b cata
 	return b, err
 }
 
+// strip spools a copy of file without its metadata. It counts as decoding, because the layout of a
+// long video takes tens of megabytes until the copy is complete.
+func (s *server) strip(ctx context.Context, u *upload, file *spool.File, mediaType string) (*spool.File, error) {
+	var stripped *spool.File
+	err := u.slot.decode(ctx, func() error {
+		r, err := inspect.Strip(file.Reader(), mediaType)
+		if err == nil {
+			stripped, err = s.receive(u.slot, r, func() {})
+		}
+		return err
+	})
+	return stripped, err
+}
+
 func (s *server) write(ctx context.Context, u *upload, file *spool.File, info inspect.Info) (catalog.Blob, error) {
 	b := catalog.Blob{Info: info, Hash: file.Hash, Size: file.Size}
 	var thumbnail []byte
-	validate := func() (err error) {
+	measure := func() (err error) {
 		thumbnail, err = s.inspector.Inspect(ctx, file.Reader(), &b.Info)
 		return err
 	}
 	var err error
 	if strings.HasPrefix(info.Type, "image/") {
-		err = u.slot.decode(ctx, validate)
+		err = u.slot.decode(ctx, measure)
 	} else {
-		err = validate()
+		err = measure()
 	}
 	if err == nil {
 		err = s.Catalog.Write(ctx, u.User, &b, file.Reader(), thumbnail)
@@ -220,11 +241,14 @@ func (s *server) write(ctx context.Context, u *upload, file *spool.File, info in
 	return b, err
 }
 
-func (s *server) checkType(rt route, mediaType string) error {
+func (s *server) checkType(u *upload, mediaType string) error {
 	switch {
 	case !matchType(s.cfg.AllowTypes, mediaType) || matchType(s.cfg.DenyTypes, mediaType):
 		return &statusError{http.StatusUnsupportedMediaType, fmt.Sprintf("files of type %.100s are not allowed", mediaType)}
-	case (rt == mediaRoute || rt == buzzRoute) && !inspect.Supports(mediaType):
+	case u.route == mediaRoute && !u.fallback && !inspect.CanStrip(mediaType):
+		message := fmt.Sprintf("metadata cannot be removed from files of type %.100s", mediaType)
+		return &statusError{http.StatusUnsupportedMediaType, message}
+	case u.route == buzzRoute && !inspect.CanInspect(mediaType):
 		return &statusError{http.StatusUnsupportedMediaType, "this endpoint accepts only JPEG, PNG, GIF, WebP and MP4"}
 	}
 	return nil

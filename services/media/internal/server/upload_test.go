@@ -52,7 +52,7 @@ func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
 }
 
 func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
-	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize, f.cfg.MaxPixels = 1<<10, 100 })
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize = 1 << 10 })
 	alice, other := f.user(closedHost, "alice"), hashOf("other")
 	send := func(route string, verb blossom.Verb, hash blossom.Hash, data string, header ...string) response {
 		chunked := io.MultiReader(strings.NewReader(data))
@@ -64,13 +64,12 @@ func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
 	alice.put("x", "X-SHA-256", other.String()).fails(401, "x tag")
 	alice.put(strings.Repeat("x", 8<<20)).fails(413, "1.0 KiB")
 	alice.put("\x7fELF"+strings.Repeat("\x00", 100)).fails(415, "not allowed")
-	alice.put(pngImage(11)).fails(422, "110 pixels")
-	alice.put(pngImage(5)[:40]).fails(422, "truncated")
+	alice.put("GIF89a\xff\xff\xff\xff\x00\x00\x00").fails(422, "4294836225 pixels")
 	send("PUT /upload", blossom.Upload, other, strings.Repeat("x", 1025)).fails(413, "limit")
 	send("PUT /upload", blossom.Upload, other, "x").fails(409, "does not match")
 	send("PUT /upload", blossom.Upload, blossom.Hash{}, "x").fails(401, "x tag")
 	send("PUT /media", blossom.Upload, other, "other").fails(401, "t tag")
-	send("PUT /media", blossom.Media, other, "other").fails(415, "only JPEG")
+	send("PUT /media", blossom.Media, other, "other").fails(415, "cannot be removed")
 	send("PUT /media/upload", blossom.Upload, other, "other").fails(401, "X-SHA-256")
 	send("PUT /media/upload", blossom.Upload, other, "x", "X-SHA-256", other.String()).fails(401, "x tag")
 	alice.startPut("aborted")(io.ErrClosedPipe).is(0)

@@ -9,7 +9,7 @@ import { type Channel, channelPath, ensureJoined } from "../state/channels";
 import { typingTimeoutMs, useFeed } from "../state/messages";
 import { sendMessage } from "../state/outbox";
 import { useProfiles } from "../state/people";
-import { IconButton, showError } from "../ui/actions";
+import { IconButton, showError, showWarning } from "../ui/actions";
 import { useChannelLabel } from "./ChannelLabel";
 import { emptyDraft, useDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
@@ -63,7 +63,7 @@ export function Composer({ channel, thread }: ComposerProps) {
     resetFileInput.current?.();
     setUploads((count) => count + files.length);
     for (const file of files) {
-      const uploaded = await upload(file).catch(showError);
+      const uploaded = await upload(file, showWarning).catch(showError);
       setUploads((count) => count - 1);
       if (!uploaded) continue;
       detach(uploaded); // the same file may already be attached

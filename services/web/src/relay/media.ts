@@ -36,15 +36,18 @@ async function token(verb: string, ...tags: string[][]) {
   return authorization(await sign(Kind.MediaAuth, tags, `Authorize ${verb}`));
 }
 
-export async function upload(file: File): Promise<Attachment> {
+/**
+ * Stores a file, and has the relay remove metadata such as the GPS position. If that is impossible,
+ * the upload fails, unless there is a way to warn the user.
+ */
+export async function upload(file: File, warn?: (text: string) => void): Promise<Attachment> {
   const hash = sha256.create();
   await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }));
-  const headers = { Authorization: await token("upload", ["x", bytesToHex(hash.digest())]) };
-  const {
-    nip94,
-    url,
-    sha256: x,
-  } = await (await request("upload", { method: "PUT", headers, body: file })).json();
+  const headers = { Authorization: await token("media", ["x", bytesToHex(hash.digest())]) };
+  const path = warn ? "media?fallback=original" : "media";
+  const response = await request(path, { method: "PUT", headers, body: file });
+  const { nip94, url, sha256: x, warning } = await response.json();
+  if (warning) warn?.(`${file.name}: ${warning}.`);
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
 

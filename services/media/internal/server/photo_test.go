@@ -1,0 +1,113 @@
+package server_test
+
+import (
+	"bytes"
+	"image"
+	"image/color"
+	"image/gif"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+func sample(t *testing.T, name string) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join("../inspect/testdata", name))
+	require.NoError(t, err)
+	return string(data)
+}
+
+// putMedia uploads data as the SDK does by default, and returns the descriptor and the stored file.
+func putMedia(t *testing.T, f *fixture, data string) (d blossom.Descriptor, stored string) {
+	t.Helper()
+	c := client.NewHTTP(client.Config{
+		URL: "http://" + openHost, Addr: f.gateway.Listener.Addr().String(), Key: nostrtest.Key("alice"),
+	})
+	defer c.Close()
+	d, err := c.Upload(t.Context(), blossom.Media, strings.NewReader(data), int64(len(data)), hashOf(data))
+	require.NoError(t, err)
+	anyone := f.user(openHost, "")
+	return d, f.do(anyone.request("GET /"+d.SHA256.String(), "", blossom.Hash{}, nil)).is(200).body
+}
+
+func TestMedia_RemovesPosition(t *testing.T) {
+	f := newFixture(t)
+	for _, name := range []string{"animated.png", "iphone.mov", "photo.heic", "photo.avif", "drone.mp4", "raw.dng"} {
+		t.Run(name, func(t *testing.T) {
+			d, stored := putMedia(t, f, sample(t, "camera/"+name))
+			require.Empty(t, d.Warning)
+			require.NotContains(t, stored, "SECRET")
+		})
+	}
+}
+
+func TestMedia_WarnsIfPositionMayRemain(t *testing.T) {
+	f := newFixture(t)
+	for name, data := range map[string]string{
+		"unsupported image": "\xff\x0a JPEG XL",
+		"unsupported video": "FLV\x01",
+		"unknown type":      "IIU\x00\x18\x00\x00\x00",
+		"damaged movie":     sample(t, "camera/iphone.mov")[:200],
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, stored := putMedia(t, f, data)
+			require.Contains(t, d.Warning, "could not be removed")
+			require.Equal(t, data, stored)
+		})
+	}
+}
+
+func TestMedia_StoresDocumentsWithoutWarning(t *testing.T) {
+	f := newFixture(t)
+	for _, data := range []string{"", "text", "%PDF-1.4", `<svg xmlns="http://www.w3.org/2000/svg"/>`} {
+		d, stored := putMedia(t, f, data)
+		require.Empty(t, d.Warning)
+		require.Equal(t, data, stored)
+	}
+}
+
+// An ordinary BUD-05 client would not show a warning.
+func TestMedia_RejectsUnstrippedFileWithoutFallback(t *testing.T) {
+	alice := newFixture(t).user(openHost, "alice")
+	data := sample(t, "camera/iphone.mov")[:200]
+	alice.do(alice.request("PUT /media", blossom.Media, hashOf(data), strings.NewReader(data))).fails(422, "GPS")
+	alice.get(data).is(404)
+}
+
+func TestUpload_StoresFilesThatGetNoPreview(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxPixels = 50_000_000 })
+	photo := sample(t, "orientation1.jpg")
+	frame := image.NewPaletted(image.Rect(0, 0, 1, 1), color.Palette{color.Black})
+	var recording bytes.Buffer
+	require.NoError(t, gif.EncodeAll(&recording, &gif.GIF{
+		Image: slices.Repeat([]*image.Paletted{frame}, 2500), Delay: make([]int, 2500),
+	}))
+	resized := func(size string) string { return strings.Replace(photo, "\x08\x00\x20\x00\x40", "\x08"+size, 1) }
+	for name, test := range map[string]struct{ data, dim string }{
+		"50 megapixels":          {resized("\x18\x00\x1f\xe0"), "8160x6144"},
+		"200 megapixels":         {resized("\x2f\xd0\x3f\xc0"), "16320x12240"},
+		"long animation":         {recording.String(), "1x1"},
+		"JPEG without its end":   {photo[:len(photo)-2], "64x32"},
+		"JPEG with a bad marker": {photo[:len(photo)-6] + "\xff\x02" + photo[len(photo)-4:], "64x32"},
+		"arithmetic JPEG":        {strings.Replace(photo, "\xff\xc0", "\xff\xc9", 1), ""},
+		"PNG without its end":    {pngImage(5)[:len(pngImage(5))-12], "5x10"},
+		"MP4 with a trailer":     {sample(t, "video.mp4") + "camera's own trailer", "64x32"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			resp := f.user(openHost, "alice").put(test.data)
+			require.Equal(t, 200, resp.status, resp.body)
+			require.Equal(t, test.dim, decode[blossom.Descriptor](resp).Dim)
+			d, stored := putMedia(t, f, test.data)
+			require.Empty(t, d.Warning)
+			require.NotContains(t, stored, "SECRET")
+		})
+	}
+}
