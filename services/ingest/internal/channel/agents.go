@@ -35,10 +35,10 @@ SELECT coalesce((
     JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = a.owner
     LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
     WHERE a.community_id = $1 AND a.pubkey = $4
-        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + sqlResponsibleUser + ` ELSE m.added_by END), '')`
+        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), '')`
 
 	// The owner of user $3 if that user is an agent, and otherwise the user. Index: agents_pkey.
-	sqlResponsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
+	responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
 
 	// Indexes: channel_members_pubkey, channel_members_pkey.
 	sqlDetachChannelOwner = `

@@ -29,7 +29,7 @@ var fragments = map[string]any{
 	"RoleOf": access.RoleOf, "SeesChannel": access.SeesChannel, "SharesChannel": access.SharesChannel,
 	"TimedOutUntil": access.TimedOutUntil, "Unexpired": access.Unexpired, "Vanished": access.Vanished,
 	"VanishedUntil": access.VanishedUntil, "UploadedFile": access.UploadedFile, "ChannelFile": access.ChannelFile,
-	"ReadsFile": access.ReadsFile,
+	"ReadsFile": access.ReadsFile, "OwnerOf": access.OwnerOf, "Owns": access.Owns,
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.

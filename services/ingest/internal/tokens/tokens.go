@@ -37,28 +37,28 @@ SELECT ARRAY(SELECT ch.id FROM ingest.channels ch
 
 const (
 	// The channels of token t that still exist. Index: channels_pkey.
-	sqlChannels = `FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)`
+	fromChannels = `FROM ingest.channels ch WHERE ch.community_id = t.community_id AND ch.id = ANY (t.channel_ids)`
 
 	// The columns that scan reads.
-	sqlColumns = `t.id, t.name, t.issuer, t.scopes, ARRAY(SELECT ch.h ` + sqlChannels + ` ORDER BY ch.h) AS channels,
+	tokenColumns = `t.id, t.name, t.issuer, t.scopes, ARRAY(SELECT ch.h ` + fromChannels + ` ORDER BY ch.h) AS channels,
     t.created_at, t.expires_at, coalesce(t.last_used_at, 'epoch') AS last_used_at`
 
 	// A token ends with its last channel. Callers would take its empty list to mean all channels.
-	sqlUsable = `(t.expires_at > now() AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + sqlChannels + `)))`
+	isUsable = `(t.expires_at > now() AND (t.channel_ids = '{}' OR EXISTS (SELECT ` + fromChannels + `)))`
 
 	// Index: api_tokens_issuer.
-	sqlDeleteUnusable = `DELETE FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT ` + sqlUsable
+	sqlDeleteUnusable = `DELETE FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND NOT ` + isUsable
 
 	// Index: api_tokens_issuer.
 	sqlInsert = `
 INSERT INTO ingest.api_tokens AS t (community_id, issuer, id, secret_hash, name, scopes, channel_ids, expires_at)
 SELECT $1, $2, $3, $4, $5, $6, $7, now() + make_interval(secs => $8)
 WHERE (SELECT count(*) FROM ingest.api_tokens WHERE community_id = $1 AND issuer = $2) < $9
-RETURNING ` + sqlColumns
+RETURNING ` + tokenColumns
 
 	// Index: api_tokens_issuer.
-	sqlList = `SELECT ` + sqlColumns + `
-FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND ` + sqlUsable + ` ORDER BY t.created_at, t.id`
+	sqlList = `SELECT ` + tokenColumns + `
+FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.issuer = $2 AND ` + isUsable + ` ORDER BY t.created_at, t.id`
 
 	// Index: api_tokens_pkey.
 	sqlDelete = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND id = $2 AND (issuer = $3 OR $4)`
@@ -69,8 +69,8 @@ WITH touched AS (
     UPDATE ingest.api_tokens SET last_used_at = now()
     WHERE community_id = $1 AND id = $2 AND secret_hash = $3
         AND coalesce(last_used_at, 'epoch') < now() - interval '1 minute')
-SELECT ` + sqlColumns + `
-FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3 AND ` + sqlUsable
+SELECT ` + tokenColumns + `
+FROM ingest.api_tokens t WHERE t.community_id = $1 AND t.id = $2 AND t.secret_hash = $3 AND ` + isUsable
 
 	// Indexes: api_tokens_expiry, api_tokens_pkey.
 	sqlPrune = `
