@@ -96,9 +96,7 @@ func GuestReads(k nostr.Kind, own, peer bool) bool {
 }
 
 // personalKinds affect only their author's own data. Replaceable kinds do too.
-var personalKinds = []nostr.Kind{
-	nostr.KindDeletion, nostr.KindFollowSet, nostr.KindBookmarkSet, nostr.KindReadState, nostr.KindPairing,
-}
+var personalKinds = []nostr.Kind{nostr.KindDeletion, nostr.KindFollowSet, nostr.KindBookmarkSet, nostr.KindPairing}
 
 // GuestWrites reports whether a guest can publish an event of kind k outside any channel. Guests
 // keep their own profiles and lists, but do not address the whole community.

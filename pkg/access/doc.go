@@ -30,6 +30,8 @@
 // snapshot. They depend on the views ingest.effective_members, ingest.effective_bans and
 // ingest.effective_timeouts. The function workflow.channel_role repeats them for use in views.
 //
+// The tests also disable each SQL clause in turn, and fail unless a result changes (ADR 69).
+//
 // Subqueries end in OFFSET 0 so that each one remains an index lookup. Statistics lag behind recent
 // writes, and the planner would otherwise turn some into joins that scan a whole community.
 package access

@@ -96,6 +96,23 @@ func TestResolveName(t *testing.T) {
 	}
 }
 
+// A profile stays in the table and in the index until a background job erases it.
+func TestResolveName_IgnoresVanishedProfiles(t *testing.T) {
+	s, db := newService(t, DefaultConfig())
+	community := db.Community(t, "closed", nostrtest.PubKey("alice"))
+	profile := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMetadata),
+		nostrtest.Content(`{"nip05":"alice@acme.example"}`))
+	db.Insert(t, community, profile)
+	require.NoError(t, s.store.Index(t.Context(), community, profile))
+	request := &searchv1.ResolveNameRequest{Community: int64(community), Host: "acme.example", Name: "alice"}
+	_, err := s.ResolveName(t.Context(), request)
+	require.NoError(t, err)
+
+	db.Vanish(t, community, profile.PubKey, profile.CreatedAt)
+	_, err = s.ResolveName(t.Context(), request)
+	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+}
+
 // A member keeps their name despite many non-member profiles that use it. An expired ban has no
 // effect.
 func TestResolveName_IgnoresNonMembers(t *testing.T) {

@@ -64,8 +64,9 @@ func TestDeleteEvent_IgnoresExpiredAndVanishedTargets(t *testing.T) {
 		`INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, $3, $2)`,
 		h.Community, vanished.Event.PubKey[:], vanished.Event.CreatedAt)
 	require.NoError(t, err)
+	// Alice owns the channel, so she could delete both messages if they were visible.
 	for _, c := range []*policy.Candidate{expired, vanished} {
-		h.mustReject("target event not found or not yours to delete", "bob", nostr.KindDeleteEvent,
+		h.mustReject("target event not found or not yours to delete", "alice", nostr.KindDeleteEvent,
 			nostrtest.Tag("e", c.Event.ID.String()))
 	}
 }

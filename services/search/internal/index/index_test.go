@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -167,6 +168,34 @@ func drain(t *testing.T, x *Index) {
 		worked, err = x.step(t.Context())
 		require.NoError(t, err)
 	}
+}
+
+// The trigger that reports deletions has its own list of kinds, in a migration. If a searchable kind
+// were missing from it, the text of deleted events would stay in the index.
+func TestIndex_LearnsOfDeletionsOfExactlyTheIndexedKinds(t *testing.T) {
+	t.Parallel()
+	pool := pgtest.New(t)
+	db := fixture.New(t.Context(), pool)
+	var events []*nostr.Event
+	kinds := map[nostr.ID]nostr.Kind{}
+	for _, k := range kind.List(func(kind.Rules) bool { return true }) {
+		e := &nostr.Event{Kind: k, CreatedAt: nostrtest.Epoch}
+		e.ID = e.ComputeID()
+		events = append(events, e)
+		kinds[e.ID] = k
+	}
+	db.Insert(t, db.Community(t, "open"), events...)
+	db.Exec(t, `DELETE FROM ingest.events`)
+
+	rows, _ := pool.Query(t.Context(), `SELECT id FROM search.deletions`)
+	deleted, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
+	require.NoError(t, err)
+	var reported []nostr.Kind
+	for _, id := range deleted {
+		reported = append(reported, kinds[nostr.ID(id)])
+	}
+	require.ElementsMatch(t, append(fulltext.Kinds(), nostr.KindMessageEdit), reported,
+		"add a migration that replaces the trigger record_deletion")
 }
 
 func TestIndex_FollowsEditsAndDeletions(t *testing.T) {

@@ -1,0 +1,54 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+// These statements take access away from key $2 in community $1. None of them removes the key from
+// its channels, just as none of them does for an agent whose owner is affected.
+const (
+	banKey     = `INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by) VALUES ($1, $2, $2)`
+	timeOutKey = `INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, expires_at)
+		VALUES ($1, $2, $2, 'infinity')`
+	closeCommunity = `UPDATE ingest.communities SET access = 'closed' WHERE id = $1 AND $2::bytea IS NOT NULL`
+	makeGuest      = `INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, 'guest')`
+)
+
+func TestAdvance_FailsOnceOwnerCannotWrite(t *testing.T) {
+	f := newFixture(t)
+	for name, revoke := range map[string]string{
+		"banned": banKey, "timed out": timeOutKey, "not admitted": closeCommunity,
+	} {
+		hook := f.create(onWebhook, postStep)
+		id := f.trigger(hook)
+		f.exec(revoke, hook.Community, owner[:])
+		r := f.finish(id)
+		require.Equal(t, workflow.Failed, r.status, name)
+		require.Equal(t, errOwnerAccess.Code, r.Failure.Code, name)
+		require.Empty(t, f.messages, name)
+	}
+}
+
+func TestOpenHistory_RequiresReadAccess(t *testing.T) {
+	f := newFixture(t)
+	reader := nostrtest.PubKey("reader")
+	for name, tt := range map[string]struct {
+		change string
+		want   error
+	}{
+		"banned":       {banKey, ErrNotFound},
+		"not admitted": {closeCommunity, ErrNotFound},
+		"guest":        {makeGuest, ErrNotFound},
+		"timed out":    {timeOutKey, nil},
+	} {
+		hook := f.create(onWebhook, postStep)
+		f.exec(tt.change, hook.Community, reader[:])
+		_, err := f.OpenHistory(t.Context(), hook.Community, hook.Workflow, reader)
+		require.ErrorIs(t, err, tt.want, name)
+	}
+}

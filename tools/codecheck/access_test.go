@@ -1,0 +1,117 @@
+package codecheck
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
+)
+
+// sanctionTable matches a string literal that names the table of bans, timeouts or vanish requests,
+// or a view that applies them to agents.
+var sanctionTable = regexp.MustCompile(
+	`\b(banned_pubkeys|effective_(bans|timeouts|members))\b|(?i:ingest\.|from |join )(timeouts|vanished)\b|` +
+		`^"(timeouts|vanished)"$`)
+
+// sanctionTableUsers lists the declarations outside pkg/access that may name those tables, by
+// purpose. None of them decides access. pkg/access tests the views and functions that do.
+var sanctionTableUsers = map[string][]string{
+	"imposes, lifts or prunes a sanction": {
+		"services/ingest/internal/moderation.sqlBanPubKey",
+		"services/ingest/internal/moderation.sqlUnbanPubKey",
+		"services/ingest/internal/moderation.sqlExpiredBans",
+		"services/ingest/internal/moderation.sqlDeleteExpiredBans",
+		"services/ingest/internal/moderation.sqlTimeOut",
+		"services/ingest/internal/moderation.sqlDefaultTimeout",
+		"services/ingest/internal/moderation.sqlUntimeout",
+		"services/ingest/internal/moderation.sqlPruneTimeouts",
+	},
+	"records or carries out a vanish request": {
+		"services/ingest/internal/events.sqlInsertVanished",
+		"services/ingest/internal/events.sqlUnfinishedVanished",
+	},
+	"lists sanctions for moderators": {
+		"services/search/internal/store.lists",
+		"services/search/internal/store.restrictions",
+	},
+	"reports when a cached decision expires": {"services/search/internal/store.topicAccess"},
+	"copies or deletes a whole community": {
+		"services/apiary/internal/backup.tables",
+		"services/ingest/internal/communities.purgeStatements",
+	},
+}
+
+func TestSanctionTables_AreNamedOnlyWhereAllowed(t *testing.T) {
+	root := os.DirFS(repo.Root(t))
+	skipped := regexp.MustCompile(`^pkg/access$|/(node_modules|testkit|fixture|\w+test)$`)
+	found := map[string]bool{}
+	for _, dir := range []string{"pkg", "services"} {
+		require.NoError(t, fs.WalkDir(root, dir, func(name string, entry fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case entry.IsDir() && skipped.MatchString(name):
+				return fs.SkipDir
+			case !strings.HasSuffix(name, ".go"), strings.HasSuffix(name, "_test.go"):
+				return nil
+			}
+			source, err := fs.ReadFile(root, name)
+			for _, declaration := range declarationsNamingSanctions(t, source) {
+				found[path.Dir(name)+"."+declaration] = true
+			}
+			return err
+		}))
+	}
+	allowed := slices.Concat(slices.Collect(maps.Values(sanctionTableUsers))...)
+	require.ElementsMatch(t, allowed, slices.Collect(maps.Keys(found)),
+		"decide access with pkg/access; list any other use of these tables in sanctionTableUsers")
+}
+
+// declarationsNamingSanctions returns the top-level declarations with a literal that matches
+// sanctionTable.
+func declarationsNamingSanctions(t *testing.T, source []byte) (names []string) {
+	t.Helper()
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	require.NoError(t, err)
+	ast.Inspect(file, func(node ast.Node) bool {
+		var name string
+		switch n := node.(type) {
+		case *ast.FuncDecl:
+			name = n.Name.Name
+		case *ast.ValueSpec:
+			name = n.Names[0].Name
+		default:
+			return true
+		}
+		for inner := range ast.Preorder(node) {
+			if literal, ok := inner.(*ast.BasicLit); ok && sanctionTable.MatchString(literal.Value) {
+				names = append(names, name)
+				break
+			}
+		}
+		return false
+	})
+	return names
+}
+
+func TestDeclarationsNamingSanctions(t *testing.T) {
+	const source = `package p
+// Index: banned_pubkeys_pkey. This comment names ingest.timeouts.
+const sqlMuted = "SELECT FROM ingest.timeouts"
+const message = "the author has vanished"
+var sqlAllowed = "SELECT NOT " + access.Banned("$1", "$2")
+func isGone() { query("SELECT FROM ingest." + "vanished") }
+func isBanned() { const sql = "SELECT FROM ingest.effective_bans" }`
+	require.Equal(t, []string{"sqlMuted", "isGone", "isBanned"}, declarationsNamingSanctions(t, []byte(source)))
+}
