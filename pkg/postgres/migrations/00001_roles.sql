@@ -33,7 +33,7 @@ CREATE SCHEMA audit;
 CREATE SCHEMA workflow;
 CREATE SCHEMA media;
 
-GRANT USAGE ON SCHEMA ingest TO apiary_ingest, apiary_search;
+GRANT USAGE ON SCHEMA ingest TO apiary_ingest;
 GRANT USAGE ON SCHEMA search TO apiary_search;
 GRANT USAGE ON SCHEMA audit TO apiary_audit;
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;

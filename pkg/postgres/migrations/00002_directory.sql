@@ -183,8 +183,6 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.communities, ingest.community_hos
     ingest.community_members, ingest.community_deletions, ingest.invites, ingest.agents,
     ingest.channels, ingest.channel_members, ingest.channel_invites, ingest.deleted_channels TO
     apiary_ingest;
-GRANT SELECT ON ingest.communities, ingest.community_hosts, ingest.community_members, ingest.agents,
-    ingest.channels, ingest.channel_members TO apiary_search;
 GRANT USAGE ON ingest.channel_versions TO apiary_ingest;
 
 -- +goose Down

@@ -199,9 +199,6 @@ GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.event_ids, ingest.events, ingest.
     ingest.addresses, ingest.tombstones, ingest.address_tombstones, ingest.vanished,
     ingest.reactions, ingest.replies, ingest.reply_counts, ingest.reminders, ingest.commands TO
     apiary_ingest;
-GRANT SELECT ON ingest.event_ids, ingest.events, ingest.event_tags, ingest.addresses,
-    ingest.tombstones, ingest.address_tombstones, ingest.vanished, ingest.reactions, ingest.replies,
-    ingest.reply_counts TO apiary_search;
 
 -- +goose Down
 DROP FUNCTION ingest.ensure_event_partitions;

@@ -146,9 +146,6 @@ CROSS JOIN LATERAL (
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.banned_pubkeys, ingest.timeouts,
     ingest.banned_events, ingest.decided_reports, ingest.report_decisions, ingest.allowed_kinds,
     ingest.blocked_networks, ingest.http_tokens, ingest.operator_tokens TO apiary_ingest;
-GRANT SELECT ON ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events,
-    ingest.decided_reports, ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
-    ingest.moderation_actions, ingest.effective_members, ingest.effective_bans TO apiary_search;
 GRANT SELECT, INSERT, DELETE ON ingest.moderation_actions, ingest.archived_identities
     TO apiary_ingest;
 GRANT SELECT ON ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts

@@ -126,7 +126,6 @@ GRANT USAGE ON SCHEMA commitlog
 GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA commitlog TO apiary_ingest;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.outbox, ingest.journal TO apiary_ingest;
 GRANT SELECT, UPDATE ON ingest.journal_state TO apiary_ingest;
-GRANT SELECT ON ingest.journal, ingest.journal_state TO apiary_search;
 GRANT SELECT ON commitlog.batches, commitlog.messages
     TO apiary_search, apiary_audit, apiary_workflow;
 GRANT SELECT, INSERT ON commitlog.dead_letters TO apiary_search, apiary_audit, apiary_workflow;

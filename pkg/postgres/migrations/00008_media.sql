@@ -135,20 +135,7 @@ REVOKE ALL ON ALL FUNCTIONS IN SCHEMA media FROM PUBLIC;
 GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA media TO apiary_media;
 GRANT EXECUTE ON FUNCTION media.lock_community, media.block_blob TO apiary_media;
 
--- Media reads access state directly, so that revocation is immediate. It cannot read events.
-GRANT USAGE ON SCHEMA ingest TO apiary_media;
-GRANT SELECT ON ingest.communities, ingest.community_members, ingest.agents, ingest.vanished,
-    ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts TO apiary_media;
-
--- Ingest checks attachments and resolves reports.
-GRANT USAGE ON SCHEMA media TO apiary_ingest;
-GRANT SELECT ON media.communities, media.live_blobs TO apiary_ingest;
-GRANT EXECUTE ON FUNCTION media.block_blob TO apiary_ingest;
-
 -- +goose Down
-REVOKE ALL ON SCHEMA media FROM apiary_ingest;
-REVOKE ALL ON ALL TABLES IN SCHEMA ingest FROM apiary_media;
-REVOKE ALL ON SCHEMA ingest FROM apiary_media;
 DELETE FROM commitlog.consumers WHERE name = 'media';
 DROP TABLE media.garbage, media.blocked, media.key_usage, media.uploads, media.blobs, media.communities CASCADE;
 DROP FUNCTION media.blob_changed, media.upload_changed, media.block_blob, media.lock_community;

@@ -143,12 +143,7 @@ REVOKE INSERT, UPDATE, DELETE ON workflow.live_definitions, workflow.channel_mem
     FROM apiary_workflow;
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA workflow TO apiary_workflow;
 REVOKE ALL ON FUNCTION workflow.channel_role FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION workflow.channel_role TO apiary_workflow, apiary_ingest;
-GRANT USAGE ON SCHEMA workflow TO apiary_ingest;
-GRANT SELECT ON workflow.live_definitions TO apiary_ingest;
-GRANT SELECT, INSERT, UPDATE ON workflow.definitions TO apiary_ingest;
-GRANT SELECT, INSERT ON workflow.versions, workflow.runs TO apiary_ingest;
-GRANT SELECT, UPDATE (status, decided_by, note) ON workflow.approvals TO apiary_ingest;
+GRANT EXECUTE ON FUNCTION workflow.channel_role TO apiary_workflow;
 
 -- +goose Down
 DELETE FROM commitlog.deliveries WHERE consumer = 'workflow';

@@ -66,7 +66,6 @@ CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW EXECUT
 GRANT SELECT, UPDATE, DELETE ON media.repositories TO apiary_media;
 GRANT SELECT, INSERT, DELETE ON media.packs TO apiary_media;
 GRANT SELECT ON media.repository_members TO apiary_media;
-GRANT SELECT, INSERT, UPDATE ON media.repositories TO apiary_ingest;
 
 -- +goose Down
 DROP TABLE media.packs, media.repositories CASCADE;

@@ -75,8 +75,7 @@ $$;
 -- +goose StatementEnd
 
 REVOKE ALL ON FUNCTION search.record_deletion, search.request_rebuild FROM PUBLIC;
-GRANT USAGE ON SCHEMA search TO apiary_ingest;
-GRANT EXECUTE ON FUNCTION search.request_rebuild TO apiary_ingest, apiary_search;
+GRANT EXECUTE ON FUNCTION search.request_rebuild TO apiary_search;
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.documents, search.deletions, search.rebuilds TO apiary_search;
 
 SELECT search.request_rebuild(id) FROM ingest.communities;
@@ -85,7 +84,6 @@ SELECT search.request_rebuild(id) FROM ingest.communities;
 DROP TRIGGER record_deletion ON ingest.events;
 DROP TABLE search.documents, search.deletions, search.rebuilds;
 DROP FUNCTION search.terms, search.record_deletion, search.request_rebuild;
-REVOKE USAGE ON SCHEMA search FROM apiary_ingest;
 CREATE TABLE search.documents (
     community_id bigint   NOT NULL,
     id           bytea    NOT NULL,

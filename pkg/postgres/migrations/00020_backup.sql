@@ -14,7 +14,7 @@ CREATE FUNCTION ingest.backup_running() RETURNS boolean LANGUAGE sql AS $$
 $$;
 -- +goose StatementEnd
 REVOKE ALL ON FUNCTION ingest.begin_backup, ingest.backup_running FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION ingest.backup_running TO apiary_ingest, apiary_media;
+GRANT EXECUTE ON FUNCTION ingest.backup_running TO apiary_ingest;
 
 -- A restore copies the usage counters. Updating one row per file in a single transaction would take
 -- quadratic time.

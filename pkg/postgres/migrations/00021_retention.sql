@@ -58,8 +58,7 @@ END
 $$;
 -- +goose StatementEnd
 REVOKE ALL ON FUNCTION media.expire_blob, ingest.drop_empty_partition FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION media.expire_blob, ingest.drop_empty_partition TO apiary_ingest;
-GRANT SELECT ON media.blob_ages TO apiary_ingest;
+GRANT EXECUTE ON FUNCTION ingest.drop_empty_partition TO apiary_ingest;
 
 -- +goose Down
 DROP FUNCTION media.expire_blob, ingest.drop_empty_partition;

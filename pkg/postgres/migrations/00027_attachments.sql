@@ -30,10 +30,6 @@ CREATE TABLE ingest.channel_files (
 );
 
 GRANT SELECT, INSERT, DELETE ON ingest.attachments, ingest.channel_files TO apiary_ingest;
-GRANT SELECT ON ingest.attachments, ingest.channel_files, ingest.channels, ingest.channel_members TO apiary_media;
-GRANT SELECT ON media.live_uploads TO apiary_ingest;
 
 -- +goose Down
-REVOKE SELECT ON ingest.channels, ingest.channel_members FROM apiary_media;
-REVOKE SELECT ON media.live_uploads FROM apiary_ingest;
 DROP TABLE ingest.attachments, ingest.channel_files;

@@ -1924,7 +1924,6 @@ GRANT USAGE ON SCHEMA media TO apiary_media;
 GRANT USAGE ON SCHEMA media TO apiary_ingest;
 
 GRANT USAGE ON SCHEMA search TO apiary_search;
-GRANT USAGE ON SCHEMA search TO apiary_ingest;
 
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 GRANT USAGE ON SCHEMA workflow TO apiary_ingest;
@@ -1973,7 +1972,6 @@ REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
 REVOKE ALL ON FUNCTION search.record_deletion() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION search.request_rebuild(community bigint) FROM PUBLIC;
-GRANT ALL ON FUNCTION search.request_rebuild(community bigint) TO apiary_ingest;
 GRANT ALL ON FUNCTION search.request_rebuild(community bigint) TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.runs TO apiary_workflow;
@@ -2105,12 +2103,12 @@ GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ingest;
 
-GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_media;
 
-GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
@@ -2138,8 +2136,8 @@ GRANT SELECT ON TABLE ingest.journal TO apiary_search;
 GRANT SELECT,UPDATE ON TABLE ingest.journal_state TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.journal_state TO apiary_search;
 
-GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 

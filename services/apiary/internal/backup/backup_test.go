@@ -54,7 +54,7 @@ WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^(pg_|informa
 
 	latest, err := migrations.Latest()
 	require.NoError(t, err)
-	require.EqualValues(t, 29, latest,
+	require.EqualValues(t, 30, latest,
 		"if the new migration rewrites rows, or drops or renames an archived column, raise oldestSchema; then "+
 			"update this number")
 }
