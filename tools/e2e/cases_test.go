@@ -106,6 +106,7 @@ var cases = []testCase{
 	{"forum posts and votes", testForum},
 	{"read state syncs between devices", testReadPositions},
 	{"application data is private", testAppDataIsPrivate},
+	{"guests", testGuests},
 	{"foreign origins", testForeignOrigins},
 }
 

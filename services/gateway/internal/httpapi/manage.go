@@ -81,8 +81,20 @@ func (a *API) command(ctx context.Context, req request, method string, params []
 		return manageResponse{}, fault.New(fault.Invalid,
 			"the network contains your own address, "+req.IP.String()+", so you could not unblock it")
 	}
-	if len(params) > 1 && string(params[1]) != "null" {
-		reason, err := params[1].text()
+	params = params[1:]
+	if assignment := in.GetAssignRole(); assignment != nil {
+		if len(params) == 0 {
+			return manageResponse{}, fault.New(fault.Invalid, method+" requires a key and a role")
+		}
+		role, err := params[0].text()
+		if err != nil {
+			return manageResponse{}, err
+		}
+		assignment.Role = role
+		params = params[1:]
+	}
+	if len(params) > 0 && string(params[0]) != "null" {
+		reason, err := params[0].text()
 		if err != nil {
 			return manageResponse{}, err
 		}
@@ -95,8 +107,8 @@ func (a *API) command(ctx context.Context, req request, method string, params []
 	return manageResponse{Result: true, AdmittedBy: hex.EncodeToString(resp.GetAdmittedBy())}, nil
 }
 
-// changes maps each mutating method to the parser of its first parameter. The optional second
-// parameter is always a reason. changerelayminpow extends NIP-86.
+// changes maps each mutating method to the parser of its first parameter. assignrole also takes a
+// role. The optional last parameter is always a reason. changerelayminpow extends NIP-86.
 var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	"banpubkey": func(r *ingestv1.ModerateRequest, p param) error {
 		key, err := p.key()
@@ -116,6 +128,11 @@ var changes = map[string]func(*ingestv1.ModerateRequest, param) error{
 	"unallowpubkey": func(r *ingestv1.ModerateRequest, p param) error {
 		key, err := p.key()
 		r.Change = &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: key}
+		return err
+	},
+	"assignrole": func(r *ingestv1.ModerateRequest, p param) error {
+		key, err := p.key()
+		r.Change = &ingestv1.ModerateRequest_AssignRole{AssignRole: &ingestv1.RoleAssignment{Pubkey: key}}
 		return err
 	},
 	"banevent": func(r *ingestv1.ModerateRequest, p param) error {

@@ -52,6 +52,12 @@ func TestManage_ForwardsChangesToIngest(t *testing.T) {
 			&ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: raw}},
 		},
 		{
+			`{"method":"assignrole","params":["` + id + `","guest","contractor"]}`,
+			&ingestv1.ModerateRequest{Reason: "contractor", Change: &ingestv1.ModerateRequest_AssignRole{
+				AssignRole: &ingestv1.RoleAssignment{Pubkey: raw, Role: "guest"},
+			}},
+		},
+		{
 			`{"method":"banevent","params":["` + id + `","off"]}`,
 			&ingestv1.ModerateRequest{Reason: "off", Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: raw}},
 		},
@@ -171,6 +177,8 @@ func TestManage_RejectsBadRequests(t *testing.T) {
 		`{"method":"banpubkey","params":[null]}`: "must be a string",
 		`{"method":"banpubkey","params":["` + strings.ToUpper(id) + `"]}`: "hexadecimal",
 		`{"method":"banpubkey","params":["` + id + `",7]}`:                "must be a string",
+		`{"method":"assignrole","params":["` + id + `"]}`:                 "requires a key and a role",
+		`{"method":"assignrole","params":["` + id + `",7]}`:               "must be a string",
 		`{"method":"allowkind","params":["1"]}`:                           "a kind must be a number",
 		`{"method":"allowkind","params":[65536]}`:                         "from 0 to 65535",
 		`{"method":"allowkind","params":[-1]}`:                            "from 0 to 65535",

@@ -253,6 +253,10 @@ func TestAudit_CoversEveryManagementMethod(t *testing.T) {
 		"description":    {secret, "community.updated community setting=profile"},
 		"icon":           {"https://a.example/" + secret, "community.updated community setting=profile"},
 		"min_pow":        {uint32(8), "community.updated community min_pow=8"},
+		"assign_role": {
+			(&ingestv1.RoleAssignment{Pubkey: bob, Role: "guest"}).ProtoReflect(),
+			"member.role_changed pubkey:bob role=guest",
+		},
 	}
 	server := &moderation.Server{Store: f.Moderation}
 	req := &ingestv1.ModerateRequest{Community: f.Community, Actor: storetest.Key("owner"), Reason: secret}

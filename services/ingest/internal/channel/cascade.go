@@ -6,13 +6,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Removes users $2, and the agents that users $4 brought, from all channels except conversations,
 	// and deletes their invites. For each affected channel, it bumps the ACL version, schedules a new
 	// member list, and returns whether an owner was removed.
@@ -42,7 +43,10 @@ SELECT id, h, owned FROM bumped ORDER BY id`
 
 	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
 	// member. It passes over agents whose owners brought them and are in the channel.
-	// Indexes: channel_members_pkey, agents_pkey.
+	//
+	// A guest of the community inherits only a private channel, and only if nobody else can. If that
+	// channel went to a community owner instead, demoting its members would be a way to get in.
+	// Indexes: channel_members_pkey, agents_pkey, community_members_pkey, channels_pkey.
 	sqlInheritChannels = `
 UPDATE ingest.channel_members m SET role = 'owner', added_by = NULL
 FROM unnest($2::bigint[]) AS q (channel_id)
@@ -54,7 +58,10 @@ CROSS JOIN LATERAL (
         AND NOT EXISTS (SELECT FROM ingest.agents a
             JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = a.owner
             WHERE a.community_id = $1 AND a.pubkey = successor.pubkey AND a.owner = successor.added_by)
-    ORDER BY successor.role, successor.added_at, successor.pubkey LIMIT 1
+        AND (NOT ` + access.Guest("$1", "successor.pubkey") + ` OR EXISTS (SELECT FROM ingest.channels c
+            WHERE c.community_id = $1 AND c.id = q.channel_id AND c.visibility = 'private' OFFSET 0))
+    ORDER BY ` + access.Guest("$1", "successor.pubkey") + `,
+        successor.role, successor.added_at, successor.pubkey LIMIT 1
 ) AS next
 WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey
 RETURNING m.channel_id, m.pubkey`
@@ -103,15 +110,27 @@ const (
 // owner. An empty private channel is deleted, because it would be unreadable and still occupy its
 // ID.
 func RemoveFromAll(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (bool, error) {
-	pubkeys := make([][]byte, len(keys))
-	for i, key := range keys {
-		pubkeys[i] = key[:]
-	}
+	pubkeys := keyBytes(keys)
 	hs, err := leaveChannels(ctx, tx, pubkeys, pubkeys)
 	if err != nil {
 		return false, err
 	}
 	return len(hs) > 0, emitMemberLists(ctx, tx, hs[:min(len(hs), maxInlineChannels)])
+}
+
+// DismissAgents is like RemoveFromAll for agents, but needs no emit budget. Store.SignMemberLists
+// signs the new member lists.
+func DismissAgents(ctx context.Context, tx *txn.Tx, agents []nostr.PubKey) error {
+	_, err := leaveChannels(ctx, tx, keyBytes(agents), [][]byte{})
+	return err
+}
+
+func keyBytes(keys []nostr.PubKey) [][]byte {
+	list := make([][]byte, len(keys))
+	for i, key := range keys {
+		list[i] = key[:]
+	}
+	return list
 }
 
 // leaveChannels removes pubkeys, and the agents that owners brought, and returns the h values of

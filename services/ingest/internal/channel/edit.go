@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -267,8 +268,15 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 		return notAuthorized
 	case ch.Type == Direct && isFalse(e.Private):
 		return policy.Invalid("a DM cannot be made public")
+	case ch.actor.Role == access.RoleGuest && e.letsOthersIn(ch):
+		return policy.NotForGuests
 	}
 	return e.checkAccessFlags(ch.Private)
+}
+
+// letsOthersIn reports whether the edit allows more users to read or to join the channel.
+func (e *Edit) letsOthersIn(ch *Channel) bool {
+	return ch.Private && isFalse(e.Private) || ch.Closed && isFalse(e.Closed)
 }
 
 func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, error) {

@@ -26,7 +26,7 @@ INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, adde
 SELECT $1, $2, $4, $5, CASE WHEN $5 NOT IN ('owner', 'admin') OR EXISTS (SELECT FROM ingest.channel_members o
     WHERE o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = source.pubkey) THEN source.pubkey END
 FROM (
-    SELECT CASE WHEN m.pubkey IS NULL THEN ` + sqlResponsibleUser + ` ELSE m.added_by END AS pubkey
+    SELECT CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END AS pubkey
     FROM (SELECT) AS one
     LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
 ) AS source
@@ -66,7 +66,7 @@ type PutUser struct {
 
 var putUserHandler = command.Handler[*PutUser]{
 	Kind:    nostr.KindPutUser,
-	Rules:   policy.CommandRules{DenyGuests: true, EmitBytes: policy.MemberEmitBytes},
+	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
 	Parse:   parsePutUser,
 	Execute: putUser,
 	Action:  audit.ChannelMemberSet,
@@ -103,8 +103,8 @@ func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
 }
 
 // Authorize checks the actor's permissions. Unless the channel is closed, anyone who can see it may
-// add members, except for its guests. Nobody grants a role above their own, or above the member role
-// that they could get by joining.
+// add members, except for its guests and those of the community. Nobody grants a role above their
+// own, or above the member role that they could get by joining.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
@@ -114,6 +114,8 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return policy.NotChannelMember
 	case ch.Type == Direct && ch.TargetRole == "":
 		return fixedMembership
+	case ch.TargetRole == "" && ch.actor.Role == access.RoleGuest:
+		return policy.NotForGuests
 	case ch.TargetRole == "" && ch.ActorRole == RoleGuest:
 		return policy.Invalid("guests cannot add members")
 	case ch.TargetRole == "" && ch.ActorRole == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:

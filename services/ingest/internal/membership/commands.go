@@ -33,20 +33,51 @@ func RequireModerator[P any](rejection policy.Verdict) func(context.Context, txn
 	}
 }
 
-// parseRole parses the role tag, which is required if fallback is empty. Commands cannot grant
-// ownership.
+// parseRole parses the role tag, which is required if fallback is empty.
 func parseRole(c *policy.Candidate, fallback policy.Role) (policy.Role, policy.Verdict) {
 	role, ok := c.Event.Tags.First("role")
-	switch {
-	case !ok && fallback != "":
+	if !ok && fallback != "" {
 		return fallback, policy.Verdict{}
-	case policy.Role(role) == policy.RoleAdmin, policy.Role(role) == policy.RoleMember,
-		policy.Role(role) == policy.RoleGuest:
-		return policy.Role(role), policy.Verdict{}
-	case policy.Role(role) == policy.RoleOwner:
-		return "", policy.Invalid("the owner role cannot be granted")
 	}
-	return "", policy.Invalid("role must be admin, member or guest")
+	if v := checkGrantable(policy.Role(role)); !v.Accepted() {
+		return "", v
+	}
+	return policy.Role(role), policy.Verdict{}
+}
+
+// checkGrantable rejects unknown roles and ownership, which only an operator can grant.
+func checkGrantable(role policy.Role) policy.Verdict {
+	switch role {
+	case policy.RoleAdmin, policy.RoleMember, policy.RoleGuest:
+		return policy.Verdict{}
+	case policy.RoleOwner:
+		return policy.Invalid("the owner role cannot be granted")
+	}
+	return policy.Invalid("role must be admin, member or guest")
+}
+
+// Assign adds a member or changes a member's role, if tx.Actor could do so with kind 9030 or 9032.
+func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role) (policy.Verdict, error) {
+	if v := checkGrantable(role); !v.Accepted() {
+		return v, nil
+	}
+	actor, target, err := Roles(ctx, tx, key)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	v := (&AddMember{key, role}).authorize(actor)
+	if target != "" {
+		v = (&ChangeRole{key, role}).authorize(tx.Actor, actor, target)
+	}
+	if !v.Accepted() {
+		return v, nil
+	}
+	if target == "" || role.Moderates() {
+		if banned, err := tx.IsBanned(ctx, key); err != nil || banned {
+			return TargetBanned, err
+		}
+	}
+	return policy.Verdict{}, Put(ctx, tx, key, role)
 }
 
 // AddMember is the payload of kind 9030. It cannot change an existing member's role.
@@ -163,7 +194,8 @@ func removeMember(ctx context.Context, tx *txn.Tx, r *RemoveMember) (policy.Verd
 	return KickResponse(admittedBy), modlog.Append(ctx, tx, modlog.Entry{Action: modlog.Kick, PubKey: r.Target[:]})
 }
 
-// ChangeRole is the payload of kind 9032. Only owners can change roles.
+// ChangeRole is the payload of kind 9032. Owners can change roles. Admins can only turn members into
+// guests and back, which they could also do by removing and adding them.
 type ChangeRole struct {
 	Target nostr.PubKey
 	Role   policy.Role
@@ -171,7 +203,7 @@ type ChangeRole struct {
 
 var changeRoleHandler = command.Handler[*ChangeRole]{
 	Kind:     nostr.KindRelayChangeRole,
-	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
+	Rules:    policy.CommandRules{NeedsKey: true, AllowTimedOut: true, EmitBytes: policy.MemberEmitBytes},
 	Parse:    parseChangeRole,
 	Precheck: RequireModerator[*ChangeRole](notOwner),
 	Execute:  changeRole,
@@ -189,8 +221,9 @@ func parseChangeRole(c *policy.Candidate) (*ChangeRole, policy.Verdict) {
 }
 
 func (r *ChangeRole) authorize(author nostr.PubKey, actor, target policy.Role) policy.Verdict {
+	ordinary := target != "" && !target.Moderates() && !r.Role.Moderates()
 	switch {
-	case actor != policy.RoleOwner:
+	case !actor.Moderates(), actor != policy.RoleOwner && !ordinary:
 		return notOwner
 	case author == r.Target:
 		return policy.Invalid("actor not authorized: cannot change your own role")

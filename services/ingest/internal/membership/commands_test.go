@@ -134,6 +134,18 @@ func TestCommands_EnforceRoles(t *testing.T) {
 			[]nostrtest.Option{storetest.P("member"), role("admin")},
 			invalid("actor not authorized: must be owner"),
 		},
+		{"admin makes a member a guest", "admin", 9032, []nostrtest.Option{storetest.P("one"), role("guest")}, ok},
+		{
+			"guest promotes self", "one", 9032,
+			[]nostrtest.Option{storetest.P("one"), role("member")},
+			invalid("actor not authorized: must be owner"),
+		},
+		{"admin makes a guest a member", "admin", 9032, []nostrtest.Option{storetest.P("one"), role("member")}, ok},
+		{
+			"admin makes an admin a guest", "admin", 9032,
+			[]nostrtest.Option{storetest.P("two"), role("guest")},
+			invalid("actor not authorized: must be owner"),
+		},
 		{"owner changes a role", "owner", 9032, []nostrtest.Option{storetest.P("member"), role("admin")}, ok},
 		{
 			"owner changes own role", "owner", 9032,

@@ -142,8 +142,7 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 	for _, agent := range dependent {
 		tx.Revoke(agent)
 	}
-	_, err = channel.RemoveFromAll(ctx, tx, dependent)
-	return err
+	return channel.DismissAgents(ctx, tx, dependent)
 }
 
 // Remove removes a user from the community and its channels and deletes the user's invites and API

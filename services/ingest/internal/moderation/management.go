@@ -186,6 +186,17 @@ func UnallowPubKey(pubkey nostr.PubKey) Change {
 	}
 }
 
+// AssignRole adds a user with a role, or changes a member's role. It does not lift a ban.
+func AssignRole(pubkey nostr.PubKey, role policy.Role) Change {
+	return Change{
+		entry:  modlog.Entry{Action: modlog.Role, PubKey: pubkey[:], Subject: string(role)},
+		action: audit.MemberRoleChanged, object: audit.User(pubkey).With("role", string(role)),
+		apply: func(ctx context.Context, tx *changeTx) error {
+			return asError(membership.Assign(ctx, tx.Tx, pubkey, role))
+		},
+	}
+}
+
 // BanEvent deletes an event if it is stored, blocks its resubmission and closes the reports about
 // it.
 func BanEvent(id nostr.ID) Change {

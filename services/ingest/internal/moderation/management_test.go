@@ -118,6 +118,46 @@ func TestAllowPubKey_KeepsExistingRole(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.community_members WHERE role = 'owner'`))
 }
 
+func TestAssignRole_FollowsTheRulesOfCommands(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	f.PutMember(f.Community, "admin", policy.RoleAdmin)
+	f.PutMember(f.Community, "other admin", policy.RoleAdmin)
+	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("mallory")))
+	for _, tt := range []struct {
+		actor, target string
+		role          policy.Role
+		rejection     string
+	}{
+		{"admin", "bob", policy.RoleGuest, ""},
+		{"admin", "bob", policy.RoleGuest, ""},
+		{"admin", "bob", policy.RoleMember, ""},
+		{"admin", "bob", policy.RoleAdmin, "must be owner"},
+		{"admin", "carol", policy.RoleAdmin, "only an owner can grant"},
+		{"admin", "other admin", policy.RoleGuest, "must be owner"},
+		{"admin", "owner", policy.RoleGuest, "must be owner"},
+		{"owner", "other admin", policy.RoleGuest, ""},
+		{"owner", "owner", policy.RoleGuest, "your own role"},
+		{"owner", "bob", policy.RoleOwner, "cannot be granted"},
+		{"owner", "bob", "queen", "role must be"},
+		{"owner", "mallory", policy.RoleGuest, "banned"},
+	} {
+		target := nostrtest.PubKey(tt.target)
+		want := f.MemberList(f.Community)
+		_, err := f.Moderation.Moderate(t.Context(),
+			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey(tt.actor)},
+			moderation.AssignRole(target, tt.role))
+		if tt.rejection == "" {
+			require.NoError(t, err, tt)
+			want[target.String()] = string(tt.role)
+		} else {
+			var rejected *txn.RejectedError
+			require.ErrorAs(t, err, &rejected, tt)
+			require.Contains(t, rejected.Verdict.Message, tt.rejection, tt)
+		}
+		require.Equal(t, want, f.MemberList(f.Community), tt)
+	}
+}
+
 func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 	f := storetest.New(t)
 	tx, err := f.Admin.Begin(t.Context())

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -95,6 +96,10 @@ func parseChange(req *ingestv1.ModerateRequest) (Change, error) {
 		return parseKeyChange(c.AllowPubkey, "allow_pubkey", AllowPubKey)
 	case *ingestv1.ModerateRequest_UnallowPubkey:
 		return parseKeyChange(c.UnallowPubkey, "unallow_pubkey", UnallowPubKey)
+	case *ingestv1.ModerateRequest_AssignRole:
+		return parseKeyChange(c.AssignRole.GetPubkey(), "pubkey", func(key nostr.PubKey) Change {
+			return AssignRole(key, policy.Role(c.AssignRole.GetRole()))
+		})
 	case *ingestv1.ModerateRequest_BanEvent:
 		return parseKeyChange(c.BanEvent, "ban_event", BanEvent)
 	case *ingestv1.ModerateRequest_AllowEvent:

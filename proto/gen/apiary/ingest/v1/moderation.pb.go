@@ -49,6 +49,7 @@ type ModerateRequest struct {
 	//	*ModerateRequest_Description
 	//	*ModerateRequest_Icon
 	//	*ModerateRequest_MinPow
+	//	*ModerateRequest_AssignRole
 	Change        isModerateRequest_Change `protobuf_oneof:"change"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -238,6 +239,15 @@ func (x *ModerateRequest) GetMinPow() uint32 {
 	return 0
 }
 
+func (x *ModerateRequest) GetAssignRole() *RoleAssignment {
+	if x != nil {
+		if x, ok := x.Change.(*ModerateRequest_AssignRole); ok {
+			return x.AssignRole
+		}
+	}
+	return nil
+}
+
 type isModerateRequest_Change interface {
 	isModerateRequest_Change()
 }
@@ -312,6 +322,11 @@ type ModerateRequest_MinPow struct {
 	MinPow uint32 `protobuf:"varint,17,opt,name=min_pow,json=minPow,proto3,oneof"`
 }
 
+type ModerateRequest_AssignRole struct {
+	// assign_role adds a member with a role, or changes a member's role.
+	AssignRole *RoleAssignment `protobuf:"bytes,18,opt,name=assign_role,json=assignRole,proto3,oneof"`
+}
+
 func (*ModerateRequest_BanPubkey) isModerateRequest_Change() {}
 
 func (*ModerateRequest_UnbanPubkey) isModerateRequest_Change() {}
@@ -340,6 +355,63 @@ func (*ModerateRequest_Icon) isModerateRequest_Change() {}
 
 func (*ModerateRequest_MinPow) isModerateRequest_Change() {}
 
+func (*ModerateRequest_AssignRole) isModerateRequest_Change() {}
+
+// RoleAssignment gives a key a community role.
+type RoleAssignment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// pubkey is the key, 32 bytes.
+	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// role is admin, member or guest. Only owners can grant or revoke admin.
+	Role          string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoleAssignment) Reset() {
+	*x = RoleAssignment{}
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoleAssignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoleAssignment) ProtoMessage() {}
+
+func (x *RoleAssignment) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoleAssignment.ProtoReflect.Descriptor instead.
+func (*RoleAssignment) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RoleAssignment) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *RoleAssignment) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
 // ModerateResponse is the response for Moderate.
 type ModerateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -354,7 +426,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +438,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[1]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +451,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{1}
+	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ModerateResponse) GetAclVersion() uint64 {
@@ -414,7 +486,7 @@ type ConsumeTokenRequest struct {
 
 func (x *ConsumeTokenRequest) Reset() {
 	*x = ConsumeTokenRequest{}
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -426,7 +498,7 @@ func (x *ConsumeTokenRequest) String() string {
 func (*ConsumeTokenRequest) ProtoMessage() {}
 
 func (x *ConsumeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -439,7 +511,7 @@ func (x *ConsumeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeTokenRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{2}
+	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ConsumeTokenRequest) GetCommunity() int64 {
@@ -479,7 +551,7 @@ type ConsumeTokenResponse struct {
 
 func (x *ConsumeTokenResponse) Reset() {
 	*x = ConsumeTokenResponse{}
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +563,7 @@ func (x *ConsumeTokenResponse) String() string {
 func (*ConsumeTokenResponse) ProtoMessage() {}
 
 func (x *ConsumeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_moderation_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,14 +576,14 @@ func (x *ConsumeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeTokenResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_moderation_proto_rawDescGZIP(), []int{4}
 }
 
 var File_apiary_ingest_v1_moderation_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_moderation_proto_rawDesc = "" +
 	"\n" +
-	"!apiary/ingest/v1/moderation.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xae\x04\n" +
+	"!apiary/ingest/v1/moderation.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf3\x04\n" +
 	"\x0fModerateRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x16\n" +
@@ -534,8 +606,13 @@ const file_apiary_ingest_v1_moderation_proto_rawDesc = "" +
 	"\x04name\x18\x0e \x01(\tH\x00R\x04name\x12\"\n" +
 	"\vdescription\x18\x0f \x01(\tH\x00R\vdescription\x12\x14\n" +
 	"\x04icon\x18\x10 \x01(\tH\x00R\x04icon\x12\x19\n" +
-	"\amin_pow\x18\x11 \x01(\rH\x00R\x06minPowB\b\n" +
-	"\x06change\"T\n" +
+	"\amin_pow\x18\x11 \x01(\rH\x00R\x06minPow\x12C\n" +
+	"\vassign_role\x18\x12 \x01(\v2 .apiary.ingest.v1.RoleAssignmentH\x00R\n" +
+	"assignRoleB\b\n" +
+	"\x06change\"<\n" +
+	"\x0eRoleAssignment\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\"T\n" +
 	"\x10ModerateResponse\x12\x1f\n" +
 	"\vacl_version\x18\x01 \x01(\x04R\n" +
 	"aclVersion\x12\x1f\n" +
@@ -565,25 +642,27 @@ func file_apiary_ingest_v1_moderation_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_moderation_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_moderation_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_apiary_ingest_v1_moderation_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_apiary_ingest_v1_moderation_proto_goTypes = []any{
 	(*ModerateRequest)(nil),       // 0: apiary.ingest.v1.ModerateRequest
-	(*ModerateResponse)(nil),      // 1: apiary.ingest.v1.ModerateResponse
-	(*ConsumeTokenRequest)(nil),   // 2: apiary.ingest.v1.ConsumeTokenRequest
-	(*ConsumeTokenResponse)(nil),  // 3: apiary.ingest.v1.ConsumeTokenResponse
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*RoleAssignment)(nil),        // 1: apiary.ingest.v1.RoleAssignment
+	(*ModerateResponse)(nil),      // 2: apiary.ingest.v1.ModerateResponse
+	(*ConsumeTokenRequest)(nil),   // 3: apiary.ingest.v1.ConsumeTokenRequest
+	(*ConsumeTokenResponse)(nil),  // 4: apiary.ingest.v1.ConsumeTokenResponse
+	(*timestamppb.Timestamp)(nil), // 5: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_moderation_proto_depIdxs = []int32{
-	4, // 0: apiary.ingest.v1.ConsumeTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
-	0, // 1: apiary.ingest.v1.ModerationService.Moderate:input_type -> apiary.ingest.v1.ModerateRequest
-	2, // 2: apiary.ingest.v1.ModerationService.ConsumeToken:input_type -> apiary.ingest.v1.ConsumeTokenRequest
-	1, // 3: apiary.ingest.v1.ModerationService.Moderate:output_type -> apiary.ingest.v1.ModerateResponse
-	3, // 4: apiary.ingest.v1.ModerationService.ConsumeToken:output_type -> apiary.ingest.v1.ConsumeTokenResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	1, // 0: apiary.ingest.v1.ModerateRequest.assign_role:type_name -> apiary.ingest.v1.RoleAssignment
+	5, // 1: apiary.ingest.v1.ConsumeTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
+	0, // 2: apiary.ingest.v1.ModerationService.Moderate:input_type -> apiary.ingest.v1.ModerateRequest
+	3, // 3: apiary.ingest.v1.ModerationService.ConsumeToken:input_type -> apiary.ingest.v1.ConsumeTokenRequest
+	2, // 4: apiary.ingest.v1.ModerationService.Moderate:output_type -> apiary.ingest.v1.ModerateResponse
+	4, // 5: apiary.ingest.v1.ModerationService.ConsumeToken:output_type -> apiary.ingest.v1.ConsumeTokenResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_moderation_proto_init() }
@@ -606,6 +685,7 @@ func file_apiary_ingest_v1_moderation_proto_init() {
 		(*ModerateRequest_Description)(nil),
 		(*ModerateRequest_Icon)(nil),
 		(*ModerateRequest_MinPow)(nil),
+		(*ModerateRequest_AssignRole)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -613,7 +693,7 @@ func file_apiary_ingest_v1_moderation_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_moderation_proto_rawDesc), len(file_apiary_ingest_v1_moderation_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
