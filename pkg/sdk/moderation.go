@@ -7,6 +7,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// ChangeRole builds a command that changes a member's role in the community to "admin", "member" or
+// "guest". Only owners can grant or revoke "admin".
+func ChangeRole(user nostr.PubKey, role string) *nostr.Event {
+	return newCommand(nostr.KindRelayChangeRole, "p", user.String(), "role", role)
+}
+
 // Ban builds a command that bans a user from the community. A zero duration is permanent.
 func Ban(user nostr.PubKey, duration time.Duration, reason string) *nostr.Event {
 	return newCommand(nostr.KindBan, "p", user.String(), "expiration", expiration(duration), "reason", reason)

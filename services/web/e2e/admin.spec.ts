@@ -32,6 +32,8 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
 
   await test.step("change a role, time out, and delete reported content", async () => {
     await link(page, "Members").click();
+    await chooseFromMenu(button(page, "Manage Scout"), "Make guest");
+    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Guest");
     await chooseFromMenu(button(page, "Manage Scout"), "Make admin");
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Admin");
     await chooseFromMenu(button(page, "Manage Dale Deals"), "Time out");

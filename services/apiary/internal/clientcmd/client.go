@@ -40,6 +40,7 @@ type Commands struct {
 	Invite    inviteCmd        `cmd:"" help:"Create an invite code for the community."`
 	Join      joinCmd          `cmd:"" help:"Join the community with an invite code."`
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
+	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
 	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`
 	Unban     unbanCmd         `cmd:"" help:"Lift a ban."`
 	Timeout   timeoutCmd       `cmd:"" help:"Temporarily prevent a user from posting."`

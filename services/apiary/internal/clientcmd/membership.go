@@ -27,6 +27,17 @@ func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	})
 }
 
+type roleCmd struct {
+	sendFlags `embed:""`
+	Pubkey    command.PubKey `arg:"" help:"Public key, in hex or as npub."`
+	Role      string         `arg:"" help:"New role: admin, member or guest." enum:"admin,member,guest"`
+}
+
+func (c *roleCmd) Run(ctx context.Context, env command.Env) error {
+	return c.execute(ctx, env, sdk.ChangeRole(c.Pubkey.Key, c.Role),
+		"changed the role of %s to %s", c.Pubkey.Text, c.Role)
+}
+
 type joinCmd struct {
 	sendFlags    `embed:""`
 	Code         string `arg:"" help:"The invite code."`

@@ -50,7 +50,10 @@ export const openProfile = (pubkey: string) => openDialog("Profile", <ProfileCar
 function ProfileCard({ pubkey }: { pubkey: string }) {
   const { name, about } = useProfile(pubkey);
   const { roles, online, relayKey } = usePeople();
-  const status = `${humanize(roles[pubkey] ?? "guest")} · ${online[pubkey] ? "Online" : "Offline"}`;
+  // The role is unknown for a non-member, and to a guest, who cannot read the member list.
+  const role = roles[pubkey];
+  const presence = online[pubkey] ? "Online" : "Offline";
+  const status = role ? `${humanize(role)} · ${presence}` : presence;
   const openConversation = async () => {
     navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
     modals.closeAll();

@@ -21,6 +21,11 @@ const durations = [
   { value: "2592000", label: "30 days" },
 ];
 
+const inviteRoles = [
+  { value: "member", label: "Member" },
+  { value: "guest", label: "Guest, who sees only the channels they are added to" },
+];
+
 export function Members() {
   const roles = usePeople((people) => people.roles);
   const [filter, setFilter] = useState("");
@@ -71,8 +76,8 @@ function MemberMenu({ person }: { person: Profile }) {
   const role = usePeople((people) => people.roles[person.pubkey]);
   const isOwner = useMyRole() === "owner";
   if (role === "owner" || (role === "admin" && !isOwner)) return null;
-  const nextRole = role === "member" ? "admin" : "member";
-  const assign = () =>
+  const assignable = isOwner ? ["admin", "member", "guest"] : ["member", "guest"];
+  const assign = (nextRole: string) =>
     publish(role ? Kind.ChangeRole : Kind.AddMember, [
       ["p", person.pubkey],
       ["role", nextRole],
@@ -83,7 +88,13 @@ function MemberMenu({ person }: { person: Profile }) {
         <IconButton icon={Ellipsis} label={`Manage ${person.name}`} />
       </Menu.Target>
       <Menu.Dropdown>
-        {(isOwner || !role) && <Menu.Item onClick={assign}>Make {nextRole}</Menu.Item>}
+        {assignable
+          .filter((nextRole) => nextRole !== role)
+          .map((nextRole) => (
+            <Menu.Item key={nextRole} onClick={() => assign(nextRole)}>
+              Make {nextRole}
+            </Menu.Item>
+          ))}
         <Menu.Item onClick={() => openTimeout(person)}>Time out</Menu.Item>
         {role && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
         <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
@@ -153,13 +164,18 @@ function openInvite() {
     title: "Invite people",
     body: (
       <>
+        <NativeSelect name="role" label="Role" data={inviteRoles} />
         <NativeSelect name="seconds" label="Expires after" data={durations} defaultValue="604800" />
         <TextInput name="uses" type="number" min={1} label="Maximum uses" placeholder="No limit" />
       </>
     ),
     submit: "Create link",
     onSubmit: async (field) => {
-      const options = { ttl_secs: Number(field("seconds")), max_uses: Number(field("uses")) || undefined };
+      const options = {
+        role: field("role"),
+        ttl_secs: Number(field("seconds")),
+        max_uses: Number(field("uses")) || undefined,
+      };
       const invite = await api<{ url: string; expires_at: number }>("POST", "api/invites", options);
       openDialog(
         "Share this link",
