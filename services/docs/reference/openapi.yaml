@@ -268,7 +268,12 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object, properties: {ttl_secs: {type: integer}, max_uses: {type: integer}}}
+            schema:
+              type: object
+              properties:
+                ttl_secs: {type: integer}
+                max_uses: {type: integer}
+                role: {type: string, enum: [member, guest], default: member}
       responses:
         "200":
           description: OK
