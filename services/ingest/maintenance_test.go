@@ -40,7 +40,7 @@ func TestMaintenance_RecreatesLostPresenceBucket(t *testing.T) {
 	h := newHarness(t)
 	h.start("one")
 	h.awaitBucket()
-	h.nats.RestartEmpty(t)
+	h.nats.Restart(t)
 	h.awaitBucket()
 }
 

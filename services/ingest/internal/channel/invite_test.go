@@ -22,7 +22,7 @@ func TestInvite_AdmitsToPrivateChannel(t *testing.T) {
 	h.mustReject("not a channel member", "eve", nostr.KindCreateInvite, code("open sesame"))
 	v, row := h.send("alice", nostr.KindCreateInvite, code("open sesame"))
 	require.Equal(t, policy.Verdict{}, v)
-	require.Nil(t, row, "the code must not be published")
+	require.Empty(t, storetest.Envelopes(row), "the code must not be published")
 	h.mustReject(channel.JoinDenied.Message, "bob", nostr.KindJoinRequest, code("open barley"))
 	h.mustSend("bob", nostr.KindJoinRequest, code("open sesame"))
 	h.mustReject("actor not authorized", "bob", nostr.KindCreateInvite, code("open wheat"))

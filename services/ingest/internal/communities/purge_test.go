@@ -2,6 +2,7 @@ package communities_test
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -83,6 +84,15 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 
 // fillTable inserts generated rows for a community.
 func fillTable(f *storetest.Fixture, table string, community int64, rows int) error {
+	if table == "ingest.event_tags" { // a tag exists only with its event, which it is deleted with
+		_, err := f.Admin.Exec(f.T.Context(), `
+WITH tagged AS (UPDATE ingest.events SET tag_keys = '{1}' WHERE community_id = $1 AND tag_keys IS NULL RETURNING *)
+INSERT INTO ingest.event_tags SELECT 1, ord, community_id, seq, kind FROM tagged RETURNING 1`, community)
+		if err == nil && f.Count(`SELECT count(*) FROM ingest.event_tags WHERE community_id = $1`, community) == 0 {
+			err = errors.New("no events yet")
+		}
+		return err
+	}
 	schema, name, _ := strings.Cut(table, ".")
 	found, err := f.Admin.Query(f.T.Context(), `
 SELECT column_name, data_type FROM information_schema.columns

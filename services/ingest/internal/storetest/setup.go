@@ -3,6 +3,7 @@ package storetest
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -134,13 +136,14 @@ func (f *Fixture) MakeListsDue() {
 }
 
 // SignLists signs the due member lists on three replicas concurrently and returns the number of
-// events that they signed.
-func (f *Fixture) SignLists() (signed int) {
+// transactions that published one.
+func (f *Fixture) SignLists() int {
 	f.T.Helper()
-	before := f.LogLength()
+	var signed atomic.Int64
 	var replicas sync.WaitGroup
 	for range 3 {
 		other := f.Replica()
+		other.OnPublish(func(events.Published) { signed.Add(1) })
 		replicas.Go(func() {
 			_, err := other.Channels.SignMemberLists(f.T.Context(), 10)
 			if err == nil {
@@ -152,5 +155,5 @@ func (f *Fixture) SignLists() (signed int) {
 		})
 	}
 	replicas.Wait()
-	return f.LogLength() - before
+	return int(signed.Load())
 }
