@@ -16,6 +16,9 @@ const (
 	reminderRetention = 8 * 24 * time.Hour
 	// historyRetention is how long a position from before a restart or failover can be resolved.
 	historyRetention = 30 * 24 * time.Hour
+	// catchUpTime keeps expired entries for a consumer whose cursor has moved this recently. A restore
+	// relies on it, because the backlog in an archive can have any age.
+	catchUpTime = time.Hour
 
 	// replan plans a statement on every execution. The tables are usually almost empty, but large after
 	// an outage, so a cached plan would be wrong when it matters.
@@ -30,15 +33,18 @@ WITH entries AS (
         WHERE CASE e.type
             WHEN 'summary' THEN e.committed_at < now() - $3::interval
             WHEN 'reminder' THEN e.committed_at < now() - $4::interval
-            ELSE e.committed_at < now() - $1::interval
-                OR NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq)
+            ELSE NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq
+                AND (e.committed_at >= now() - $1::interval OR c.moved_at >= now() - $6::interval))
             END
         LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING community_id, seq, type
 ), records AS (
     DELETE FROM commitlog.audit_records WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.audit_records
-        WHERE created_at < now() - $1::interval OR NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
+        SELECT r.ctid FROM commitlog.audit_records r
+        WHERE NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
+            OR r.created_at < now() - $1::interval AND NOT EXISTS (
+                SELECT FROM commitlog.cursors c JOIN commitlog.consumers k ON k.name = c.consumer
+                WHERE c.community_id = r.community_id AND k.wants_audit AND c.moved_at >= now() - $6::interval)
         LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING community_id
 ), letters AS (
@@ -67,14 +73,14 @@ SELECT (SELECT count(*) FROM entries) + (SELECT count(*) FROM records) + (SELECT
 // how many it deleted in total. More may remain if that is at least limit. pool must use ingest's role.
 //
 // A removed event is kept until every cursor has passed it. Removed events, audit records and dead
-// letters that are older than maxRetention are deleted regardless. dropped counts them once for each
-// consumer that had not processed them, which learns of that through Batch.Gap. Stored events never
-// expire this way.
+// letters that are older than maxRetention are deleted regardless, unless their consumer is catching
+// up. dropped counts them once for each consumer that had not processed them, which learns of that
+// through Batch.Gap. Stored events never expire this way.
 func Trim(
 	ctx context.Context, pool *pgxpool.Pool, maxRetention time.Duration, limit int,
 ) (trimmed, dropped int, err error) {
-	err = pool.QueryRow(ctx, sqlTrim, replan, maxRetention, limit, summaryRetention, reminderRetention, historyRetention).
-		Scan(&trimmed, &dropped)
+	err = pool.QueryRow(ctx, sqlTrim, replan, maxRetention, limit,
+		summaryRetention, reminderRetention, historyRetention, min(catchUpTime, maxRetention)).Scan(&trimmed, &dropped)
 	if err != nil {
 		return 0, 0, fmt.Errorf("trim commit log: %w", err)
 	}

@@ -53,7 +53,9 @@ UPDATE commitlog.entries SET committed_at = now() - interval '2 days';
 UPDATE commitlog.audit_records SET created_at = now() - interval '2 days';
 UPDATE commitlog.dead_letters SET failed_at = now() - interval '2 days'`)
 	f.audit(2, "recent")
-	require.Equal(t, [2]int{3, 3}, f.trim())
+	require.Equal(t, [2]int{1, 1}, f.trim(), "a consumer that is catching up loses only its dead letter")
+	f.exec(`UPDATE commitlog.cursors SET moved_at = now() - interval '2 days'`)
+	require.Equal(t, [2]int{2, 2}, f.trim())
 
 	require.False(t, f.next(2).Gap)
 	require.True(t, f.next(1).Gap, "reading must not clear the gap")

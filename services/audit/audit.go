@@ -57,7 +57,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create audit metrics: %w", err)
 	}
 	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, metrics: m}
-	s.store = &store.Store{DB: deps.DB, Secret: secret, OnAppend: s.observeAppend}
+	s.store = store.New(deps.DB, secret)
+	s.store.OnAppend = s.observeAppend
 	s.Handler = api.New(s.store, deps.Search, deps.Log)
 	return s, nil
 }
@@ -81,7 +82,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	// costs a durable commit and a checkpoint row.
 	consumer := &commitlog.Consumer{
 		Name: "audit", DB: s.store.DB, Log: s.log, Tracer: s.tracer,
-		Handle: s.consume, Purge: s.purge, OnGap: s.recordGap,
+		HeadersOnly: true, Handle: s.consume, Purge: s.purge,
 	}
 	return consumer.Run(ctx, ready)
 }

@@ -2,7 +2,6 @@ package audit
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,11 +18,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
@@ -72,7 +72,7 @@ func TestAppend_FrozenReplicaNeitherBlocksNorForks(t *testing.T) {
 	pool, err := pgxpool.NewWithConfig(t.Context(), cfg)
 	require.NoError(t, err)
 	defer pool.Close()
-	frozen := &store.Store{DB: pool, Secret: f.store.Secret}
+	frozen := store.New(pool, f.store.Secret)
 	for statement := 1; ; statement++ {
 		countdown = statement
 		require.NoError(t, frozen.Append(t.Context(), 1, records(size, size+4)...))
@@ -99,7 +99,7 @@ func TestRole_CannotChangeHistory(t *testing.T) {
 	f := newFixture(t)
 	f.append(1, append(records(0, 3), store.NewRecord(auditlog.LogPruned, map[string]string{"before": "3"})))
 	statements := []string{`SELECT audit.purge(1)`, `INSERT INTO audit.checkpoints (created_at) VALUES ('2000-01-01')`}
-	for _, table := range []string{"audit.entries", "audit.checkpoints", "audit.logs"} {
+	for _, table := range []string{"audit.blocks", "audit.checkpoints", "audit.logs"} {
 		statements = append(statements, "DELETE FROM "+table, "TRUNCATE "+table, "UPDATE "+table+" SET community_id = 2")
 	}
 	for _, sql := range statements {
@@ -108,25 +108,37 @@ func TestRole_CannotChangeHistory(t *testing.T) {
 	}
 	_, err := f.store.DB.Exec(t.Context(), `SELECT audit.prune(1)`)
 	require.NoError(t, err)
-	require.Equal(t, 4, f.count("audit.entries"), "recent entries were pruned")
+	require.Equal(t, 1, f.count("audit.blocks"), "recent entries were pruned")
 }
 
 func TestMaintain_DetectsDatabaseTampering(t *testing.T) {
 	for name, tt := range map[string]struct{ sql, want string }{
-		"change":   {`UPDATE audit.entries SET object_id = 'x' WHERE seq = 2`, "entry 2: modified"},
-		"delete":   {`DELETE FROM audit.entries WHERE seq = 2`, "entry 2: missing"},
-		"truncate": {`DELETE FROM audit.entries WHERE seq > 2`, "entry 3: missing"},
+		"change": {
+			`UPDATE audit.blocks SET entries = overlay(entries PLACING 'x' FROM position('\x2a0132' IN entries) + 2)
+WHERE first_seq = 2`, "entry 2: modified",
+		},
+		"delete":   {`DELETE FROM audit.blocks WHERE first_seq = 2`, "entry 2: missing"},
+		"truncate": {`DELETE FROM audit.blocks WHERE first_seq > 2`, "entry 3: missing"},
 		"insert":   {sqlForgeEntry, "entry 5: not covered"},
 		"reorder": {
-			`UPDATE audit.entries SET seq = -seq WHERE seq IN (2, 3); UPDATE audit.entries SET seq = 5 + seq WHERE seq < 0`,
-			"entry 2: modified",
+			`UPDATE audit.blocks b SET entries = (SELECT entries FROM audit.blocks WHERE first_seq = 5 - b.first_seq)
+WHERE first_seq IN (2, 3)`, "entry 2: ",
+		},
+		"garble":           {`UPDATE audit.blocks SET entries = '\xff' WHERE first_seq = 2`, "entry 2: its block"},
+		"hide from filter": {`UPDATE audit.blocks SET actions = NULL WHERE first_seq = 2`, "entry 2: its block"},
+		"feign pruning":    {`UPDATE audit.blocks SET pruned_before = 4 WHERE first_seq = 2`, "corrupt"},
+		"overlap": {
+			`INSERT INTO audit.blocks SELECT 1, 1, 2, NULL, actions, entries FROM audit.blocks WHERE first_seq = 2`,
+			"blocks overlap",
 		},
 		"another community": {`UPDATE ingest.communities SET uuid = gen_random_uuid()`, "entry 0: modified"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.cfg.Retention = store.MinRetention
-			f.append(1, records(0, 5))
+			for _, block := range [][]store.Record{records(0, 2), records(2, 3), records(3, 4), records(4, 5)} {
+				f.append(1, block)
+			}
 			f.exec(tt.sql + `; UPDATE audit.checkpoints SET created_at = '2000-01-01'`)
 			require.NoError(t, f.maintain(t.Context()))
 			require.Equal(t, 1, f.metric("apiary_audit_corrupt_logs"))
@@ -136,8 +148,7 @@ func TestMaintain_DetectsDatabaseTampering(t *testing.T) {
 	}
 }
 
-const sqlForgeEntry = `
-INSERT INTO audit.entries VALUES (1, 5, now(), 'x', '', '', '', '', '', '{}', '', '', '', 'forged')`
+const sqlForgeEntry = `INSERT INTO audit.blocks VALUES (1, 5, 6, NULL, NULL, '')`
 
 // An attacker with full database access, but without the signing key, rolls the log back and
 // recomputes its suffix.
@@ -147,13 +158,13 @@ func TestAppend_DoesNotEndorseRewrittenLog(t *testing.T) {
 	f.append(1, records(3, 6))
 	saved := f.checkpoint(nil)
 
-	f.exec(`DELETE FROM audit.entries WHERE seq >= 3; DELETE FROM audit.checkpoints WHERE size > 3`)
+	f.exec(`DELETE FROM audit.blocks WHERE first_seq >= 3; DELETE FROM audit.checkpoints WHERE size > 3`)
 	require.ErrorContains(t, f.verify(auditlog.VerifyOptions{Trusted: saved}), "entry 3: missing")
 	f.append(1, records(10, 13))
 	f.exec(`UPDATE audit.checkpoints SET note = $1 WHERE size = 6`, saved.Note) // the only signature available
 	require.ErrorContains(t, f.verify(auditlog.VerifyOptions{}), "rewritten")
 
-	f.append(1, records(6, 7))
+	f.append(1, []store.Record{store.NewRecord("test", nil)}) // without a key, it tries the remembered end first
 	require.ErrorIs(t, f.verify(auditlog.VerifyOptions{}), auditlog.ErrResigned)
 	require.Equal(t, 1, f.metric("apiary_audit_resigned_logs"))
 	_, _, err := f.client(1, member).Checkpoint(t.Context(), saved)
@@ -186,7 +197,7 @@ func TestMaintain_PrunedLogStaysProvable(t *testing.T) {
 	for range 2 {
 		require.NoError(t, f.maintain(t.Context()))
 		require.Zero(t, f.metric("apiary_audit_corrupt_logs"))
-		require.Equal(t, 6, f.count("audit.entries"), "five entries and log.pruned")
+		require.Equal(t, 2, f.count("audit.blocks"), "the recent entries and log.pruned")
 	}
 	for _, from := range []int64{0, 9, 13} {
 		require.NoError(t, f.verify(auditlog.VerifyOptions{From: from}))
@@ -214,7 +225,9 @@ func TestEntries_FiltersAndPages(t *testing.T) {
 	f := newFixture(t)
 	all := records(0, 6)
 	all[1].Actor, all[4].Actor, all[4].Channel, all[2].Action = member[:], member[:], "den", auditlog.EventCreated
-	f.append(1, all)
+	f.append(1, all[:2])
+	f.append(1, all[2:3])
+	f.append(1, all[3:])
 	f.append(2, records(0, 9))
 	for query, want := range map[string][]int64{
 		"":                         {0, 1, 2, 3, 4, 5},
@@ -237,11 +250,31 @@ func TestEntries_FiltersAndPages(t *testing.T) {
 			slices.Reverse(want)
 		}
 	}
+}
 
-	// Spread the entries over several scan ranges, some of which have no match.
-	f.exec(`UPDATE audit.entries SET seq = seq * 200000; UPDATE audit.checkpoints SET size = 1200000`)
-	require.Len(t, f.entries(1, "actor="+member.String()), 2)
-	require.Len(t, f.entries(1, "order=desc&actor="+member.String()), 2)
+func TestList_LimitsWorkPerPage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("scans 50,000 blocks")
+	}
+	f := newFixture(t)
+	f.append(1, records(0, 1))
+	// Copies of the first block, followed by one with another action.
+	f.exec(`INSERT INTO audit.blocks SELECT 1, n, n + 1, NULL, actions, entries
+FROM audit.blocks, generate_series(1, 50100) AS n`)
+	f.append(2, []store.Record{store.NewRecord("rare", nil)})
+	f.exec(`UPDATE audit.blocks SET community_id = 1, first_seq = 50101, size = 50102 WHERE community_id = 2;
+UPDATE audit.checkpoints SET size = 50102 WHERE community_id = 1; ANALYZE audit.blocks`)
+	l, err := f.store.Open(t.Context(), 1)
+	require.NoError(t, err)
+	for _, q := range []store.Query{{Action: "rare"}, {Object: "none"}, {Action: "none", Descending: true}} {
+		q.To = l.Size
+		q.Limit = 10
+		page, err := l.List(t.Context(), q)
+		require.NoError(t, err)
+		require.Empty(t, page.Entries)
+		require.NotNil(t, page.Next)
+	}
+	require.Len(t, f.entries(1, "action=rare"), 1)
 }
 
 func TestAPI_RejectsBadRequests(t *testing.T) {
@@ -259,44 +292,88 @@ func TestAPI_RejectsBadRequests(t *testing.T) {
 	require.ErrorContains(t, err, "only owners and admins")
 }
 
-func TestConsume_SkipsUnauditedKindsAndRedeliveries(t *testing.T) {
+// run runs the service until the test ends.
+func (f *fixture) run() {
+	var running errgroup.Group
+	running.Go(func() error { return f.Run(f.t.Context(), func() {}) })
+	f.t.Cleanup(func() { require.NoError(f.t, running.Wait()) })
+}
+
+func (f *fixture) await(rows string, n int) {
+	f.t.Helper()
+	require.Eventually(f.t, func() bool { return f.count(rows) == n }, time.Minute, 20*time.Millisecond, rows)
+}
+
+func (f *fixture) queue(records ...*busv1.AuditRecord) {
+	f.t.Helper()
+	require.NoError(f.t, pgx.BeginFunc(f.t.Context(), f.superuser, func(tx pgx.Tx) error {
+		return commitlog.AppendAudit(f.t.Context(), tx, records...)
+	}))
+}
+
+func TestRun_ReplicasAppendEachAuditedEventOnce(t *testing.T) {
 	f := newFixture(t)
-	var messages []*commitlog.Message
-	for _, k := range []uint32{9, 20001, 22242, 39005} {
-		messages = append(messages, &commitlog.Message{
-			Key: fmt.Sprint("kind", k), Time: time.Now(),
-			Envelope: &commonv1.Envelope{Header: &commonv1.Header{Community: 1, Kind: k}},
-		})
+	l := &eventlog.Log{Community: 1}
+	for i, k := range []nostr.Kind{9, 22242, 39005} {
+		l.Events = append(l.Events, eventlog.Event{Event: &nostr.Event{ID: nostr.ID{byte(i)}, Kind: k}, JSON: []byte("{}")})
 	}
-	for range 2 {
-		require.NoError(t, f.consume(t.Context(), messages))
-	}
+	b := &pgx.Batch{}
+	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	require.NoError(t, f.superuser.SendBatch(t.Context(), b).Close())
+	f.run()
+	f.run()
+	f.await("commitlog.cursors WHERE consumer = 'audit' AND seq = 3", 1)
 	entries := f.entries(1, "")
 	require.Len(t, entries, 1)
 	require.Equal(t, map[string]string{"kind": "9"}, entries[0].Details)
+	require.Equal(t, nostr.ID{}.String(), entries[0].ObjectID)
+	require.NoError(t, f.verify(auditlog.VerifyOptions{}))
+}
+
+func TestAppend_TakesOneStatementAfterItsOwnAppend(t *testing.T) {
+	f := newFixture(t)
+	var statements int
+	cfg := f.store.DB.Config()
+	cfg.ConnConfig.Tracer = beforeStatement(func() { statements++ })
+	pool, err := pgxpool.NewWithConfig(t.Context(), cfg)
+	require.NoError(t, err)
+	defer pool.Close()
+	s := store.New(pool, f.store.Secret)
+	add := func() int {
+		statements = 0
+		require.NoError(t, s.Append(t.Context(), 1, store.NewRecord("test", nil)))
+		return statements
+	}
+	add()
+	require.Equal(t, 1, add())
+	f.append(1, records(0, 3))
+	require.Greater(t, add(), 1)
+	require.NoError(t, f.verify(auditlog.VerifyOptions{}))
 }
 
 func TestRun_CorruptLogDelaysOnlyItsOwnRecords(t *testing.T) {
 	f := newFixture(t)
 	f.append(1, records(0, 5))
 	f.exec(sqlForgeEntry)
-	require.NoError(t, pgx.BeginFunc(t.Context(), f.superuser, func(tx pgx.Tx) error {
-		return commitlog.AppendAudit(t.Context(), tx,
-			&busv1.AuditRecord{Community: 1, Action: "member.added"}, &busv1.AuditRecord{Community: 2, Action: "member.added"})
-	}))
-	var running errgroup.Group
-	running.Go(func() error { return f.Run(t.Context(), func() {}) })
-	t.Cleanup(func() { require.NoError(t, running.Wait()) })
-	await := func(rows string, n int) {
-		require.Eventually(t, func() bool { return f.count(rows) == n }, time.Minute, 20*time.Millisecond, rows)
-	}
-	await("commitlog.deliveries WHERE cardinality(items) = 1", 1)
+	f.queue(&busv1.AuditRecord{Community: 1, Action: "member.added"})
+	f.queue(&busv1.AuditRecord{Community: 2, Action: "member.added"})
+	f.run()
+	f.await("commitlog.audit_records", 1)
 	require.Len(t, f.entries(2, ""), 1)
 
-	f.exec(`DELETE FROM audit.entries WHERE seq = 5; UPDATE commitlog.consumers SET dropped_batches = 1`)
-	await("audit.entries WHERE action = 'member.added'", 2)
-	await("audit.entries WHERE action = 'log.gap'", 3)
+	f.exec(`DELETE FROM audit.blocks WHERE first_seq = 5`)
+	f.await("commitlog.audit_records", 0)
+	require.Len(t, f.entries(1, "action=member.added"), 1)
 	require.NoError(t, f.verify(auditlog.VerifyOptions{}))
+}
+
+func TestRun_RecordsGapInTheLogConcerned(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`INSERT INTO commitlog.gaps VALUES ('audit', 1, 7)`)
+	f.run()
+	f.await("commitlog.gaps", 0)
+	require.Len(t, f.entries(1, "action=log.gap"), 1)
+	require.Empty(t, f.entries(2, ""))
 }
 
 func TestPurge_DeletesOnlyDeletedCommunities(t *testing.T) {
@@ -311,10 +388,10 @@ func TestPurge_DeletesOnlyDeletedCommunities(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	require.NoError(t, f.consume(t.Context(), []*commitlog.Message{
-		{Key: "late", Time: time.Now(), Audit: &busv1.AuditRecord{Community: 2, Action: "community.deleted"}},
-	}))
-	for _, table := range []string{"audit.entries", "audit.checkpoints", "audit.logs"} {
+	f.queue(&busv1.AuditRecord{Community: 2, Action: "community.deleted"})
+	f.run()
+	f.await("audit.blocks WHERE community_id = 0", 1)
+	for _, table := range []string{"audit.blocks", "audit.checkpoints", "audit.logs", "audit.recent_keys"} {
 		require.Zero(t, f.count(table+" WHERE community_id = 2"), table)
 	}
 	require.Len(t, f.entries(1, ""), 3)
@@ -336,6 +413,14 @@ func TestRecordAccess_IsIdempotent(t *testing.T) {
 	require.Equal(t, map[string]string{"count": "9", "transport": "http"}, entries[0].Details)
 	_, err := f.RecordAccess(t.Context(), &auditv1.RecordAccessRequest{Records: []*auditv1.AccessRecord{{Id: "b"}}})
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
+}
+
+func TestMaintain_ForgetsOldKeys(t *testing.T) {
+	f := newFixture(t)
+	f.append(1, records(0, 3))
+	f.exec(`UPDATE audit.recent_keys SET created_at = now() - interval '2 days' WHERE key <> '0'`)
+	require.NoError(t, f.maintain(t.Context()))
+	require.Equal(t, 1, f.count("audit.recent_keys"))
 }
 
 func TestConfig_Validate(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
@@ -14,13 +15,14 @@ import (
 func TestStore_WaitsForSynchronousStandby(t *testing.T) {
 	t.Parallel()
 	pgtest.Isolate(t)
-	s := &store.Store{DB: pgtest.NewAs(t, "apiary_audit")}
+	s := store.New(pgtest.NewAs(t, "apiary_audit"), nil)
 	open := func() error {
 		_, err := s.Open(t.Context(), store.RelayLog)
 		return err
 	}
 	require.NoError(t, open())
-	run, record := pgtest.LoseStandby(t), store.NewRecord("test", nil)
+	run := pgtest.LoseStandby(t)
+	record := records(0, 1)[0]
 	add := func() error { return s.Append(t.Context(), store.RelayLog, record) }
 	// The first append commits locally, so the other operations write nothing.
 	for i, op := range []func() error{add, add, open} {
@@ -32,6 +34,5 @@ func TestStore_WaitsForSynchronousStandby(t *testing.T) {
 
 func TestAppendAll_RecoversFromPanic(t *testing.T) {
 	s := &Service{log: slog.New(slog.DiscardHandler)} // the missing store causes the panic
-	record := store.NewRecord("test", nil)
-	require.ErrorIs(t, s.appendAll(t.Context(), batch{1: {record}})[record.Key], panics.ErrRecovered)
+	require.ErrorIs(t, s.appendAll(t.Context(), map[tenant.ID][]store.Record{1: records(0, 1)}), panics.ErrRecovered)
 }

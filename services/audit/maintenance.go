@@ -60,5 +60,5 @@ func (s *Service) maintain(ctx context.Context) error {
 	if lastErr == nil {
 		s.metrics.verifiedAt.Record(ctx, time.Now().Unix())
 	}
-	return lastErr
+	return errors.Join(lastErr, s.store.ExpireKeys(ctx))
 }

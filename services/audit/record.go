@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,7 +23,7 @@ import (
 )
 
 const (
-	// maxParallelAppends is the number of logs that one batch extends concurrently.
+	// maxParallelAppends is the number of logs that one request extends concurrently.
 	maxParallelAppends = 4
 	// appendTimeout limits appending one batch to one log.
 	appendTimeout = 30 * time.Second
@@ -32,86 +31,62 @@ const (
 	maxAccessID = 64
 )
 
-// batch groups records by log.
-type batch map[tenant.ID][]store.Record
-
-// add adds r to its community's log. Changes to a community itself also go to the relay-wide log,
-// which outlives the community.
-func (b batch) add(r store.Record) {
-	community := tenant.ID(r.GetCommunity())
-	b[community] = append(b[community], r)
-	if community != store.RelayLog && strings.HasPrefix(r.GetAction(), "community.") {
-		r.AuditRecord = &busv1.AuditRecord{
-			Action: r.GetAction(), Actor: r.GetActor(), Details: r.GetDetails(),
-			ObjectType: "community", ObjectId: strconv.FormatInt(r.GetCommunity(), 10),
-		}
-		b[store.RelayLog] = append(b[store.RelayLog], r)
-	}
-}
-
-// appendAll extends the logs concurrently and returns the errors by record key. It discards the
-// records of deleted communities.
-func (s *Service) appendAll(ctx context.Context, b batch) map[string]error {
-	var (
-		group  errgroup.Group
-		mu     sync.Mutex
-		failed = map[string]error{}
-	)
+// appendAll extends several logs concurrently. It drops the records of deleted communities, and those
+// of corrupt logs, because the caller can only retry all records and would block the other logs.
+func (s *Service) appendAll(ctx context.Context, byLog map[tenant.ID][]store.Record) error {
+	var group errgroup.Group
 	group.SetLimit(maxParallelAppends)
-	for community, records := range b {
+	for community, records := range byLog {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, appendTimeout)
 			defer cancel()
 			err := panics.Catch(ctx, s.log, func() error { return s.store.Append(ctx, community, records...) })
-			if err != nil && !errors.Is(err, store.ErrNotFound) {
-				mu.Lock()
-				defer mu.Unlock()
-				for _, r := range records {
-					failed[r.Key] = err
-				}
+			if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrCorrupt) {
+				return nil
 			}
-			return nil
+			return err
 		})
 	}
-	_ = group.Wait() // the errors are in failed
-	return failed
+	return group.Wait()
 }
 
-// appendOrFail is like appendAll for callers that can only retry the whole batch. It drops the
-// records of corrupt logs, because retrying them would block all other logs.
-func (s *Service) appendOrFail(ctx context.Context, b batch) error {
-	for _, err := range s.appendAll(ctx, b) {
-		if !errors.Is(err, store.ErrCorrupt) {
-			return err
-		}
+// consume appends a batch from the commit log. Changes to a community itself also go to the
+// relay-wide log, which outlives the community.
+func (s *Service) consume(ctx context.Context, b *commitlog.Batch) error {
+	var records, forward []store.Record
+	if b.Gap {
+		records = append(records, store.NewRecord(auditlog.LogGap, nil))
 	}
-	return nil
-}
-
-// consume appends messages from the commit log. A failing log delays only its own messages.
-func (s *Service) consume(ctx context.Context, messages []*commitlog.Message) error {
-	b := batch{}
-	for _, m := range messages {
+	for _, m := range b.Messages {
 		record := m.Audit
 		if h := m.Envelope.GetHeader(); h != nil && kind.Of(nostr.Kind(h.GetKind())).Audited {
 			record = &busv1.AuditRecord{
-				Community: h.GetCommunity(), Action: auditlog.EventCreated, Actor: h.GetPubkey(),
+				Action: auditlog.EventCreated, Actor: h.GetPubkey(),
 				ObjectType: "event", ObjectId: hex.EncodeToString(h.GetId()), Channel: h.GetChannel(),
 				Details: map[string]string{"kind": strconv.Itoa(int(h.GetKind()))},
 			}
 		}
-		if record != nil {
-			b.add(store.Record{AuditRecord: record, Key: m.Key, Time: m.Time})
+		if record == nil {
+			continue
+		}
+		records = append(records, store.Record{AuditRecord: record, Time: m.Time})
+		if b.Community != store.RelayLog && strings.HasPrefix(record.GetAction(), "community.") {
+			forward = append(forward, store.Record{Time: m.Time, AuditRecord: &busv1.AuditRecord{
+				Action: record.GetAction(), Actor: record.GetActor(), Details: record.GetDetails(),
+				ObjectType: "community", ObjectId: strconv.FormatInt(int64(b.Community), 10),
+			}})
 		}
 	}
-	failed := s.appendAll(ctx, b)
-	for _, m := range messages {
-		if err := failed[m.Key]; err != nil {
-			m.Retry(err)
-		}
+	if len(records) == 0 {
+		return nil
 	}
-	s.metrics.lag.Record(ctx, time.Since(messages[0].Time).Seconds())
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, appendTimeout)
+	defer cancel()
+	err := s.store.Consume(ctx, b.Community, records, forward, b.Move())
+	if len(b.Messages) > 0 {
+		s.metrics.lag.Record(ctx, time.Since(b.Messages[0].Time).Seconds())
+	}
+	return err
 }
 
 // purge deletes the log of a deleted community. A vanished user's entries stay, because removing
@@ -121,19 +96,6 @@ func (s *Service) purge(ctx context.Context, p commitlog.Purge) (done bool, err 
 		return true, nil
 	}
 	return s.store.Purge(ctx, p.Community)
-}
-
-// recordGap marks every log as incomplete, because the communities of expired batches are unknown.
-func (s *Service) recordGap(ctx context.Context, _ int64) error {
-	communities, err := s.store.Communities(ctx)
-	if err != nil {
-		return err
-	}
-	b := batch{}
-	for _, community := range communities {
-		b[community] = []store.Record{store.NewRecord(auditlog.LogGap, nil)}
-	}
-	return s.appendOrFail(ctx, b)
 }
 
 var accessActions = map[auditv1.Outcome]string{
@@ -147,10 +109,10 @@ var accessActions = map[auditv1.Outcome]string{
 func (s *Service) RecordAccess(
 	ctx context.Context, req *auditv1.RecordAccessRequest,
 ) (*auditv1.RecordAccessResponse, error) {
-	b := batch{}
+	byLog := map[tenant.ID][]store.Record{}
 	for _, r := range req.GetRecords() {
 		record := &busv1.AuditRecord{
-			Community: r.GetCommunity(), Action: accessActions[r.GetOutcome()], Actor: r.GetActor(),
+			Action: accessActions[r.GetOutcome()], Actor: r.GetActor(),
 			Details: map[string]string{"transport": r.GetTransport(), "count": strconv.FormatInt(r.GetCount(), 10)},
 		}
 		if record.GetAction() == "" || r.GetId() == "" || len(r.GetId()) > maxAccessID || !r.GetTime().IsValid() {
@@ -160,10 +122,12 @@ func (s *Service) RecordAccess(
 			record.ObjectType = "network"
 			record.ObjectId = r.GetNetwork()
 		}
-		// The prefix keeps a gateway from suppressing a commit log record by using its key.
-		b.add(store.Record{AuditRecord: record, Key: "access." + r.GetId(), Time: r.GetTime().AsTime()})
+		// The prefix keeps a gateway from suppressing another record by using its key.
+		key := "access." + r.GetId()
+		community := tenant.ID(r.GetCommunity())
+		byLog[community] = append(byLog[community], store.Record{AuditRecord: record, Key: key, Time: r.GetTime().AsTime()})
 	}
-	if err := s.appendOrFail(ctx, b); err != nil {
+	if err := s.appendAll(ctx, byLog); err != nil {
 		return nil, fault.Wrap(fault.Overloaded, "", err)
 	}
 	return &auditv1.RecordAccessResponse{}, nil

@@ -4,14 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgtype"
 	"golang.org/x/mod/sumdb/tlog"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -19,99 +19,177 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
+// nonceLen is the length of a nonce in base32 characters (80 bits).
+const nonceLen = 16
+
 const (
-	// maxBatch is the maximum number of entries per statement.
-	maxBatch = 4096
-	// nonceLen is the length of a nonce in base32 characters (80 bits).
-	nonceLen = 16
+	// sqlFinish completes a statement that defines "appended". Its parameters are those of progress.
+	sqlFinish = `, forwarded AS (
+    INSERT INTO commitlog.audit_records (community_id, after_seq, created_at, records)
+    SELECT 0, 0, unnest($2::timestamptz[]), unnest($3::bytea[]) FROM appended WHERE ok)
+SELECT CASE WHEN ok AND $1::jsonb IS NOT NULL THEN commitlog.advance($1) ELSE ok END FROM appended`
+
+	sqlAppend = `
+WITH appended AS (SELECT audit.append($4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14) AS ok)` + sqlFinish
+
+	sqlAppendNothing = `WITH appended AS (SELECT true AS ok)` + sqlFinish
 )
+
+// errOutdated means that a log has changed since it was loaded.
+var errOutdated = errors.New("the log has changed")
 
 // Record is an action to append. Its Community field is ignored.
 type Record struct {
 	*busv1.AuditRecord
-	// Key is the idempotency key, which is unique within a log.
+	// Key, if set, is an idempotency key. A log remembers it for at least KeyRetention.
 	Key  string
 	Time time.Time
 }
 
 // NewRecord returns a record of an action that the audit service itself takes now.
 func NewRecord(action string, details map[string]string) Record {
-	return Record{&busv1.AuditRecord{Action: action, Details: details}, rand.Text(), time.Now()}
+	return Record{AuditRecord: &busv1.AuditRecord{Action: action, Details: details}, Time: time.Now()}
 }
 
-// Append adds records to a log in order, skipping those whose keys it already has. After an error,
-// a prefix of them may have been appended. It returns ErrNotFound for a deleted community.
+// progress is what commits together with an append. The zero value is nothing.
+type progress struct {
+	move *string // see commitlog.Batch.Move
+	// The times and the encodings of the records to queue for the relay-wide log.
+	times   []time.Time
+	records [][]byte
+}
+
+// tip is the end of a log. It is never modified.
+type tip struct {
+	*Log
+	tree auditlog.Frontier
+	last tlog.Hash // of the last entry
+}
+
+// Append adds records to a log in order, as one block, skipping those whose keys it already has. It
+// returns ErrNotFound for a deleted community.
 func (s *Store) Append(ctx context.Context, community tenant.ID, records ...Record) error {
-	for batch := range slices.Chunk(records, maxBatch) {
-		if err := s.appendBatch(ctx, community, batch); err != nil {
-			return fmt.Errorf("append to the audit log of community %d: %w", community, err)
-		}
+	if err := s.append(ctx, community, records, progress{}); err != nil {
+		return fmt.Errorf("append to the audit log of community %d: %w", community, err)
 	}
 	return nil
 }
 
-// appendBatch retries for as long as other writers extend the log first.
-func (s *Store) appendBatch(ctx context.Context, community tenant.ID, records []Record) error {
-	for conflictAt := int64(-1); ; {
+// Consume appends one or more records without keys, or discards them if the community was deleted.
+// The same statement applies move, a result of commitlog.Batch.Move, and queues forward for RelayLog.
+func (s *Store) Consume(ctx context.Context, community tenant.ID, records, forward []Record, move string) error {
+	p := progress{move: &move}
+	for _, r := range forward {
+		data, err := proto.Marshal(&busv1.AuditBatch{Records: []*busv1.AuditRecord{r.AuditRecord}})
+		if err != nil {
+			return fmt.Errorf("encode record: %w", err)
+		}
+		p.times = append(p.times, r.Time)
+		p.records = append(p.records, data)
+	}
+	err := s.append(ctx, community, records, p)
+	if errors.Is(err, ErrNotFound) {
+		_, err = s.DB.Exec(ctx, sqlAppendNothing, p.move, p.times, p.records)
+	}
+	if err != nil {
+		return fmt.Errorf("append to the audit log of community %d: %w", community, err)
+	}
+	return nil
+}
+
+// append retries for as long as other writers extend the log first. If this replica made the last
+// append and there are no keys to look up, it takes one statement.
+func (s *Store) append(ctx context.Context, community tenant.ID, records []Record, p progress) error {
+	hasKeys := slices.ContainsFunc(records, func(r Record) bool { return r.Key != "" })
+	if t, ok := s.tips.Get(community); ok && len(records) > 0 && !hasKeys {
+		if err := s.extend(ctx, t, records, p); !errors.Is(err, errOutdated) {
+			return err
+		}
+	}
+	for refused := (*Log)(nil); ; {
 		l, err := s.load(ctx, community)
 		if err != nil {
 			return err
 		}
-		if l.Size == conflictAt {
+		if refused != nil && l.Note == refused.Note && l.history == refused.history {
 			return fmt.Errorf("%w: there are rows after the checkpoint of size %d", ErrCorrupt, l.Size)
 		}
-		entries, err := l.extend(ctx, records)
-		if postgres.IsUniqueViolation(err) {
-			conflictAt = l.Size
-			continue
+		if err := s.extendLoaded(ctx, l, records, p); !errors.Is(err, errOutdated) {
+			return err
 		}
-		if err == nil && len(entries) == 0 {
-			return postgres.AwaitReplication(ctx, s.DB, l.history)
-		}
-		if err == nil && s.OnAppend != nil {
-			s.OnAppend(ctx, entries)
-		}
-		return err
+		refused = l
 	}
 }
 
-// extend appends records at l.Size. It fails with a unique violation if l is out of date.
-func (l *Log) extend(ctx context.Context, records []Record) ([]auditlog.Entry, error) {
+// extendLoaded is like extend, for a log whose end has not been verified.
+func (s *Store) extendLoaded(ctx context.Context, l *Log, records []Record, p progress) error {
 	records, err := l.deduplicate(ctx, records)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	tree, prev, err := l.tip(ctx)
-	if err != nil {
-		return nil, err
+	t := tip{Log: l}
+	if t.tree, t.last, err = l.tip(ctx); err != nil {
+		return err
 	}
 	// Signing on top of an unverified tree would silently endorse a rewritten database. Refusing would
 	// let an attacker, or a key rotation, stop the log. So the log continues and says what happened.
-	if head, err := l.Open(); err != nil || head.Size != tree.Size || head.Root != tree.Root() {
+	if head, err := l.Open(); err != nil || head.Size != t.tree.Size || head.Root != t.tree.Root() {
 		records = slices.Insert(records, 0, NewRecord(auditlog.LogResigned, map[string]string{"key": l.Key}))
 	}
 	if len(records) == 0 {
-		return nil, nil
+		return postgres.AwaitReplication(ctx, s.DB, l.history)
 	}
+	return s.extend(ctx, t, records, p)
+}
+
+// extend appends records after t, or returns errOutdated.
+func (s *Store) extend(ctx context.Context, t tip, records []Record, p progress) error {
+	next := tip{Log: new(*t.Log), tree: t.tree, last: t.last}
+	next.tree.Hashes = slices.Clone(t.tree.Hashes)
 	entries := make([]auditlog.Entry, len(records))
 	nodes := make([]byte, 0, 2*len(records)*tlog.HashSize)
+	var keys []string
 	for i, r := range records {
 		e := &entries[i]
 		*e = r.entry()
-		e.Log = l.Name
-		e.Seq = tree.Size
-		e.Prev = prev
+		e.Log = t.Name
+		e.Seq = next.tree.Size
+		e.Prev = next.last
 		e.Hash = e.Sum()
-		prev = e.Hash
-		for _, node := range tree.Append(e.Hash) {
+		next.last = e.Hash
+		for _, node := range next.tree.Append(e.Hash) {
 			nodes = append(nodes, node[:]...)
 		}
+		if r.Key != "" {
+			keys = append(keys, r.Key)
+		}
 	}
-	signed, err := l.sign(&tree)
+	next.Size = next.tree.Size
+	b, err := encodeBlock(entries)
 	if err != nil {
-		return nil, fmt.Errorf("sign checkpoint: %w", err)
+		return err
 	}
-	return entries, l.insert(ctx, signed, nodes, records, entries)
+	if next.Note, err = t.sign(&next.tree); err != nil {
+		return fmt.Errorf("sign checkpoint: %w", err)
+	}
+	previous := t.Note
+	if t.Size == 0 { // the checkpoint of an empty log is not stored
+		previous = ""
+	}
+	var appended bool
+	err = s.DB.QueryRow(ctx, sqlAppend, p.move, p.times, p.records, t.community, previous, tlog.StoredHashCount(t.Size),
+		b.FirstSeq, b.Size, next.Note, nodes, b.PrunedBefore, b.Actions, b.Entries, keys).Scan(&appended)
+	if postgres.IsUniqueViolation(err) || err == nil && !appended {
+		return errOutdated
+	}
+	if err != nil {
+		return fmt.Errorf("insert entries: %w", err)
+	}
+	s.tips.Add(t.community, next)
+	if s.OnAppend != nil {
+		s.OnAppend(ctx, entries)
+	}
+	return nil
 }
 
 // tip returns the tree's frontier and the last entry's hash. The frontier is computed from that
@@ -131,25 +209,28 @@ func (l *Log) tip(ctx context.Context) (tree auditlog.Frontier, last tlog.Hash, 
 	return tree, leaf[0], nil
 }
 
-// The query omits community_id from its WHERE clause so that it cannot scan the primary key.
-const sqlExistingKeys = `
-SELECT array_agg(idempotency_key) FILTER (WHERE community_id = $1)
-FROM audit.entries WHERE idempotency_key = ANY (ARRAY(SELECT unnest($2::text[])))`
+const sqlExistingKeys = `SELECT array_agg(key) FROM audit.recent_keys WHERE community_id = $1 AND key = ANY ($2)`
 
 // deduplicate returns a copy of records without the keys that are repeated or already in the log.
 func (l *Log) deduplicate(ctx context.Context, records []Record) ([]Record, error) {
-	var existing []string
-	keys := column(records, func(r *Record) string { return r.Key })
-	if err := l.db.QueryRow(ctx, sqlExistingKeys, replan, l.community, keys).Scan(&existing); err != nil {
-		return nil, fmt.Errorf("look up idempotency keys: %w", err)
+	var keys, existing []string
+	for _, r := range records {
+		if r.Key != "" {
+			keys = append(keys, r.Key)
+		}
 	}
-	seen := make(map[string]bool, len(records))
+	if len(keys) > 0 {
+		if err := l.db.QueryRow(ctx, sqlExistingKeys, replan, l.community, keys).Scan(&existing); err != nil {
+			return nil, fmt.Errorf("look up idempotency keys: %w", err)
+		}
+	}
+	seen := make(map[string]bool, len(keys))
 	for _, key := range existing {
 		seen[key] = true
 	}
 	fresh := make([]Record, 0, len(records))
 	for _, r := range records {
-		if !seen[r.Key] {
+		if r.Key == "" || !seen[r.Key] {
 			seen[r.Key] = true
 			fresh = append(fresh, r)
 		}
@@ -171,57 +252,7 @@ func (r Record) entry() auditlog.Entry {
 	return e
 }
 
-// storable replaces the bytes that Postgres rejects, so that one record cannot block its batch.
+// storable replaces the bytes that a block cannot hold, so that one record cannot block its batch.
 func storable(s string) string {
 	return strings.ToValidUTF8(strings.ReplaceAll(s, "\x00", "\uFFFD"), "\uFFFD")
-}
-
-// The entries depend on the checkpoint row, so a writer that lost a race fails before inserting
-// any.
-const sqlInsert = `
-WITH checkpoint AS (
-    INSERT INTO audit.checkpoints (community_id, first_hash, size, note, hashes) VALUES ($1, $2, $3, $4, $5)
-    RETURNING community_id
-)
-INSERT INTO audit.entries (community_id, idempotency_key, actor, event_id, seq, time, action, object_type, object_id,
-    channel, details, nonce, prev, hash)
-SELECT community_id, unnest($6::text[]), unnest($7::bytea[]), unnest($8::bytea[]), unnest($9::bigint[]),
-    unnest($10::timestamptz[]), unnest($11::text[]), unnest($12::text[]), unnest($13::text[]), unnest($14::text[]),
-    unnest($15::text[])::json, unnest($16::text[]), unnest($17::bytea[]), unnest($18::bytea[])
-FROM checkpoint`
-
-func (l *Log) insert(
-	ctx context.Context, signed string, nodes []byte, records []Record, entries []auditlog.Entry,
-) error {
-	_, err := l.db.Exec(ctx, sqlInsert,
-		l.community, tlog.StoredHashCount(l.Size), l.Size+int64(len(entries)), signed, nodes,
-		column(records, func(r *Record) string { return r.Key }),
-		column(records, (*Record).GetActor),
-		column(records, (*Record).GetEventId),
-		column(entries, func(e *auditlog.Entry) int64 { return e.Seq }),
-		column(entries, func(e *auditlog.Entry) time.Time { return e.Time }),
-		column(entries, func(e *auditlog.Entry) string { return e.Action }),
-		column(entries, func(e *auditlog.Entry) string { return e.ObjectType }),
-		column(entries, func(e *auditlog.Entry) string { return e.ObjectID }),
-		column(entries, func(e *auditlog.Entry) string { return e.Channel }),
-		column(entries, func(e *auditlog.Entry) []byte {
-			details, _ := json.Marshal(e.Details) // a map of strings always marshals
-			return details
-		}),
-		column(entries, func(e *auditlog.Entry) string { return e.Nonce }),
-		column(entries, func(e *auditlog.Entry) []byte { return e.Prev[:] }),
-		column(entries, func(e *auditlog.Entry) []byte { return e.Hash[:] }))
-	if err != nil {
-		return fmt.Errorf("insert entries: %w", err)
-	}
-	return nil
-}
-
-// column extracts one field of each row as an array parameter.
-func column[R, T any](rows []R, field func(*R) T) pgtype.FlatArray[T] {
-	values := make([]T, len(rows))
-	for i := range rows {
-		values[i] = field(&rows[i])
-	}
-	return values
 }

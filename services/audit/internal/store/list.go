@@ -4,17 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 )
 
 const (
-	// maxScan is the maximum number of entries that one query examines without an index.
-	maxScan = 200_000
+	// maxScan limits the entries that one query decodes, and the blocks whose actions it examines.
+	maxScan = 50_000
 	// clockMargin is how far the clock that timed an entry may be ahead of the database's.
 	clockMargin = time.Hour
 )
@@ -33,82 +33,157 @@ type Query struct {
 	Since, Until time.Time
 }
 
-// indexed reports whether the entries_action index alone can answer q.
-func (q Query) indexed() bool {
-	return q.Action != "" && q.Action != auditlog.EventCreated && q.Actor+q.Object+q.Channel == "" && q.Until.IsZero()
+// byAction reports whether the actions column finds the blocks for q.
+func (q *Query) byAction() bool { return q.Action != "" && q.Action != auditlog.EventCreated }
+
+func (q *Query) matches(e *auditlog.Entry) bool {
+	return (q.Action == "" || e.Action == q.Action) && (q.Actor == "" || e.Actor == q.Actor) &&
+		(q.Object == "" || e.ObjectID == q.Object) && (q.Channel == "" || e.Channel == q.Channel) &&
+		(q.Since.IsZero() || !e.Time.Before(q.Since)) && (q.Until.IsZero() || e.Time.Before(q.Until))
 }
 
-// The planner removes unused filters because the statement is planned with its arguments.
-const sqlList = `
-SELECT seq, time, action, coalesce(encode(actor, 'hex'), ''), object_type, object_id, channel,
-    coalesce(encode(event_id, 'hex'), ''), details, nonce, prev, hash
-FROM audit.entries
-WHERE community_id = $1 AND seq >= $2 AND seq < $3
-    AND ($4 = '' OR action = $4) AND ($5 = '' OR actor = decode($5, 'hex'))
-    AND ($6 = '' OR object_id = $6) AND ($7 = '' OR channel = $7)
-    AND ($8::timestamptz IS NULL OR time >= $8) AND ($9::timestamptz IS NULL OR time < $9)
-ORDER BY seq %s LIMIT $10`
+func (q *Query) order() string {
+	if q.Descending {
+		return "DESC"
+	}
+	return "ASC"
+}
+
+// pass narrows q to the entries that come after seq in its order.
+func (q *Query) pass(seq int64) {
+	if q.Descending {
+		q.To = seq
+	} else {
+		q.From = seq + 1
+	}
+}
+
+const (
+	// Selects the blocks that have entries from $2 up to $3.
+	sqlInRange = `
+FROM audit.blocks WHERE community_id = $1 AND first_seq < $3 AND first_seq >= coalesce(
+    (SELECT max(first_seq) FROM audit.blocks WHERE community_id = $1 AND first_seq <= $2), 0)`
+
+	// Returns the leading blocks that hold $5 entries. The planner removes an unused action filter
+	// because the statement is planned with its arguments.
+	sqlBlocks = `
+SELECT first_seq, size, pruned_before, actions, entries FROM (
+    SELECT *, sum(size - first_seq) OVER (ORDER BY first_seq %[1]s) - (size - first_seq) AS earlier FROM (
+        SELECT * ` + sqlInRange + ` AND size > $2 AND ($4 = '' OR actions IS NOT NULL AND $4 = ANY (actions))
+        ORDER BY first_seq %[1]s LIMIT $5::bigint) AS b
+) AS b WHERE earlier < $5::bigint ORDER BY first_seq %[1]s`
+
+	// Returns the start of the block with actions that follows $4 others, or NULL. Index: blocks_actions.
+	sqlActionBound = `SELECT (SELECT first_seq ` + sqlInRange + ` AND actions IS NOT NULL
+ORDER BY first_seq %s OFFSET $4 LIMIT 1)`
+)
 
 // List returns a page of matching entries. If there may be more, the page's Next is the From of the
-// next query, or its To if the order is descending.
-func (l *Log) List(ctx context.Context, q Query) (page auditlog.Page, err error) {
+// next query, or its To if the order is descending. The work per page is limited, so a page can be
+// empty and still have a Next.
+func (l *Log) List(ctx context.Context, q Query) (auditlog.Page, error) {
 	q.From = max(q.From, l.First)
 	q.To = min(q.To, l.Size)
+	q.Action = storable(q.Action)
+	q.Object = storable(q.Object)
+	q.Channel = storable(q.Channel)
 	if !q.Since.IsZero() {
 		// An action cannot have been appended before it took place.
 		older, err := l.sizeAt(ctx, q.Since.Add(-clockMargin))
 		if err != nil {
-			return page, err
+			return auditlog.Page{}, err
 		}
 		q.From = max(q.From, older)
 	}
-	scan := q.To - q.From
-	if q.Action+q.Actor+q.Object+q.Channel == "" && q.Since.IsZero() && q.Until.IsZero() {
-		scan = min(scan, int64(q.Limit)) // sequence numbers have no gaps
-	} else if !q.indexed() {
-		scan = min(scan, maxScan)
+	rest := q
+	if q.byAction() {
+		if err := l.boundActions(ctx, &rest); err != nil {
+			return auditlog.Page{}, err
+		}
 	}
-	order := "ASC"
-	from := q.From
-	to := q.From + scan
-	if q.Descending {
-		order = "DESC"
-		from = q.To - scan
-		to = q.To
+	entries, err := l.scan(ctx, &rest)
+	page := auditlog.Page{Entries: entries}
+	if q.Descending && rest.To > q.From {
+		page.Next = &rest.To
+	} else if !q.Descending && rest.From < q.To {
+		page.Next = &rest.From
 	}
-	rows, _ := l.db.Query(ctx, fmt.Sprintf(sqlList, order), replan, l.community, from, to, storable(q.Action), q.Actor,
-		storable(q.Object), storable(q.Channel), zeronull.Timestamptz(q.Since), zeronull.Timestamptz(q.Until), q.Limit)
-	var last int64
-	page.Entries, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (json.RawMessage, error) {
-		e, err := l.scanEntry(row)
-		last = e.Seq
-		return e.AppendJSON(make([]byte, 0, 512)), err
-	})
-	if err != nil {
-		return page, fmt.Errorf("list entries: %w", err)
-	}
-	if len(page.Entries) == q.Limit {
-		from = last
-		to = last + 1
-	}
-	if q.Descending && from > q.From {
-		page.Next = &from
-	} else if !q.Descending && to < q.To {
-		page.Next = &to
-	}
-	return page, nil
+	return page, err
 }
 
-func (l *Log) scanEntry(row pgx.Row) (auditlog.Entry, error) {
-	e := auditlog.Entry{Log: l.Name}
-	var prev, hash []byte
-	if err := row.Scan(&e.Seq, &e.Time, &e.Action, &e.Actor, &e.ObjectType, &e.ObjectID, &e.Channel, &e.EventID,
-		&e.Details, &e.Nonce, &prev, &hash); err != nil {
-		return e, fmt.Errorf("%w: entry %d: %w", ErrCorrupt, e.Seq, err)
+// boundActions shortens the far end of q's range, so that it has about maxScan blocks with actions.
+func (l *Log) boundActions(ctx context.Context, q *Query) error {
+	var bound *int64
+	err := l.db.QueryRow(ctx, fmt.Sprintf(sqlActionBound, q.order()), replan, l.community, q.From, q.To, maxScan).
+		Scan(&bound)
+	switch {
+	case err != nil:
+		return fmt.Errorf("limit search for action: %w", err)
+	case bound != nil && q.Descending:
+		q.From = max(q.From, *bound)
+	case bound != nil:
+		q.To = *bound
 	}
-	copy(e.Prev[:], prev)
-	copy(e.Hash[:], hash)
-	return e, nil
+	return nil
+}
+
+// scan returns the encodings of up to q.Limit matching entries, and narrows q to the entries that it
+// has not examined.
+func (l *Log) scan(ctx context.Context, q *Query) (lines []json.RawMessage, err error) {
+	// Without a filter, the first read fills the page.
+	for wanted, examined := q.Limit, 0; q.From < q.To && examined < maxScan; wanted = auditlog.MaxPageSize {
+		entries, err := l.readBlocks(ctx, q, wanted)
+		if err != nil {
+			return nil, err
+		}
+		if len(entries) == 0 && q.Descending {
+			q.To = q.From
+		} else if len(entries) == 0 {
+			q.From = q.To
+		}
+		examined += len(entries)
+		for i := range entries {
+			e := &entries[i]
+			if e.Seq < q.From || e.Seq >= q.To {
+				continue
+			}
+			q.pass(e.Seq)
+			if !q.matches(e) {
+				continue
+			}
+			lines = append(lines, e.AppendJSON(make([]byte, 0, 512)))
+			if len(lines) == q.Limit {
+				return lines, nil
+			}
+		}
+	}
+	return lines, nil
+}
+
+// readBlocks returns, in q's order, all entries of the next blocks that can match it. It stops with
+// the block that reaches the wanted number.
+func (l *Log) readBlocks(ctx context.Context, q *Query, wanted int) ([]auditlog.Entry, error) {
+	var action string
+	if q.byAction() {
+		action = q.Action
+	}
+	rows, _ := l.db.Query(ctx, fmt.Sprintf(sqlBlocks, q.order()), replan, l.community, q.From, q.To, action, wanted)
+	blocks, err := pgx.CollectRows(rows, pgx.RowToStructByName[block]) // also reports the error of Query
+	if err != nil {
+		return nil, fmt.Errorf("list entries: %w", err)
+	}
+	var all []auditlog.Entry
+	for _, b := range blocks {
+		entries, err := b.decode(l.Name)
+		if err != nil {
+			return nil, err
+		}
+		if q.Descending {
+			slices.Reverse(entries)
+		}
+		all = append(all, entries...)
+	}
+	return all, nil
 }
 
 // sizeAt returns the number of entries that were appended before t.

@@ -16,8 +16,24 @@ import (
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// MinRetention is the minimum age of a pruned entry. The audit.prune function enforces it.
-const MinRetention = 30 * 24 * time.Hour
+const (
+	// MinRetention is the minimum age of a pruned entry. The audit.prune function enforces it.
+	MinRetention = 30 * 24 * time.Hour
+	// KeyRetention is how long a record with a key can be retried without being appended twice.
+	KeyRetention = 24 * time.Hour
+)
+
+// A block that overlaps another would be served to some queries, although verification passes over it.
+const sqlOverlap = `
+SELECT coalesce(bool_or(size > next), false) FROM (
+    SELECT size, lead(first_seq) OVER (ORDER BY first_seq) AS next FROM audit.blocks
+    WHERE community_id = $1 AND first_seq < $3 AND first_seq >= coalesce(
+        (SELECT max(first_seq) FROM audit.blocks WHERE community_id = $1 AND first_seq < $2), 0)
+) AS b`
+
+const sqlExpireKeys = `
+DELETE FROM audit.recent_keys WHERE (community_id, key) IN (
+    SELECT community_id, key FROM audit.recent_keys WHERE created_at < now() - $1::interval LIMIT 10000)`
 
 // Verify checks all retained entries of a log against its latest checkpoint and returns the log. It
 // returns ErrCorrupt if they do not match. It accepts auditlog.LogResigned entries, which are
@@ -100,12 +116,25 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 	if _, err := v.Finish(); err != nil {
 		return corrupt(err)
 	}
+	return l.checkOverlap(ctx)
+}
+
+func (l *Log) checkOverlap(ctx context.Context) error {
+	for from := max(l.First, 0); from < l.Size; from += maxScan {
+		var overlap bool
+		if err := l.db.QueryRow(ctx, sqlOverlap, replan, l.community, from, from+maxScan).Scan(&overlap); err != nil {
+			return fmt.Errorf("check for overlapping blocks: %w", err)
+		}
+		if overlap {
+			return fmt.Errorf("%w: blocks overlap after entry %d", ErrCorrupt, from)
+		}
+	}
 	return nil
 }
 
 // Prune drops the entries of l that were appended before cutoff. It first appends an
 // auditlog.LogPruned entry, so that a verifier can tell retention from tampering. l must come from
-// Verify with the same cutoff.
+// Verify with the same cutoff. A block is deleted once all of its entries have been dropped.
 func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 	before, err := l.sizeAt(ctx, cutoff)
 	if err != nil {
@@ -127,6 +156,19 @@ func (s *Store) Prune(ctx context.Context, l *Log, cutoff time.Time) error {
 		}
 	}
 	return nil
+}
+
+// ExpireKeys forgets the idempotency keys that are older than KeyRetention.
+func (s *Store) ExpireKeys(ctx context.Context) error {
+	for {
+		tag, err := s.DB.Exec(ctx, sqlExpireKeys, replan, KeyRetention)
+		if err != nil {
+			return fmt.Errorf("expire idempotency keys: %w", err)
+		}
+		if tag.RowsAffected() == 0 {
+			return nil
+		}
+	}
 }
 
 // Purge deletes part of a deleted community's log and reports whether all of it is gone.

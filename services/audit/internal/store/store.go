@@ -1,8 +1,8 @@
 // Package store keeps audit logs in Postgres.
 //
 // Appends use optimistic concurrency: a writer reads the latest checkpoint, and then inserts its
-// successor and the new entries in one statement. No lock is held between round trips, so a frozen
-// replica can neither block nor fork a log.
+// successor and a block of entries in one statement. No lock is held between round trips, so a
+// frozen replica can neither block nor fork a log.
 package store
 
 import (
@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -28,6 +29,9 @@ import (
 
 // RelayLog is the community ID of the relay-wide log.
 const RelayLog tenant.ID = 0
+
+// cachedTips is the number of logs whose end a replica remembers.
+const cachedTips = 4096
 
 // replan plans a statement on every execution. The tables start empty and grow quickly, so a cached
 // plan could keep scanning them.
@@ -48,6 +52,14 @@ type Store struct {
 	Secret []byte
 	// OnAppend, if set, is called with the entries of each committed append.
 	OnAppend func(context.Context, []auditlog.Entry)
+
+	tips *lru.Cache[tenant.ID, tip] // the result of this replica's last append to each log
+}
+
+// New returns a Store with the given DB and Secret.
+func New(db *pgxpool.Pool, secret []byte) *Store {
+	tips, _ := lru.New[tenant.ID, tip](cachedTips) // the size is valid
+	return &Store{DB: db, Secret: secret, tips: tips}
 }
 
 // database is a pool or a transaction.
@@ -73,9 +85,10 @@ type Log struct {
 
 const sqlLoad = `
 SELECT c.log_name, l.key_salt, coalesce(head.size, 0), coalesce(head.note, ''),
-    coalesce((SELECT (details ->> 'before')::bigint FROM audit.entries
-        WHERE community_id = $1 AND action = 'log.pruned' ORDER BY seq DESC LIMIT 1), 0),
-    coalesce((SELECT max(seq) FROM audit.entries WHERE community_id = $1), -1) >= coalesce(head.size, 0),
+    coalesce((SELECT pruned_before FROM audit.blocks
+        WHERE community_id = $1 AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1), 0),
+    coalesce((SELECT size FROM audit.blocks WHERE community_id = $1 ORDER BY first_seq DESC LIMIT 1), 0)
+        > coalesce(head.size, 0),
     ` + postgres.HistoryID + `
 FROM audit.communities c
 LEFT JOIN audit.logs l ON l.community_id = c.id
@@ -139,7 +152,7 @@ func (s *Store) Open(ctx context.Context, community tenant.ID) (*Log, error) {
 		return nil, err
 	}
 	if _, err := l.Open(); err != nil {
-		if err := s.appendBatch(ctx, community, nil); err != nil {
+		if err := s.Append(ctx, community); err != nil {
 			return nil, err
 		}
 		if l, err = s.load(ctx, community); err != nil {
