@@ -55,7 +55,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	group.Add("jobs", eng)
 	group.Add("triggers", &commitlog.Consumer{
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
-		Handle: eng.HandleEvents, Purge: eng.Purge,
+		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
 	return service{group, httpproxy.Receive(httpapi.New(eng, env.Log))}, nil
 }

@@ -47,7 +47,7 @@ func TestAudit_CoversEveryMediaRoute(t *testing.T) {
 
 		var data []byte
 		err := f.db.QueryRow(t.Context(),
-			`SELECT id, audit FROM commitlog.batches WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
+			`SELECT id, records FROM commitlog.audit_records WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
 		require.NoError(t, err, "%s wrote no audit record", tt.pattern)
 		var batch busv1.AuditBatch
 		require.NoError(t, proto.Unmarshal(data, &batch))

@@ -102,11 +102,11 @@ func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Dura
 
 // wakeApproval resumes the run whose approval was decided. The job that waits for the expiry then
 // becomes stale.
-func (e *Engine) wakeApproval(ctx context.Context, ref string) error {
+func (e *Engine) wakeApproval(ctx context.Context, tx pgx.Tx, ref string) error {
 	var args advanceArgs
-	err := e.db.QueryRow(ctx, sqlRunAwaiting, ref).Scan(&args.Run, &args.Revision)
+	err := tx.QueryRow(ctx, sqlRunAwaiting, ref).Scan(&args.Run, &args.Revision)
 	if err == nil {
-		_, err = e.jobs.Insert(ctx, args, nil)
+		_, err = e.jobs.InsertTx(ctx, tx, args, nil)
 	}
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("resume run after decision: %w", err)

@@ -14,7 +14,7 @@ import (
 
 func (f *fixture) auditActions() (actions []string) {
 	f.Helper()
-	for _, data := range column[[]byte](f, `SELECT audit FROM commitlog.batches ORDER BY id`) {
+	for _, data := range column[[]byte](f, `SELECT records FROM commitlog.audit_records ORDER BY id`) {
 		var batch busv1.AuditBatch
 		require.NoError(f, proto.Unmarshal(data, &batch))
 		for _, record := range batch.GetRecords() {

@@ -158,10 +158,17 @@ func TestTick_MergesMissedInstants(t *testing.T) {
 // deliver passes a chat message, committed at the given time, to the engine.
 func (f *fixture) deliver(community int64, author string, at time.Time, opts ...nostrtest.Option) {
 	f.Helper()
-	require.NoError(f, f.HandleEvents(f.Context(), []*commitlog.Message{{Time: at, Envelope: &commonv1.Envelope{
-		Header: &commonv1.Header{Community: community, Channel: "ops", Kind: 9},
+	require.NoError(f, f.HandleEvents(f.Context(), f.batch(community, author, at, opts...)))
+}
+
+func (f *fixture) batch(community int64, author string, at time.Time, opts ...nostrtest.Option) *commitlog.Batch {
+	f.Helper()
+	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
+	envelope := &commonv1.Envelope{
+		Header: &commonv1.Header{Community: community, Channel: "ops", ChannelId: channel, Kind: 9},
 		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.CreatedAt(1000))...)),
-	}}}))
+	}
+	return &commitlog.Batch{Community: tenant.ID(community), Messages: []*commitlog.Message{{Time: at, Envelope: envelope}}}
 }
 
 func (f *fixture) runIDs() []uuid.UUID { return column[uuid.UUID](f, `SELECT id FROM workflow.runs`) }
@@ -197,7 +204,7 @@ func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
 	f.triggerTime = limit.NewKeyed[int64](0.01, 5, 2) // one event uses up the budget
 	busy, quiet := f.create("on: message_posted", postStep).Community, f.create("on: message_posted", postStep).Community
 	f.deliver(busy, "alice", time.Now())
-	f.deliver(busy, "bob", time.Now())
+	require.ErrorIs(t, f.HandleEvents(t.Context(), f.batch(busy, "bob", time.Now())), errOverShare)
 	f.deliver(quiet, "alice", time.Now())
 	require.ElementsMatch(t, []int64{busy, quiet}, column[int64](f, `SELECT community_id FROM workflow.runs`))
 
@@ -231,7 +238,7 @@ func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
 	f := newFixture(t)
 	live, deleted := f.create(onWebhook, postStep), f.create(onWebhook, postStep)
 	finished, unfinished, orphan := f.finish(f.trigger(live)).id, f.trigger(live), f.trigger(deleted)
-	f.exec(`DELETE FROM ingest.event_ids WHERE community_id = $1`, deleted.Community)
+	f.exec(`DELETE FROM ingest.events WHERE community_id = $1`, deleted.Community)
 	require.Equal(t, errDeleted, f.finish(orphan).Failure)
 
 	require.NoError(t, f.prune(t.Context(), time.Now()))

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
@@ -25,12 +28,21 @@ const (
 	// alone is not enough, because each run can post 50 messages that each trigger 49 workflows.
 	maxChainRuns = 100
 
-	// A replica handles the events of all communities serially. One community may use half of that
-	// time, in microseconds per second.
+	// turnLength is the time after which a community commits its runs and lets others have a turn.
+	turnLength = 250 * time.Millisecond
+
+	// One community's events may occupy a replica for half of the time, in microseconds per second.
 	triggerTimeRate    = 500_000
 	triggerTimeBurst   = 5_000_000
 	trackedCommunities = 1024
 )
+
+// Moves the cursor, without waiting for the disk, unless a workflow may listen. It reads definitions
+// because that is much cheaper than live_definitions.
+const sqlPassUnheard = `
+SELECT commitlog.advance($1), set_config('synchronous_commit', 'off', true)
+WHERE NOT EXISTS (SELECT FROM workflow.definitions
+    WHERE community_id = $2 AND channel_id = ANY ($3) AND trigger_type = ANY ($4))`
 
 // Returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
 const sqlChain = `
@@ -58,25 +70,100 @@ func sourceOf(h *commonv1.Header) source {
 	return source{h.GetCommunity(), h.GetChannel(), triggerTypes[nostr.Kind(h.GetKind())]}
 }
 
-// HandleEvents starts and resumes runs for committed events. It is idempotent, apart from the
-// counts of skipped triggers. It implements commitlog.Consumer.Handle.
-func (e *Engine) HandleEvents(ctx context.Context, messages []*commitlog.Message) error {
-	batchCtx, cancel := context.WithTimeout(ctx, jobTimeout)
+var errOverShare = errors.New("the community exceeded its share of trigger processing time")
+
+// EventKinds returns the kinds that HandleEvents acts on.
+func EventKinds() []nostr.Kind {
+	commands := []nostr.Kind{nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval}
+	return slices.AppendSeq(commands, maps.Keys(triggerTypes))
+}
+
+// HandleEvents starts and resumes runs for committed events, in the transaction that moves the
+// cursor. It implements commitlog.Consumer.Handle.
+func (e *Engine) HandleEvents(ctx context.Context, b *commitlog.Batch) error {
+	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 	defer cancel()
-	listeners, err := e.findListeners(batchCtx, messages)
+	if passed, err := e.passUnheard(ctx, b); passed || err != nil {
+		return err
+	}
+	listeners, err := e.findListeners(ctx, b.Messages)
 	if err != nil {
 		return err
 	}
-	s := e.newStarter()
-	for _, m := range messages {
-		if err := s.handle(batchCtx, m, listeners[sourceOf(m.Envelope.GetHeader())]); err != nil {
-			m.Retry(err)
+	unusable, err := e.loadDefinitions(ctx, listeners)
+	if err != nil {
+		return err
+	}
+	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		s := e.newStarter()
+		s.tx = tx
+		deadline := time.Now().Add(turnLength)
+		for i, m := range b.Messages {
+			src := sourceOf(m.Envelope.GetHeader())
+			if err := unusable[src]; err != nil {
+				m.DeadLetter(err)
+			}
+			err := s.handle(ctx, m, listeners[src])
+			if errors.Is(err, errOverShare) && i > 0 {
+				b.Keep(i)
+				break
+			}
+			if err != nil {
+				return err
+			}
+			if time.Now().After(deadline) {
+				b.Keep(i + 1)
+				break
+			}
+		}
+		if err := b.Advance(ctx, tx); err != nil {
+			return err
+		}
+		return s.flush(ctx)
+	})
+}
+
+// passUnheard moves the cursor past b if it has no commands and no workflow listens to its events,
+// which is the usual case. It takes one statement.
+func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed bool, err error) {
+	channels := map[int64]bool{}
+	types := map[string]bool{}
+	for _, m := range b.Messages {
+		h := m.Envelope.GetHeader()
+		on, isTrigger := triggerTypes[nostr.Kind(h.GetKind())]
+		if !isTrigger {
+			return false, nil
+		}
+		channels[h.GetChannelId()] = true
+		types[string(on)] = true
+	}
+	tag, err := e.db.Exec(ctx, sqlPassUnheard,
+		b.Move(), b.Community, slices.Collect(maps.Keys(channels)), slices.Collect(maps.Keys(types)))
+	if err != nil {
+		return false, fmt.Errorf("check for listening workflows: %w", err)
+	}
+	return tag.RowsAffected() > 0, nil
+}
+
+// loadDefinitions caches the listeners' definitions, so that the transaction needs no second
+// connection. It removes a listener whose definition cannot be read, which would otherwise hold up
+// the cursor forever, and returns the error by source.
+func (e *Engine) loadDefinitions(ctx context.Context, listeners map[source][]*liveWorkflow) (map[source]error, error) {
+	unusable := map[source]error{}
+	for src, list := range listeners {
+		listeners[src] = nil
+		for _, w := range list {
+			switch _, err := e.definition(ctx, w.Key, w.Version); {
+			case err == nil:
+				listeners[src] = append(listeners[src], w)
+			case ctx.Err() != nil || postgres.IsUnavailable(err) || postgres.IsTimeout(err):
+				return nil, err
+			default:
+				unusable[src] = err
+			}
 		}
 	}
-	// A separate timeout lets a batch that ran out of time keep its progress.
-	flushCtx, cancel := context.WithTimeout(ctx, jobTimeout)
-	defer cancel()
-	return s.flush(flushCtx)
+	return unusable, nil
 }
 
 // findListeners returns the workflows in the messages' channels, using one query.
@@ -122,11 +209,11 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		return nil
 	}
 	if isDecision {
-		return s.wakeApproval(ctx, ev.DTag())
+		return s.wakeApproval(ctx, s.tx, ev.DTag())
 	}
 	start := time.Now()
 	if _, ok := s.triggerTime.Allow(src.community, 1, start); !ok {
-		return fmt.Errorf("community %d exceeded its share of trigger processing time", src.community)
+		return errOverShare
 	}
 	defer func() { s.triggerTime.Spend(src.community, int(time.Since(start).Microseconds()), start) }()
 	t, err := s.eventTrigger(ctx, src, ev)
@@ -138,7 +225,6 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		return err
 	}
 	origin, _ := ev.Tags.First(kind.WorkflowTag)
-	var errs []error
 	for _, w := range listeners {
 		reason := loopReason(w, t, origin, chainRuns)
 		switch {
@@ -146,16 +232,17 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		case reason != nil:
 			_ = s.skip(w, t, reason)
 		default:
-			_, err := s.start(ctx, w, t, w.runID("event:"+ev.ID.String()), nil)
-			errs = append(errs, err)
+			if _, err := s.start(ctx, w, t, w.runID("event:"+ev.ID.String()), nil); err != nil {
+				return err
+			}
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // joinChain sets t.Chain and t.Depth. If a run published ev, it returns the number of runs in that
 // run's chain. Any other event starts a new chain.
-func (e *Engine) joinChain(ctx context.Context, community int64, ev *nostr.Event, t *workflow.Trigger) (int, error) {
+func (s *starter) joinChain(ctx context.Context, community int64, ev *nostr.Event, t *workflow.Trigger) (int, error) {
 	t.Chain = new(uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%d:%s", community, ev.ID)))
 	var runs int
 	for tag := range ev.Tags.All(kind.WorkflowTag) {
@@ -164,7 +251,7 @@ func (e *Engine) joinChain(ctx context.Context, community int64, ev *nostr.Event
 		}
 		parent, _ := uuid.Parse(tag[2])
 		t.Depth, _ = strconv.Atoi(tag[4])
-		if err := e.db.QueryRow(ctx, sqlChain, parent).Scan(t.Chain, &runs); err != nil {
+		if err := s.tx.QueryRow(ctx, sqlChain, parent).Scan(t.Chain, &runs); err != nil {
 			return 0, fmt.Errorf("count chained runs: %w", err)
 		}
 	}
@@ -172,7 +259,7 @@ func (e *Engine) joinChain(ctx context.Context, community int64, ev *nostr.Event
 }
 
 // eventTrigger describes ev. Unlike Buzz, it ignores the actor tag, which any client could forge.
-func (e *Engine) eventTrigger(ctx context.Context, src source, ev *nostr.Event) (*workflow.Trigger, error) {
+func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event) (*workflow.Trigger, error) {
 	t := &workflow.Trigger{
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
@@ -190,7 +277,7 @@ func (e *Engine) eventTrigger(ctx context.Context, src source, ev *nostr.Event) 
 		}
 	}
 	if ev.Tags.Count("e") > 0 {
-		err := e.db.QueryRow(ctx, sqlThreadPosition, src.community, t.MessageID).Scan(&t.RootID, &t.ParentID)
+		err := s.tx.QueryRow(ctx, sqlThreadPosition, src.community, t.MessageID).Scan(&t.RootID, &t.ParentID)
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return nil, fmt.Errorf("read thread position: %w", err)
 		}

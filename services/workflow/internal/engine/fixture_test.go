@@ -93,7 +93,8 @@ func (f *fixture) create(trigger, steps string) Hook {
 WITH c AS (INSERT INTO ingest.communities (access, outgoing_webhooks) VALUES ('open', true) RETURNING id),
 ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
 m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),
-e AS (INSERT INTO ingest.event_ids SELECT id, $3, 0 FROM c),
+e AS (INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+    imported, id, pubkey, body) SELECT id, 0, 0, 0, 0, now(), 30620, 0, false, false, $3, $2, '' FROM c),
 v AS (INSERT INTO workflow.versions VALUES ($1, $3, $4))
 INSERT INTO workflow.definitions (key, id, community_id, channel_id, owner, version, trigger_type, secret_hash)
 SELECT $1, $1, community_id, id, $2, $3, 'message_posted', sha256('') FROM ch RETURNING community_id`,

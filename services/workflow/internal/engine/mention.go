@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 )
 
 // maxNotified limits the p tags of a message or approval request.
@@ -35,7 +37,7 @@ func hasMentions(text string) bool { return mentionStart.MatchString(text) }
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
 	var key string
-	var profile []byte
+	var profile eventlog.JSON
 	rows, _ := e.db.Query(ctx, sqlProfiles, r.community, r.channelID)
 	_, err := pgx.ForEachRow(rows, []any{&key, &profile}, func() error {
 		if name := strings.ToLower(displayName(profile)); name != "" && len(name) <= 256 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -73,6 +74,7 @@ var (
 // that they cost one write per batch.
 type starter struct {
 	*Engine
+	tx          pgx.Tx         // of the cursor move, if the triggers are events
 	communities map[int64]bool // have new pending runs
 	skips       map[skipKey]workflow.Skip
 }
@@ -84,6 +86,20 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}}
+}
+
+// querier is a pool or a transaction.
+type querier interface {
+	postgres.Querier
+	Exec(ctx context.Context, sql string, args ...any) (pgconn.CommandTag, error)
+}
+
+// conn returns the starter's transaction, or else the pool.
+func (s *starter) conn() querier {
+	if s.tx != nil {
+		return s.tx
+	}
+	return s.db
 }
 
 func (s *starter) skip(w *liveWorkflow, t *workflow.Trigger, reason *failure) *failure {
@@ -108,7 +124,7 @@ func (s *starter) start(
 	inserted, err := s.insertRun(ctx, w, t, id, payloadHash)
 	storedHash := payloadHash
 	if err == nil && !inserted {
-		err = s.db.QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
+		err = s.conn().QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
 	}
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
@@ -123,15 +139,15 @@ func (s *starter) start(
 
 // insertRun inserts a run unless it exists or the backlog is full. It audits webhook triggers,
 // because they are the only client requests that start a run without passing through ingest.
-func (e *Engine) insertRun(
+func (s *starter) insertRun(
 	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
 ) (inserted bool, err error) {
 	args := []any{id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain}
 	if t.Type != workflow.OnWebhook {
-		tag, err := e.db.Exec(ctx, sqlInsertRun, args...)
+		tag, err := s.conn().Exec(ctx, sqlInsertRun, args...)
 		return tag.RowsAffected() > 0, err
 	}
-	err = postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+	err = postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, sqlInsertRun, args...)
 		inserted = tag.RowsAffected() > 0
 		if err != nil || !inserted {
@@ -163,13 +179,18 @@ func skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *f
 }
 
 func (s *starter) flush(ctx context.Context) error {
+	admit := s.admit
+	if s.tx != nil {
+		admit = func(ctx context.Context, community int64) error { return s.admitIn(ctx, s.tx, community) }
+	}
 	for community := range s.communities {
-		if err := s.admit(ctx, community); err != nil {
+		if err := admit(ctx, community); err != nil {
 			return err
 		}
 	}
 	for key, skip := range s.skips {
-		_, err := s.db.Exec(ctx, sqlRecordSkip, key.workflow, key.reason, skip.Count, []byte(skip.Message), skip.MessageID)
+		_, err := s.conn().Exec(ctx, sqlRecordSkip,
+			key.workflow, key.reason, skip.Count, []byte(skip.Message), skip.MessageID)
 		if err != nil {
 			return fmt.Errorf("record skipped trigger: %w", err)
 		}

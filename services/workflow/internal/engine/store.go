@@ -123,16 +123,18 @@ func queueSave(b *pgx.Batch, r *run) {
 
 // admit starts a community's oldest pending runs, up to its concurrency limit.
 func (e *Engine) admit(ctx context.Context, community int64) error {
-	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		var b pgx.Batch
-		var jobs []river.InsertManyParams
-		b.Queue(sqlLockSlots, community)
-		e.queueAdmit(&b, community, &jobs)
-		if err := tx.SendBatch(ctx, &b).Close(); err != nil {
-			return fmt.Errorf("admit runs: %w", err)
-		}
-		return e.insertJobs(ctx, tx, jobs)
-	})
+	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error { return e.admitIn(ctx, tx, community) })
+}
+
+func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community int64) error {
+	var b pgx.Batch
+	var jobs []river.InsertManyParams
+	b.Queue(sqlLockSlots, community)
+	e.queueAdmit(&b, community, &jobs)
+	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
+		return fmt.Errorf("admit runs: %w", err)
+	}
+	return e.insertJobs(ctx, tx, jobs)
 }
 
 // queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.

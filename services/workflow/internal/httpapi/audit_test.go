@@ -24,7 +24,8 @@ const sqlCreateWorkflow = `
 WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id),
 ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
 m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),
-e AS (INSERT INTO ingest.event_ids SELECT id, sha256('v1'), 0 FROM c),
+e AS (INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+    imported, id, pubkey, body) SELECT id, 0, 0, 0, 0, now(), 30620, 0, false, false, sha256('v1'), $2, '' FROM c),
 v AS (INSERT INTO workflow.versions
     VALUES ($1, sha256('v1'), '{name: x, trigger: {on: webhook}, steps: [{id: a, action: delay, duration: 1}]}'))
 INSERT INTO workflow.definitions (key, id, community_id, channel_id, owner, version, trigger_type, secret_hash)
@@ -61,7 +62,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 
 		var data []byte
 		err := db.QueryRow(t.Context(),
-			`SELECT id, audit FROM commitlog.batches WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
+			`SELECT id, records FROM commitlog.audit_records WHERE id > $1 ORDER BY id`, batchID).Scan(&batchID, &data)
 		require.NoError(t, err, "%s wrote no audit record", tt.pattern)
 		require.NotContains(t, string(data)+w.Body.String(), "hunter2", tt.pattern)
 		var batch busv1.AuditBatch

@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+// post commits a chat message to the community's only channel.
+func (f *fixture) post(community int64) {
+	f.Helper()
+	e := nostrtest.Event(f, "alice")
+	e.Kind = nostr.KindChat
+	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
+	l := &eventlog.Log{Community: community}
+	l.Events = []eventlog.Event{{Event: e, JSON: nostrtest.Raw(e), ChannelID: channel}}
+	b := &pgx.Batch{}
+	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	require.NoError(f, f.admin.SendBatch(f.Context(), b).Close())
+}
+
+// consume passes the log to handle until the test ends.
+func (f *fixture) consume(handle func(context.Context, *commitlog.Batch) error) {
+	c := &commitlog.Consumer{
+		Name: "workflow", DB: f.db, Log: slog.New(slog.DiscardHandler), Kinds: EventKinds(), Handle: handle,
+	}
+	var running sync.WaitGroup
+	f.Cleanup(running.Wait)
+	running.Go(func() { _ = c.Run(f.Context(), func() {}) })
+}
+
+func (f *fixture) awaitCursors() {
+	f.Helper()
+	require.Eventually(f, func() bool {
+		return len(column[int64](f, `SELECT c.seq FROM commitlog.cursors c JOIN commitlog.heads h USING (community_id)
+WHERE c.consumer = 'workflow' AND c.seq < h.seq`)) == 0
+	}, time.Minute, 20*time.Millisecond)
+}
+
+func TestHandleEvents_CommitsRunOnlyWithTheCursor(t *testing.T) {
+	f := newFixture(t)
+	f.post(f.create("on: message_posted", postStep).Community)
+	result := make(chan error, 1)
+	f.consume(func(ctx context.Context, b *commitlog.Batch) error {
+		_, _ = f.admin.Exec(ctx, `UPDATE commitlog.cursors SET seq = 1`) // as another replica would
+		result <- f.HandleEvents(ctx, b)
+		return nil
+	})
+	require.ErrorContains(t, <-result, "out of date")
+	require.Empty(t, f.runIDs())
+}
+
+func TestHandleEvents_MovesCursorWithOrWithoutListeners(t *testing.T) {
+	f := newFixture(t)
+	heard := f.create("on: message_posted", postStep).Community
+	unheard := f.create(onWebhook, postStep).Community
+	f.exec(`UPDATE workflow.definitions SET trigger_type = 'webhook' WHERE community_id = $1`, unheard)
+	f.post(heard)
+	f.post(unheard)
+	f.consume(f.HandleEvents)
+	f.awaitCursors()
+	require.Equal(t, []int64{heard}, column[int64](f, `SELECT community_id FROM workflow.runs WHERE status = 'running'`))
+}
+
+func TestHandleEvents_SetsAsideEventsOfUnreadableWorkflow(t *testing.T) {
+	f := newFixture(t)
+	f.post(f.create("on: nonsense", postStep).Community)
+	f.consume(f.HandleEvents)
+	f.awaitCursors()
+	require.Len(t, column[string](f, `SELECT error FROM commitlog.dead_letters`), 1)
+}
