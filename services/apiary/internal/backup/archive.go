@@ -5,7 +5,6 @@
 //
 //	manifest.json                 a Manifest
 //	UUID/rows/TABLE/N             whole rows in the text format of COPY, without the community ID
-//	UUID/pending/CONSUMER/N       a message that a consumer of the commit log has yet to process
 //	UUID/objects/KEY              a file, thumbnail or Git pack
 //	digests.json                  the row count and checksum of each UUID/rows/TABLE
 package backup
@@ -35,7 +34,6 @@ const (
 	digestsName  = "digests.json"
 
 	rowsDir    = "rows"
-	pendingDir = "pending"
 	objectsDir = "objects"
 
 	// chunkSize is the size at which rows are flushed, because tar needs an entry's size in advance.
@@ -46,8 +44,12 @@ const (
 	maxSequence = 1 << 53
 )
 
-// ErrCorrupt means that an archive cannot be read to its end.
-var ErrCorrupt = errors.New("the archive is truncated or corrupt")
+var (
+	// ErrCorrupt means that an archive cannot be read to its end.
+	ErrCorrupt = errors.New("the archive is truncated or corrupt")
+	// ErrTooOld means that an archive was written before events were stored in one log per community.
+	ErrTooOld = errors.New("the archive has an earlier storage format, which this version cannot read")
+)
 
 // Manifest describes an archive.
 type Manifest struct {
@@ -89,8 +91,6 @@ type Community struct {
 	Events       int64    `json:"events"`
 	Files        int64    `json:"files"`
 	Repositories int64    `json:"repositories"`
-	// Months lists the partitions that hold its events, as YYYYMM.
-	Months []string `json:"months"`
 }
 
 // relayLog stands in for a community to hold the relay-wide audit log, whose ID is 0.
@@ -196,7 +196,7 @@ type Archive struct {
 	digests map[string]digest // of the rows read so far
 }
 
-// Open decrypts an archive and reads its manifest.
+// Open decrypts an archive and reads its manifest. It returns ErrTooOld if the rows cannot be loaded.
 func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 	decrypted, err := age.Decrypt(in, identities...)
 	if err != nil {
@@ -213,6 +213,11 @@ func Open(in io.Reader, identities ...age.Identity) (*Archive, error) {
 	}
 	if err != nil {
 		return nil, corrupt(err)
+	}
+	if a.Schema < oldestSchema {
+		return nil, fmt.Errorf("%w (schema version %d). To keep its events, restore it with the version of apiary "+
+			`that wrote it, run that version's "apiary export HOST FILE" for each community, and load the files `+
+			`with this version's "apiary import HOST FILE"`, ErrTooOld, a.Schema)
 	}
 	return a, nil
 }

@@ -2,17 +2,14 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"filippo.io/age"
 	"github.com/jackc/pgx/v5"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -29,25 +26,14 @@ SELECT now(), (SELECT json_object_agg(encode(pubkey, 'hex'), state) FROM ingest.
 	// Returns the fields of Community.
 	sqlCommunities = `
 SELECT c.id, c.uuid::text,
-    ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host), e.count,
+    ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host),
+    (SELECT count(*) FROM ingest.events WHERE community_id = c.id),
     (SELECT count(*) FROM media.blobs WHERE community_id = c.id),
-    (SELECT count(*) FROM media.repositories WHERE community_id = c.id), e.months
-FROM ingest.communities c, LATERAL (
-    SELECT coalesce(sum(n), 0)::bigint AS count,
-        array_remove(array_agg(regexp_replace(part::regclass::text, '\D', '', 'g')), '') AS months
-    FROM (SELECT tableoid AS part, count(*) AS n FROM ingest.events WHERE community_id = c.id GROUP BY 1) p
-) e
+    (SELECT count(*) FROM media.repositories WHERE community_id = c.id)
+FROM ingest.communities c
 WHERE c.deleting_at IS NULL AND ($1 = '' OR c.id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1))
 ORDER BY c.id`
-
-	sqlAudited = `SELECT EXISTS (SELECT FROM audit.entries WHERE idempotency_key = $1 AND community_id = $2)`
 )
-
-// pendingMessage holds the encoded fields of a commitlog.Message. Exactly one is set.
-type pendingMessage struct {
-	Envelope []byte `json:"envelope,omitempty"`
-	Audit    []byte `json:"audit,omitempty"`
-}
 
 // Backup writes a snapshot of the community with the given normalized hostname, or of all
 // communities if host is empty. keys becomes Manifest.Keys.
@@ -76,7 +62,7 @@ func (r *Relay) Backup(
 					return fmt.Errorf("back up %s: %w", c.Hosts[0], err)
 				}
 			}
-			return writePending(ctx, tx, w, communities)
+			return nil
 		})
 	})
 }
@@ -138,36 +124,4 @@ func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Man
 		}
 		return w.add(path.Join(c.UUID, objectsDir, name), size, content)
 	})
-}
-
-// writePending archives the consumers' backlog. Without it, the last events before the snapshot
-// would get no audit entries and trigger no workflows.
-func writePending(ctx context.Context, tx pgx.Tx, w *writer, communities []Community) error {
-	uuids := map[int64]string{}
-	for _, c := range communities {
-		uuids[c.ID] = c.UUID
-	}
-	n := 0
-	for _, consumer := range consumers {
-		if err := commitlog.Pending(ctx, tx, consumer, func(m *commitlog.Message) error {
-			id := max(m.Audit.GetCommunity(), m.Envelope.GetHeader().GetCommunity())
-			if uuids[id] == "" {
-				return nil
-			}
-			if consumer == "audit" { // it deduplicates by Key, which a restore changes
-				var done bool
-				if err := tx.QueryRow(ctx, sqlAudited, m.Key, id).Scan(&done); err != nil || done {
-					return err
-				}
-			}
-			envelope, envelopeErr := proto.Marshal(m.Envelope)
-			record, recordErr := proto.Marshal(m.Audit)
-			n++
-			return errors.Join(envelopeErr, recordErr,
-				w.addJSON(path.Join(uuids[id], pendingDir, consumer, strconv.Itoa(n)), pendingMessage{envelope, record}))
-		}); err != nil {
-			return fmt.Errorf("back up the backlog of %s: %w", consumer, err)
-		}
-	}
-	return nil
 }

@@ -2,9 +2,13 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"crypto/rand"
 	"io"
+	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,27 +19,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
 // excluded lists the tables whose rows are not copied, by reason.
 var excluded = map[string]string{
 	"stored in the manifest":       "ingest.community_hosts ingest.relay_keys",
-	"stored as pending messages":   "commitlog.batches commitlog.messages commitlog.deliveries",
-	"rebuilt from the events":      "search.documents search.deletions search.rebuilds",
+	"rebuilt from the events":      "ingest.event_tags search.documents search.deletions search.rebuilds",
 	"written by migrations":        "public.apiary_migrations workflow.river_migration commitlog.consumers",
-	"only serves live delivery":    "ingest.outbox ingest.journal ingest.journal_state",
+	"only serves live delivery":    "commitlog.histories",
 	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
 	"refers to deleted data":       "ingest.community_deletions media.garbage",
 	"cannot be processed":          "commitlog.dead_letters",
 	"describes this database":      "ingest.backup_state",
+	"only serves retries":          "audit.recent_keys",
 	"expires within minutes":       "ingest.operator_tokens",
 }
 
@@ -49,14 +53,8 @@ func TestTables_CoverSchema(t *testing.T) {
 	}
 	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
 SELECT array_agg(nspname || '.' || relname) FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
-WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^(pg_|information_schema)'`).Scan(&actual))
+WHERE relkind = 'r' AND nspname !~ '^(pg_|information_schema)'`).Scan(&actual))
 	require.ElementsMatch(t, actual, known, "add each new table to either tables or excluded")
-
-	latest, err := migrations.Latest()
-	require.NoError(t, err)
-	require.EqualValues(t, 29, latest,
-		"if the new migration rewrites rows, or drops or renames an archived column, raise oldestSchema; then "+
-			"update this number")
 }
 
 type testRelay struct {
@@ -94,13 +92,22 @@ func newSource(t *testing.T) testRelay {
 INSERT INTO ingest.communities (name) VALUES (E'tab\t\\.\n'), ('two');
 INSERT INTO ingest.community_hosts
 VALUES ('one.example', 1, true), ('two.example', 2, true), ('old.example', NULL, true);
-SELECT ingest.ensure_event_partitions(to_timestamp(1700000000), 1), setval('ingest.channels_id_seq', 50000);
-INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, raw)
-SELECT 1, int4send(n), '', 1, 1700000000, repeat('x', 100000)::bytea FROM generate_series(1, 25) n;
+SELECT setval('ingest.channels_id_seq', 50000);
 INSERT INTO ingest.relay_keys VALUES (sha256(''), 'current');
-INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_batch_id)
-VALUES ('media', 1, sha256(''), 1, 99);
+INSERT INTO commitlog.purges (consumer, community_id, pubkey, until, last_seq)
+VALUES ('media', 1, sha256(''), 1, 25);
 SELECT media.lock_community(1)`)
+	l := &eventlog.Log{Community: 1}
+	var salt []byte
+	require.NoError(t, r.DB.QueryRow(t.Context(), `SELECT index_salt FROM ingest.communities WHERE id = 1`).Scan(&salt))
+	l.Salt = eventlog.Salt(salt)
+	for i := range byte(25) {
+		e := &nostr.Event{ID: nostr.ID{i}, Kind: 1, CreatedAt: 1700000000, Tags: nostr.Tags{{"t", "a"}, {"t", "b"}}}
+		l.Events = append(l.Events, eventlog.Event{Event: e, JSON: bytes.Repeat([]byte("x"), 100000)})
+	}
+	b := &pgx.Batch{}
+	(&eventlog.Append{Logs: []*eventlog.Log{l}}).Queue(b)
+	require.NoError(t, r.DB.SendBatch(t.Context(), b).Close())
 	content := make([]byte, 1<<20)
 	_, _ = rand.Read(content)
 	require.NoError(t, r.Objects.Put(t.Context(), "blobs/1/a/file", bytes.NewReader(content), int64(len(content))))
@@ -162,13 +169,15 @@ func TestRestore_IsAllOrNothing(t *testing.T) {
 	target.requireEmpty()
 	target.exec(`ALTER TABLE media.communities ALTER bytes TYPE bigint`)
 
-	source.exec(`INSERT INTO audit.entries VALUES (2, 0, now(), 'forged', NULL, '', '', '', NULL, NULL, '', '', '', '')`)
+	source.exec(`INSERT INTO audit.blocks VALUES (2, 0, 1, NULL, NULL, 'forged')`)
 	require.ErrorIs(t, target.restore(source.backup("")), audit.ErrCorrupt)
 	target.requireEmpty()
 
 	require.NoError(t, target.restore(good))
 	for query, want := range map[string]int{
-		`count(*) FROM ingest.events_y2023m11`:                            25,
+		`count(*) FROM ingest.events`: 25,
+		`count(*) FROM ingest.event_tags WHERE key = ingest.index_key(community_id, 't', 'a')`: 25,
+
 		`count(*) FROM ingest.community_hosts`:                            3,
 		`count(*) FROM search.rebuilds`:                                   2,
 		`count(*) FROM commitlog.purges`:                                  1,
@@ -187,36 +196,55 @@ func TestRestore_MovesOneCommunityWithItsBacklogToS3(t *testing.T) {
 	require.NoError(t, err)
 	source, target, ctx := newSource(t), newRelay(t, pgtest.Empty(t)), t.Context()
 	target.Objects = bucket
-	require.NoError(t, pgx.BeginFunc(ctx, source.DB, func(tx pgx.Tx) error {
-		require.NoError(t, commitlog.Enqueue(ctx, tx, "workflow", &commitlog.Message{
-			Envelope: &commonv1.Envelope{Header: &commonv1.Header{Community: 1, Partition: 7}, Raw: []byte("event")},
+	source.exec(`UPDATE commitlog.cursors SET seq = 23 WHERE community_id = 1; DELETE FROM ingest.events WHERE seq = 24`)
+	for _, record := range []*busv1.AuditRecord{
+		{Community: 1, Action: "first"}, {Community: 2, Action: "theirs"}, {Community: 1, Action: "second"},
+	} {
+		require.NoError(t, pgx.BeginFunc(ctx, source.DB, func(tx pgx.Tx) error {
+			return commitlog.AppendAudit(ctx, tx, record)
 		}))
-		return commitlog.AppendAudit(ctx, tx,
-			&busv1.AuditRecord{Community: 1, Action: "ours"}, &busv1.AuditRecord{Community: 2, Action: "theirs"})
-	}))
+	}
 	data := source.backup("one.example")
 	target.exec(`INSERT INTO ingest.community_hosts VALUES ('one.example')`)
 	require.ErrorContains(t, target.restore(data), "belongs to another community")
 	require.NoError(t, target.restore(data, func(a *Archive) { a.Communities[0].Hosts = []string{"new.example"} }))
 
-	id := target.number(`(SELECT id FROM ingest.communities)`)
-	var backlog []string
-	for _, consumer := range consumers {
-		require.NoError(t, pgx.BeginFunc(ctx, target.DB, func(tx pgx.Tx) error {
-			return commitlog.Pending(ctx, tx, consumer, func(m *commitlog.Message) error {
-				require.EqualValues(t, id, m.Audit.GetCommunity()+m.Envelope.GetHeader().GetCommunity())
-				backlog = append(backlog, m.Audit.GetAction()+string(m.Envelope.GetRaw()))
-				return nil
-			})
-		}))
-	}
-	require.Equal(t, []string{"ours", "backup.restored", "event"}, backlog)
+	require.Equal(t, 25, target.number(`seq FROM commitlog.cursors WHERE consumer = 'search'`))
+	require.Equal(t, 23, target.number(`seq FROM commitlog.cursors WHERE consumer = 'workflow'`))
+	require.Equal(t, []string{"24", "25", "first", "second", "backup.restored"}, target.nextForAudit())
 
 	require.NoError(t, source.restore(target.backup(""), func(a *Archive) {
 		source.exec(`UPDATE ingest.communities SET uuid = gen_random_uuid()`)
 		require.Error(t, a.Select("two.example"))
 		require.NoError(t, a.Select("new.example"))
 	}))
+}
+
+// nextForAudit returns the seq of each event and the action of each record in audit's next batch.
+func (r testRelay) nextForAudit() (names []string) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	defer cancel()
+	c := &commitlog.Consumer{Name: "audit", DB: r.DB, Log: slog.New(slog.DiscardHandler)}
+	c.Purge = func(context.Context, commitlog.Purge) (bool, error) { return true, nil }
+	c.Handle = func(_ context.Context, b *commitlog.Batch) error {
+		for _, m := range b.Messages {
+			names = append(names, cmp.Or(m.Audit.GetAction(), strconv.FormatInt(m.Envelope.GetHeader().GetSeq(), 10)))
+		}
+		cancel()
+		return ctx.Err()
+	}
+	require.NoError(r.t, c.Run(ctx, func() {}))
+	return names
+}
+
+func TestRestore_AdaptsCursorsToTheRelaysConsumers(t *testing.T) {
+	source := newSource(t)
+	target := newRelay(t, pgtest.Empty(t))
+	source.exec(`DELETE FROM commitlog.consumers WHERE name = 'audit'`)
+	target.exec(`DELETE FROM commitlog.consumers WHERE name IN ('workflow', 'media')`)
+	require.NoError(t, target.restore(source.backup("one.example")))
+	require.Equal(t, 2, target.number(`count(*) FROM commitlog.consumers`))
+	require.Equal(t, 2, target.number(`count(*) FROM commitlog.cursors WHERE seq = 25`))
 }
 
 type writerFunc func([]byte) (int, error)

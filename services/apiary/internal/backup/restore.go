@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,23 +14,15 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/audit"
 )
 
-const (
-	// cleanupTimeout limits the removal of a failed restore's objects.
-	cleanupTimeout = 30 * time.Second
-	// firstPartitionYear predates every partition that an import can create. Each partition slows
-	// down all communities, so older and future months go to the default partition.
-	firstPartitionYear = 2015
-)
+// cleanupTimeout limits the removal of a failed restore's objects.
+const cleanupTimeout = 30 * time.Second
 
 const (
 	// The tables grow without new statistics, so foreign key checks must not be planned as scans.
@@ -46,8 +37,37 @@ SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint,
     (SELECT min(host) FROM ingest.community_hosts WHERE host = ANY ($2) AND (community_id IS NOT NULL
         OR NOT EXISTS (SELECT FROM ingest.community_deletions WHERE uuid = $1 AND host = ANY (hosts))))`
 
-	sqlPartition = `
-SET LOCAL lock_timeout = '3s'; SELECT ingest.ensure_event_partitions(to_timestamp(%d), 1)`
+	// Registers the consumers that this relay runs without, so that the archive's rows can refer to them.
+	sqlAddConsumers = `
+WITH added AS (INSERT INTO commitlog.consumers (name) SELECT unnest($1::text[]) ON CONFLICT DO NOTHING RETURNING name)
+SELECT array_agg(name) FROM added`
+
+	// Appends of different communities share a statement, so a wrong head would also fail those of others.
+	sqlLogIsSound = `
+SELECT EXISTS (SELECT FROM commitlog.heads h WHERE community_id = $1 AND seq BETWEEN 0 AND $2 AND version <= $2
+    AND NOT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND seq > h.seq)
+    AND NOT EXISTS (SELECT FROM commitlog.entries WHERE community_id = $1 AND seq > h.seq)
+    AND NOT EXISTS (SELECT FROM commitlog.cursors WHERE community_id = $1 AND seq NOT BETWEEN 0 AND h.seq))`
+
+	sqlIndexTags = `
+INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
+SELECT unnest(tag_keys), ord, community_id, seq, kind FROM ingest.events WHERE community_id = $1`
+
+	// The original may have assigned the next numbers already, so none of its positions may apply.
+	sqlStartHistory = `
+UPDATE commitlog.heads SET history = hashtextextended(gen_random_uuid()::text, 0) WHERE community_id = $1`
+
+	// Search starts at the head, because its rebuild covers every earlier event. So does a consumer that
+	// the source did not have. A recent moved_at keeps commitlog.Trim from expiring an old backlog.
+	sqlResumeCursors = `
+WITH unwanted AS (
+    DELETE FROM commitlog.cursors WHERE community_id = $1
+        AND consumer IN (SELECT name FROM commitlog.consumers WHERE NOT wants_envelopes))
+INSERT INTO commitlog.cursors AS c (community_id, consumer, seq)
+SELECT $1, k.name, h.seq FROM commitlog.consumers k, commitlog.heads h WHERE k.wants_envelopes AND h.community_id = $1
+ON CONFLICT (community_id, consumer) DO UPDATE
+SET seq = CASE WHEN c.consumer = 'search' THEN excluded.seq ELSE c.seq END,
+    moved_at = clock_timestamp() - interval '1 minute'`
 
 	// The audit service creates an empty relay-wide log when it starts.
 	sqlClearRelayLog = `
@@ -62,9 +82,6 @@ SELECT host, $1, n = 1 FROM unnest($2::text[]) WITH ORDINALITY AS q (host, n)`
 	// Moves sequence $1 past $2. The margin keeps it from moving back behind concurrent inserts.
 	sqlAdvanceSequence = `
 SELECT setval($1::text, $2::bigint + 10000) WHERE $2 > coalesce(pg_sequence_last_value($1::text), 0)`
-
-	sqlDelayPurges = `
-UPDATE commitlog.purges SET last_batch_id = (SELECT max(id) FROM commitlog.batches) WHERE community_id = $1`
 
 	// The operator may be restoring in order to undo a retention policy.
 	sqlDelayRetention = `
@@ -121,25 +138,23 @@ func (r *Relay) Restore(ctx context.Context, a *Archive) error {
 	if err != nil {
 		return err
 	}
-	// Autovacuum never analyzes the parents of partitions.
+	// Queries should not have to wait for autovacuum to get good plans.
 	if _, err := r.DB.Exec(ctx, `ANALYZE ingest.events, ingest.event_tags`); err != nil {
 		r.Warnf("update planner statistics: %v", err)
 	}
 	return nil
 }
 
-// prepare checks for conflicts, assigns IDs and creates partitions. The restore's transaction could
-// not create them without blocking all queries.
+// prepare checks for conflicts and assigns IDs.
 func (s *restore) prepare(ctx context.Context) error {
 	schema, err := s.schema(ctx)
 	if err != nil {
 		return err
 	}
-	if v := s.archive.Schema; v < oldestSchema || v > schema {
-		return fmt.Errorf("the archive has schema version %d, but this program reads versions %d to %d; "+
-			"restore it with the version of apiary that wrote it", v, oldestSchema, schema)
+	if s.archive.Schema > schema {
+		return fmt.Errorf("the archive has schema version %d, but this program reads versions up to %d; "+
+			"restore it with the version of apiary that wrote it", s.archive.Schema, schema)
 	}
-	var months []string
 	for _, c := range s.archive.Communities {
 		var exists bool
 		var taken *string
@@ -154,17 +169,6 @@ func (s *restore) prepare(ctx context.Context) error {
 				"the host "+*taken+" belongs to another community; delete that one and release the host, or use --as")
 		}
 		s.targets[c.UUID] = c
-		months = append(months, c.Months...)
-	}
-	slices.Sort(months)
-	for _, month := range slices.Compact(months) {
-		start, err := time.Parse("200601", month)
-		if err == nil && start.Year() >= firstPartitionYear && start.Before(time.Now().AddDate(1, 0, 0)) {
-			_, err = s.DB.Exec(ctx, fmt.Sprintf(sqlPartition, start.Unix()))
-		}
-		if err != nil {
-			return fmt.Errorf("create partition %q: %w; try again when no backup is running", month, err)
-		}
 	}
 	return nil
 }
@@ -189,6 +193,10 @@ func (s *restore) run(ctx context.Context) error {
 			s.Warnf("skipping the relay-wide audit log, because this relay has its own")
 		}
 	}
+	var added []string
+	if err := s.tx.QueryRow(ctx, sqlAddConsumers, consumers).Scan(&added); err != nil {
+		return fmt.Errorf("register consumers: %w", err)
+	}
 	if err := s.archive.walk(func(e entry) error { return s.load(ctx, e) }); err != nil {
 		return err
 	}
@@ -196,6 +204,9 @@ func (s *restore) run(ctx context.Context) error {
 		if err := s.verify(ctx, c); err != nil {
 			return fmt.Errorf("verify %s: %w", c.Hosts[0], err)
 		}
+	}
+	if _, err := s.tx.Exec(ctx, `DELETE FROM commitlog.consumers WHERE name = ANY ($1)`, added); err != nil {
+		return fmt.Errorf("unregister consumers: %w", err)
 	}
 	if err := s.activate(ctx); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
@@ -210,11 +221,9 @@ func (s *restore) load(ctx context.Context, e entry) error {
 	switch {
 	case !selected:
 		return nil
-	case c.ID == relayLog.ID && !strings.HasPrefix(group, "audit"): // it has only an audit log
+	case c.ID == relayLog.ID && !strings.HasPrefix(group, "audit") && group != auditRecords: // it has only an audit log
 	case e.dir == rowsDir && i >= 0 && len(s.archive.Columns[group]) > 0:
 		return tables[i].load(ctx, s.tx, c, s.archive.Columns[group], e.data)
-	case e.dir == pendingDir && slices.Contains(consumers, group):
-		return s.enqueue(ctx, c, group, e.data)
 	case e.dir == objectsDir && fs.ValidPath(e.name):
 		// If this process crashes, the collector resumes and deletes the object.
 		key := c.objectPrefix() + e.name
@@ -228,27 +237,6 @@ func (s *restore) load(ctx context.Context, e entry) error {
 		return err
 	}
 	return errors.New("unexpected entry")
-}
-
-func (s *restore) enqueue(ctx context.Context, c Community, consumer string, data []byte) error {
-	var p pendingMessage
-	if err := json.Unmarshal(data, &p); err != nil {
-		return err
-	}
-	envelope := &commonv1.Envelope{}
-	record := &busv1.AuditRecord{}
-	if err := errors.Join(proto.Unmarshal(p.Envelope, envelope), proto.Unmarshal(p.Audit, record)); err != nil {
-		return err
-	}
-	var m commitlog.Message
-	if h := envelope.GetHeader(); h != nil {
-		m.Envelope = envelope
-		h.Community = c.ID
-	} else {
-		m.Audit = record
-		record.Community = c.ID
-	}
-	return commitlog.Enqueue(ctx, s.tx, consumer, &m)
 }
 
 func (s *restore) verify(ctx context.Context, c Community) error {
@@ -268,6 +256,13 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 			return fmt.Errorf("%s has %d rows with checksum %x, but the archive has %d with checksum %x",
 				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
 		}
+	}
+	var sound bool
+	if err := s.tx.QueryRow(ctx, sqlLogIsSound, c.ID, maxSequence).Scan(&sound); err != nil {
+		return fmt.Errorf("check the log: %w", err)
+	}
+	if !sound && c.ID != relayLog.ID {
+		return corrupt(errors.New("the log's head does not match its entries and cursors"))
 	}
 	if err := s.readObjects(ctx, s.tx, c, func(_ string, _ int64, content io.Reader) error {
 		_, err := io.Copy(io.Discard, content)
@@ -299,7 +294,9 @@ func (s *restore) activate(ctx context.Context) error {
 		b.Queue(`DELETE FROM ingest.community_deletions WHERE uuid = $1`, c.UUID)
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
-		b.Queue(sqlDelayPurges, c.ID)
+		b.Queue(sqlIndexTags, c.ID)
+		b.Queue(sqlStartHistory, c.ID)
+		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
 		b.Queue(sqlDelayRetention, c.ID).Exec(func(tag pgconn.CommandTag) error {
 			if tag.RowsAffected() > 0 {

@@ -25,6 +25,7 @@ func newForgery(n int) *forgery {
 	f := &forgery{Manifest: Manifest{Schema: oldestSchema, Communities: []Community{c}, Columns: map[string][]string{}}}
 	f.add("ingest.communities", "uuid", c.UUID)
 	f.add("media.communities", "blobs", "0")
+	f.add("commitlog.heads", "seq", "0")
 	return f
 }
 
@@ -65,13 +66,18 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 		}},
 		{"owner of another community", "carriage return", func(f *forgery) {
 			f.add("ingest.community_members", "pubkey role", hash+" owner\r1 "+hash+" owner")
-			f.rows[2][1] = strings.TrimSuffix(f.rows[2][1], "\n")
+			f.rows[3][1] = strings.TrimSuffix(f.rows[3][1], "\n")
 		}},
 		{"job of another community", "workflow.river_job has 0 rows", func(f *forgery) {
 			f.add("workflow.river_job", "kind max_attempts args", `advance 1 {"run":"`+f.Communities[0].UUID+`"}`)
 		}},
 		{"ID from a shared sequence", "unexpected columns", func(f *forgery) {
-			f.add("commitlog.purges", "id consumer until last_batch_id", "7 media 0 0")
+			f.add("commitlog.purges", "id consumer until last_seq", "7 media 0 0")
+		}},
+		{"log without a head", "head does not match", func(f *forgery) { f.rows = f.rows[:2] }},
+		{"exhausted log", "head does not match", func(f *forgery) { f.rows[2][1] = fmt.Sprintln(math.MaxInt64) }},
+		{"cursor after the head", "head does not match", func(f *forgery) {
+			f.add("commitlog.cursors", "consumer seq", "audit 1")
 		}},
 		{"exhausted sequence", "out of range", func(f *forgery) {
 			f.Sequences = map[string]int64{sequences[0]: math.MaxInt64 - 10000}
@@ -88,9 +94,15 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 		})
 	}
 
-	f := newForgery(0)
-	f.Communities[0].Months = []string{"197001", "999901"}
-	require.NoError(t, relay.restore(f.encode(t)))
-	require.Equal(t, 1, relay.number(`count(*) FROM pg_tables WHERE tablename ~ '^events_y'`))
+	require.NoError(t, relay.restore(newForgery(0).encode(t)))
 	require.Equal(t, 3, relay.number(`count(*) FROM ingest.communities`))
+}
+
+func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
+	f := newForgery(0)
+	f.Schema = 39
+	_, err := Open(bytes.NewReader(f.encode(t)), identity)
+	require.ErrorIs(t, err, ErrTooOld)
+	require.ErrorContains(t, err, "apiary export")
+	require.ErrorContains(t, err, "apiary import")
 }

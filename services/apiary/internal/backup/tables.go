@@ -15,8 +15,9 @@ import (
 )
 
 // oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
-// name, so migrations that add tables or columns with defaults do not affect it.
-const oldestSchema = 29
+// name, so migrations that add tables or columns with defaults do not affect it. Raise it with a
+// migration that rewrites rows, or drops or renames an archived column.
+const oldestSchema = 40
 
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.
@@ -29,6 +30,8 @@ type table struct {
 	key string
 	// where selects the rows of community $1. The default compares key.
 	where string
+	// order, if set, sorts the rows, for a table whose IDs are omitted but whose order matters.
+	order string
 	// omit lists the columns that take their default values in a restore.
 	omit []string
 	// lingers is set if rows outlive a deleted community, so reading back must ignore older rows.
@@ -37,6 +40,7 @@ type table struct {
 
 const (
 	communityID  = "community_id"
+	auditRecords = "commitlog.audit_records"
 	ofDefinition = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
 )
 
@@ -47,15 +51,20 @@ var tables = slices.Concat(
 		{name: "ingest.communities", key: "id", omit: []string{"retention_started_at"}},
 		{name: "media.communities", key: "id"},
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
-		{name: "ingest.events", key: communityID, omit: []string{"commit_xid"}},
+		{name: "ingest.events", key: communityID},
+		{name: "commitlog.heads", key: communityID, omit: []string{"history"}},
+		{name: "commitlog.cursors", key: communityID, omit: []string{"moved_by", "moved_at"}},
+		{name: "commitlog.entries", key: communityID},
+		{name: "commitlog.gaps", key: communityID, where: `community_id = $1 AND community_id <> 0`},
+		{name: auditRecords, key: communityID, where: `community_id = $1`, order: "id", omit: []string{"id"}, lingers: true},
 	},
 	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
 		"channel_members", "channel_invites", "deleted_channels",
-		"event_ids", "event_tags", "addresses", "tombstones", "address_tombstones", "vanished",
+		"addresses", "tombstones", "address_tombstones", "vanished",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
-	inSchema("audit", "logs", "checkpoints", "entries"),
+	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions"),
 	[]table{
@@ -77,8 +86,8 @@ var tables = slices.Concat(
 // again, or a new channel would inherit the events and repositories of a deleted one.
 var sequences = []string{"ingest.channels_id_seq", "ingest.moderation_actions_id_seq"}
 
-// consumers lists the commit log consumers whose backlog is archived. Search rebuilds its index.
-var consumers = []string{"audit", "workflow"}
+// consumers lists the commit log consumers that an archive can refer to.
+var consumers = []string{"audit", "media", "search", "workflow"}
 
 func inSchema(schema string, names ...string) (list []table) {
 	for _, name := range names {
@@ -118,6 +127,9 @@ func (t table) dump(ctx context.Context, tx pgx.Tx, c Community, columns []strin
 	}
 	// COPY takes no parameters.
 	where := strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(c.ID, 10))
+	if t.order != "" {
+		where += " ORDER BY " + t.order
+	}
 	sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT", strings.Join(list, ", "), t.name, where)
 	if _, err := tx.Conn().PgConn().CopyTo(ctx, w, sql); err != nil {
 		return fmt.Errorf("copy %s: %w", t.name, err)
