@@ -141,8 +141,8 @@ CREATE UNIQUE INDEX channels_participants ON ingest.channels (community_id, part
     WHERE participants IS NOT NULL;
 CREATE INDEX channels_members_due ON ingest.channels (members_due_at)
     WHERE members_due_at IS NOT NULL;
--- Enforces the channel and DM quotas.
-CREATE INDEX channels_creator ON ingest.channels (type, community_id, created_by);
+-- Enforces the channel and DM quotas. The predicate keeps other lookups from choosing it.
+CREATE INDEX channels_creator ON ingest.channels (type, community_id, created_by) WHERE type IS NOT NULL;
 
 CREATE TABLE ingest.channel_members (
     community_id bigint      NOT NULL,

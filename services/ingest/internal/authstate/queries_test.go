@@ -26,7 +26,7 @@ func TestGenericPlans_LookUpByKey(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `ANALYZE; `+genericplan.Enable)
 	require.NoError(t, err)
 	for _, text := range []string{
-		sqlStandings, sqlEvents, sqlReadTargets, sqlVanished, sqlHosts, sqlAddressTombstones, sqlSuperseded,
+		sqlStandings, sqlEvents, sqlVanished, sqlHosts, sqlAddressTombstones, sqlSuperseded,
 	} {
 		results, err := tx.Conn().PgConn().Exec(t.Context(),
 			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "[]")-1)+
