@@ -7,6 +7,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -26,6 +28,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"search"},
 		Callers:  rpc.Callers{"gateway": {auditv1.AuditService_RecordAccess_FullMethodName}},
+		NATS:     bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats:    clusterstatus.Stats{clusterstatus.Processed: "apiary_audit_entries_total"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.describeKey(env.Status)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
@@ -30,6 +32,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"ingest"},
+		NATS:     bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed: "apiary_workflow_runs_total",
 			clusterstatus.Backlog:   "apiary_workflow_unfinished_runs",

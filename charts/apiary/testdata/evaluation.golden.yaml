@@ -945,9 +945,6 @@ data:
     jetstream {
       store_dir: /data
       max_mem: 256M
-      max_file: 3G
-      # Sync each message to disk before acknowledging it.
-      sync_interval: always
     }
     authorization { user: apiary, password: $NATS_PASSWORD }
     cluster {
@@ -981,7 +978,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1005,7 +1001,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -1033,7 +1028,6 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
@@ -1055,14 +1049,10 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7401"
-  APIARY_INGEST_EPHEMERAL_STREAM_SIZE: "64MiB"
-  APIARY_INGEST_EVENT_STREAM_SIZE: "2GiB"
-  APIARY_INGEST_PRESENCE_BUCKET_SIZE: "16MiB"
-  APIARY_INGEST_STREAM_REPLICAS: "3"
+  APIARY_INGEST_PRESENCE_REPLICAS: "3"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1087,7 +1077,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1110,7 +1099,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1134,7 +1122,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/media-volume.yaml
 apiVersion: v1
@@ -1444,7 +1431,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 5e6b3a6f0faade1c07f4e85cf2b0e7543161214e25657a911532def66f980c4e
+        checksum/config: cc8e3fff55ff885b7b2793a925ddde9d8c058c66cce1299768e01117697bf139
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1557,7 +1544,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 0895b86688ac50ceeccbb4276684530c2f94e6f707dc69d5f74a190cfbbe65ac
+        checksum/config: d9bf28ab5127874caac61f861316cc41b66254a37856a09385490a573f14572c
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1668,7 +1655,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 72cceeefec6fb2f9c2840cdf7a8b866abea73d24e88652e5abfddd5a4567aa5f
+        checksum/config: 10d1d3d3e6b7625b77f0e207bc9f00fdb0a3572d77ab0c9f6ae37124d6118c67
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1781,7 +1768,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 8023a260181ea0aa9c1805c726bebae5450b22c8e4af6342883c3352e38a7793
+        checksum/config: 7263c3a6bbd35f5ebc4c4ff316100e12259d2a5a278f91dc2434d0c28689fbc1
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1895,7 +1882,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 979c70351b2330d60581c630eef3b94300ce6b4be43a1e65da6a0ce1d33f2542
+        checksum/config: 9b0bf673e6806490f36d203ea72021152f74fea1b63ecfd25e931720e72ce330
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2015,7 +2002,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 5a61e81c1043b4f6047d4100fad4779099f74ab4944c96b18af6e0be30d24183
+        checksum/config: 13992aed505dbcbe48f678da4996ef16762bdc12ba3e30c10fa1d7f5d11d0e0e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2128,7 +2115,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: e521fc344b983f8926fb1000ab475b64b53f935b7e123aee046fc5b49ded0e86
+        checksum/config: 271bf47675a4e8baa57041916fc0337a7b16da4a24e0423b717036848d0f6f1b
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2252,7 +2239,7 @@ spec:
         - name: postgres
           image: postgres:17-bookworm
           imagePullPolicy: IfNotPresent
-          args: [-c, max_connections=200, -c, max_locks_per_transaction=512]
+          args: [-c, max_connections=200]
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -2285,8 +2272,7 @@ spec:
         - {name: tmp, emptyDir: {}}
         - {name: shm, emptyDir: {medium: Memory, sizeLimit: 256Mi}}
   volumeClaimTemplates:
-    -
-      metadata: {name: data}
+    - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 8Gi}}
@@ -2322,7 +2308,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: d43cad5c7b33e68e20abc19c232cfb60213991c07021c9afb40c2135d1144937
+        checksum/config: 7bbe43b3ad3593b0eb083c29c65533d436d6db68615874516fa12dc04d33651e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -2376,12 +2362,7 @@ spec:
       volumes:
         - {name: config, configMap: {name: apiary-nats}}
         - {name: tmp, emptyDir: {}}
-  volumeClaimTemplates:
-    -
-      metadata: {name: data}
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: 4Gi}}
+        - {name: data, emptyDir: {}}
 ---
 # Source: apiary/templates/migrate.yaml
 apiVersion: networking.k8s.io/v1

@@ -132,7 +132,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -156,7 +155,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -184,7 +182,6 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
@@ -206,11 +203,10 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7401"
-  APIARY_INGEST_STREAM_REPLICAS: "1"
+  APIARY_INGEST_PRESENCE_REPLICAS: "1"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -235,7 +231,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -258,7 +253,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -282,7 +276,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/media-volume.yaml
 apiVersion: v1
@@ -543,7 +536,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 5e6b3a6f0faade1c07f4e85cf2b0e7543161214e25657a911532def66f980c4e
+        checksum/config: cc8e3fff55ff885b7b2793a925ddde9d8c058c66cce1299768e01117697bf139
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -656,7 +649,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 0895b86688ac50ceeccbb4276684530c2f94e6f707dc69d5f74a190cfbbe65ac
+        checksum/config: d9bf28ab5127874caac61f861316cc41b66254a37856a09385490a573f14572c
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -767,7 +760,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 72cceeefec6fb2f9c2840cdf7a8b866abea73d24e88652e5abfddd5a4567aa5f
+        checksum/config: 10d1d3d3e6b7625b77f0e207bc9f00fdb0a3572d77ab0c9f6ae37124d6118c67
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -878,7 +871,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 9133c8d60db8bb88fe7bc67133e4711f1904ad58c2417d56ddaf8e243e2ff51d
+        checksum/config: 8d78e6dfff3f3856b63ffd756a6befdb139fcf8a22b1ac91787a2b680f89dc7d
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -990,7 +983,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 979c70351b2330d60581c630eef3b94300ce6b4be43a1e65da6a0ce1d33f2542
+        checksum/config: 9b0bf673e6806490f36d203ea72021152f74fea1b63ecfd25e931720e72ce330
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1110,7 +1103,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: 5a61e81c1043b4f6047d4100fad4779099f74ab4944c96b18af6e0be30d24183
+        checksum/config: 13992aed505dbcbe48f678da4996ef16762bdc12ba3e30c10fa1d7f5d11d0e0e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1223,7 +1216,7 @@ spec:
         app.kubernetes.io/name: apiary
         app.kubernetes.io/part-of: apiary
       annotations:
-        checksum/config: e521fc344b983f8926fb1000ab475b64b53f935b7e123aee046fc5b49ded0e86
+        checksum/config: 271bf47675a4e8baa57041916fc0337a7b16da4a24e0423b717036848d0f6f1b
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false

@@ -858,7 +858,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -886,7 +885,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
 ---
 # Source: apiary/templates/workloads.yaml
@@ -920,7 +918,6 @@ data:
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
   APIARY_MEDIA_TARGETS: "dns:///apiary-media-peers:7406"
-  APIARY_PARTITIONS: "64"
   APIARY_SEARCH_TARGETS: "dns:///apiary-search-peers:7403"
   APIARY_WORKFLOW_TARGETS: "dns:///apiary-workflow-peers:7405"
 ---
@@ -945,12 +942,11 @@ data:
   APIARY_ADMIN_LISTEN: "0.0.0.0:9090"
   APIARY_DRAIN_TIMEOUT: "20s"
   APIARY_GRPC_LISTEN: "0.0.0.0:7401"
-  APIARY_INGEST_STREAM_REPLICAS: "3"
+  APIARY_INGEST_PRESENCE_REPLICAS: "3"
   APIARY_LOG_LEVEL: "warn"
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -982,7 +978,6 @@ data:
   APIARY_MEDIA_S3_BUCKET: "apiary-media"
   APIARY_MEDIA_S3_ENDPOINT: "https://s3.amazonaws.com"
   APIARY_MEDIA_S3_REGION: "eu-west-1"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1009,7 +1004,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/workloads.yaml
 apiVersion: v1
@@ -1037,7 +1031,6 @@ data:
   APIARY_MAX_CLOCK_SKEW: "15m"
   APIARY_MAX_CONTENT_SIZE: "256KiB"
   APIARY_MAX_LIMIT: "1000"
-  APIARY_PARTITIONS: "64"
 ---
 # Source: apiary/templates/clients.yaml
 apiVersion: v1
@@ -1306,7 +1299,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 49bbf2ea8c86e4b599601ac96d9b38c57a892b3fc6b3020bce4298b877a4f892
+        checksum/config: d2663d155cad5663f916d5595f93f541454312348725ef625a7c566d8b9ebacc
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1438,7 +1431,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: a06c478356d17722bae520428aeda047537913a77abd7678d62c90ac03e99a0a
+        checksum/config: 3425d62c2e5bfc649093628c9cd400354c52eacbd39e37823c8626f18c93f2a4
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1565,7 +1558,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 2b462509cf180d682a96952d42ed4ed550e333abb08e1a09019653f181c8555e
+        checksum/config: 239c42af489a59d5360a5edd260d85d6d168be3f1cc35711d999d057a06afe43
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1694,7 +1687,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 9a666942ff980bdc75c6ea87775362dd3c988dcd4e4b81a6e7a3dbb17bd3992e
+        checksum/config: 7449fe4d9713811ecbcddde4e14c3dfab7b00d08bad7072de286bad070e47b7e
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1825,7 +1818,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 4f3a3c01578d6a42e047bd6550b45ff481e8755646fe9332ceea54ac612449e5
+        checksum/config: 9a63427e1969e77e5bbb6e5502c7489d83ccc8af565915eadfcf43707a8c097c
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -1963,7 +1956,7 @@ spec:
         team: chat
         tier: read
       annotations:
-        checksum/config: e8db131fa1964111d03a3750fd5993a1a77c28b4d435e7eea7b52aa39dd9fae9
+        checksum/config: 0ad7ace160384a33e7834cca2ab19c3bc6382e0b192b1ae7caabe472aedd2490
         note: reads
     spec:
       automountServiceAccountToken: false
@@ -2104,7 +2097,7 @@ spec:
         app.kubernetes.io/part-of: apiary
         team: chat
       annotations:
-        checksum/config: 0885d2f356ac2db9e4b0c1e4ed4f35537b49707f5e9ec4870356e6f092621312
+        checksum/config: 7800c79c666264b99b3dd265caf41e4c7e1c76606bef493a3a00fe4e1284660c
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
