@@ -76,6 +76,8 @@ func TestCheckAccess(t *testing.T) {
 			}
 			slices.SortFunc(resp.Banned, bytes.Compare)
 			slices.SortFunc(banned, bytes.Compare)
+			require.Equal(t, tt.versions[1] != 0, resp.GetChannelId() != 0)
+			resp.ChannelId = 0
 			require.Empty(t, cmp.Diff(&searchv1.CheckAccessResponse{
 				Allowed: tt.allowed, Banned: banned, Moderator: moderator, ValidUntil: make([]int64, 3),
 				CommunityAclVersion: tt.versions[0], ChannelAclVersion: tt.versions[1],

@@ -119,7 +119,7 @@ func TestRegister(t *testing.T) {
 	s.Register(&r)
 	require.Equal(t, registrar{
 		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.IndexService",
-		"apiary.search.v1.JournalService",
+		"apiary.search.v1.LogService",
 		"apiary.search.v1.ModerationService",
 	}, r)
 }

@@ -276,8 +276,8 @@ func TestRole_HasMinimalPrivileges(t *testing.T) {
 		`UPDATE ingest.events SET kind = 1`,
 		`DELETE FROM ingest.event_tags`,
 		`TRUNCATE ingest.channel_members`,
-		`SELECT * FROM ingest.outbox`,
-		`SELECT ingest.ensure_event_partitions(now(), 1)`,
+		`SELECT * FROM commitlog.audit_records`,
+		`UPDATE commitlog.heads SET seq = 0`,
 		`CREATE TABLE ingest.x ()`,
 	} {
 		_, err := pool.Exec(t.Context(), sql)

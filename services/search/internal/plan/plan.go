@@ -113,11 +113,6 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 		a["value"] = tags[0].values[0]
 		a["values"] = tags[0].values
 		tags = tags[1:]
-	case DriverChannel:
-		a["threads"] = []bool{false, true}
-		if s.TopLevel {
-			a["threads"] = []bool{false}
-		}
 	case DriverAuthors:
 		a["authorkeys"] = authorKeys(a["authors"].([][]byte))
 	default:

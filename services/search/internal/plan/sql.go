@@ -97,16 +97,15 @@ var sources = [numDrivers]source{
 		order:      "k.ord",
 	},
 	DriverChannel: {
-		// Index: channels_h_key, then events_channel, which has thread replies in a range of their own.
-		outer: `unnest(@channels::text[]) AS q (h)
-        CROSS JOIN LATERAL (
-            SELECT ch.id, unnest(@threads::boolean[]) AS in_thread FROM ingest.channels ch
-            WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
-        ) AS d`,
-		scan: `ingest.events e`,
-		conditions: `e.community_id = @community AND e.channel_id = d.id AND e.in_thread = d.in_thread AND ` +
-			eventInRange + ` AND ` + kindMatches + ` AND ` + authorMatches,
-		order: "e.ord",
+		// events_channel has thread replies in a range of their own. The ranges are merged before any
+		// filter, which would otherwise read all of a range that has no matches.
+		outer: readableChannels,
+		scan: `(
+            (` + channelRange("NOT e.in_thread") + `) UNION ALL (` + channelRange("e.in_thread") + `)
+            ORDER BY ord DESC OFFSET 0
+        ) AS e`,
+		conditions: kindMatches + ` AND ` + authorMatches,
+		order:      "e.ord",
 	},
 	DriverAuthors: {
 		// Index: events_author.
@@ -137,6 +136,30 @@ var sources = [numDrivers]source{
 		conditions: `e.community_id = @community AND ` + eventInRange,
 		order:      "e.ord",
 	},
+}
+
+// Index: channels_h_key.
+var readableChannels = `unnest(@channels::text[]) AS q (h)
+        CROSS JOIN LATERAL (
+            SELECT ch.id FROM ingest.channels ch
+            WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
+        ) AS d`
+
+// channelRange selects the events of channel d that meet a condition on in_thread, newest first.
+//
+// Index: events_channel.
+func channelRange(inThread string) string {
+	return `SELECT * FROM ingest.events e
+            WHERE e.community_id = @community AND e.channel_id = d.id AND ` + inThread + ` AND ` + eventInRange + `
+            ORDER BY e.ord DESC`
+}
+
+// topLevelSource is the source for DriverChannel without thread replies.
+var topLevelSource = source{
+	outer:      readableChannels,
+	scan:       `(` + channelRange("NOT e.in_thread") + ` OFFSET 0) AS e`,
+	conditions: kindMatches + ` AND ` + authorMatches,
+	order:      "e.ord",
 }
 
 // kindList returns the comma-separated kinds whose rules match.
@@ -172,6 +195,8 @@ func render(s Shape) string {
 		return with + renderResume(s)
 	case s.MultiValue:
 		src = multiValueSource
+	case s.Driver == DriverChannel && s.TopLevel:
+		src = topLevelSource
 	}
 	const anyRows = "\n        LIMIT @limit"
 	switch s.out {
