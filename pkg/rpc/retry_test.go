@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,7 +10,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -35,19 +33,6 @@ func (s scriptedSearch) record() error {
 
 func (s scriptedSearch) Count(context.Context, *searchv1.CountRequest) (*searchv1.CountResponse, error) {
 	return &searchv1.CountResponse{}, s.record()
-}
-
-// Query sends one response per filter and then fails. Without filters, it ends the stream cleanly.
-func (s scriptedSearch) Query(req *searchv1.QueryRequest, stream searchv1.SearchService_QueryServer) error {
-	if err := s.record(); err != nil || len(req.GetFilters()) == 0 {
-		return err
-	}
-	for range req.GetFilters() {
-		if err := stream.Send(&searchv1.QueryResponse{}); err != nil {
-			return err
-		}
-	}
-	return s.err
 }
 
 // startScripted starts two replicas and returns a retrying client and the log of calls.
@@ -97,27 +82,7 @@ func TestInvoke_NoLiveReplica(t *testing.T) {
 	})
 }
 
-func TestNewStream_RetriesOnlyBeforeFirstResponse(t *testing.T) {
-	search, calls := startScripted(t, 1, fault.Overloaded)
-	stream, err := search.Query(t.Context(), &searchv1.QueryRequest{Filters: []*commonv1.Filter{{}}})
-	require.NoError(t, err)
-	_, err = stream.Recv()
-	require.NoError(t, err)
-	_, err = stream.Recv()
-	require.Equal(t, fault.Overloaded, fault.ReasonOf(err))
-	require.Len(t, calls, 2)
-}
-
-func TestNewStream_DoesNotRetryEmptyStream(t *testing.T) {
-	search, calls := startScripted(t, 0, fault.Overloaded)
-	stream, err := search.Query(t.Context(), &searchv1.QueryRequest{})
-	require.NoError(t, err)
-	_, err = stream.Recv()
-	require.ErrorIs(t, err, io.EOF)
-	require.Len(t, calls, 1)
-}
-
-func TestNewStream_RejectsClientStream(t *testing.T) {
+func TestNewStream_Fails(t *testing.T) {
 	_, err := newPeers(t, Deps{}, "mem:///a").NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, streamMethod)
-	require.ErrorContains(t, err, "client streams cannot be retried")
+	require.ErrorContains(t, err, "streams cannot be retried")
 }

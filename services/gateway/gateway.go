@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -161,6 +162,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
+		Queries: querymux.NewClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{

@@ -70,7 +70,7 @@ func BenchmarkQuery(b *testing.B) {
 			req := queryFor(fixture.Seeded, reader, bm.filters...)
 			events := 0
 			for b.Loop() {
-				responses, err := collect(c.Query(b.Context(), req))
+				responses, err := c.Query(b.Context(), req)
 				require.NoError(b, err)
 				for _, resp := range responses {
 					events += len(resp.GetEvents())
@@ -97,7 +97,7 @@ FROM generate_series(1, 10000) n`, fixture.End)
 	})
 	req.Paging = []*searchv1.Paging{{TopLevel: true}}
 	for b.Loop() {
-		responses, err := collect(c.Query(b.Context(), req))
+		responses, err := c.Query(b.Context(), req)
 		require.NoError(b, err)
 		require.Len(b, responses[0].GetEvents(), 50)
 	}

@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"io"
 	"testing"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -36,7 +36,7 @@ func newService(tb testing.TB, cfg Config) (*Service, *fixture.DB) {
 }
 
 // serve runs the service behind a gRPC server and returns a client.
-func serve(tb testing.TB, s *Service) searchv1.SearchServiceClient {
+func serve(tb testing.TB, s *Service) client {
 	tb.Helper()
 	deps := rpc.Deps{Memory: rpc.NewMemory()}
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: deps, MemoryName: "search"})
@@ -55,7 +55,7 @@ func serve(tb testing.TB, s *Service) searchv1.SearchServiceClient {
 	conn, err := rpc.Dial("mem:///search", deps)
 	require.NoError(tb, err)
 	tb.Cleanup(func() { conn.Close() })
-	return searchv1.NewSearchServiceClient(conn)
+	return client{searchv1.NewSearchServiceClient(conn), querymux.NewClient(noRetry{conn})}
 }
 
 func principal(keys ...nostr.PubKey) *commonv1.Principal {
@@ -79,28 +79,31 @@ func countFor(community tenant.ID, reader *commonv1.Principal, filters ...nostr.
 	return &searchv1.CountRequest{Community: q.GetCommunity(), Principal: q.GetPrincipal(), Filters: q.GetFilters()}
 }
 
-// collect reads all responses from stream.
-func collect(stream grpc.ServerStreamingClient[searchv1.QueryResponse], err error) ([]*searchv1.QueryResponse, error) {
-	if err != nil {
-		return nil, err
-	}
-	var list []*searchv1.QueryResponse
-	for {
-		resp, err := stream.Recv()
-		if err == io.EOF { //nolint:errorlint // Recv returns io.EOF unwrapped
-			return list, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+// noRetry implements querymux.Replicas for one connection.
+type noRetry struct{ conn *grpc.ClientConn }
+
+func (r noRetry) Retry(_ context.Context, call func(*grpc.ClientConn) error) error {
+	return call(r.conn)
+}
+
+type client struct {
+	searchv1.SearchServiceClient
+	queries *querymux.Client
+}
+
+// Query returns all responses to req.
+func (c client) Query(ctx context.Context, req *searchv1.QueryRequest) (list []*searchv1.QueryResponse, err error) {
+	err = c.queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		list = append(list, resp)
-	}
+		return nil
+	})
+	return list, err
 }
 
 // queryEvents runs a query and returns the JSON of its events.
-func queryEvents(t *testing.T, c searchv1.SearchServiceClient, req *searchv1.QueryRequest) []string {
+func queryEvents(t *testing.T, c client, req *searchv1.QueryRequest) []string {
 	t.Helper()
-	responses, err := collect(c.Query(t.Context(), req))
+	responses, err := c.Query(t.Context(), req)
 	require.NoError(t, err)
 	list := []string{}
 	for _, resp := range responses {

@@ -307,14 +307,15 @@ func (m *model) checkResume(ctx context.Context, t *rapid.T, s *Service, r acces
 			want = append(want, e.AppendJSON(nil))
 		}
 	}
-	page := store.Resumed{Position: eventlog.Position{History: head.History, Seq: int64(seq)}, More: true}
+	page := store.Resumed{More: true}
+	page.Position = eventlog.Position{History: head.History, Seq: int64(seq)}
 	for page.More {
 		page, err = s.resume(ctx, r, filters, page.Position)
 		require.NoError(t, err)
 		got = append(got, page.Events...)
 	}
 	require.Equal(t, want, got)
-	require.Equal(t, head, page.Position)
+	require.Equal(t, head.Position, page.Position)
 }
 
 // checkPages pages through f by cursor or by offset and checks for gaps and duplicates.

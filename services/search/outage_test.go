@@ -50,10 +50,10 @@ func newProxiedService(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 }
 
 // callEach makes one query, count, host lookup and access check, and returns the errors by call.
-func callEach(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
+func callEach(t *testing.T, c client) map[string]error {
 	t.Helper()
 	errs := map[string]error{}
-	_, errs[callQuery] = collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
+	_, errs[callQuery] = c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{}))
 	_, errs[callCount] = c.Count(t.Context(), countFor(1, principal(), nostr.Filter{}))
 	_, errs[callResolve] = c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{Host: "relay.example"})
 	_, errs[callAccess] = c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{Community: 1})
@@ -132,7 +132,7 @@ func TestQuery_StatementTimeout(t *testing.T) {
 	require.NoError(t, err)
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
-	_, err = collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+	_, err = c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{}))
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	require.Equal(t, "query timed out", fault.Message(err))
 	_, err = c.Count(t.Context(), countFor(community, principal(), nostr.Filter{}, nostr.Filter{}))
@@ -156,7 +156,7 @@ func TestQuery_RetriesDeadlock(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+		_, err := c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{}))
 		done <- err
 	}()
 	require.Eventually(t, func() bool { // wait for the query to block on the lock
@@ -226,7 +226,7 @@ func TestService_ReservesConnections(t *testing.T) {
 	done := make(chan error, slow)
 	for range slow {
 		go func() {
-			_, err := collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
+			_, err := c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{}))
 			done <- err
 		}()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -48,6 +49,30 @@ func TestQuery_ReturnsPositionWithoutMatches(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 2, position.Seq)
 		require.NotZero(t, position.History)
+	}
+}
+
+func TestQuery_ReportsReadableChannels(t *testing.T) {
+	s, db := newService(t, DefaultConfig())
+	c := serve(t, s)
+	alice := nostrtest.PubKey("alice")
+	community := db.Community(t, "closed", alice)
+	db.Channel(t, community, "lobby", "open")
+	db.Channel(t, community, "team", "private", alice)
+	db.Channel(t, community, "secret", "private")
+	db.Insert(t, community, nostrtest.Filler(t, "alice", 2)...)
+	for key, want := range map[nostr.PubKey][]string{alice: {"lobby", "team"}, nostrtest.PubKey("bob"): nil} {
+		for _, after := range []*commonv1.Position{nil, {}} {
+			for _, filters := range [][]nostr.Filter{nil, {{}}, {{Kinds: []nostr.Kind{7}}, {}}} {
+				req := queryFor(community, principal(key), filters...)
+				req.After = after
+				req.Channels = []string{"lobby", "secret", "nowhere", "\x00", "team"}
+				responses, err := c.Query(t.Context(), req)
+				require.NoError(t, err)
+				require.Equal(t, want, responses[0].GetReadableChannels())
+				require.EqualValues(t, 2, responses[0].GetPosition().GetSeq())
+			}
+		}
 	}
 }
 

@@ -6,12 +6,11 @@ import (
 	"iter"
 	"slices"
 
-	"google.golang.org/grpc"
-
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
@@ -19,41 +18,54 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// Query implements searchv1.SearchServiceServer.
-func (s *Service) Query(
-	req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse],
-) (err error) {
-	ctx := stream.Context()
+// RunQueries implements searchv1.SearchServiceServer.
+func (s *Service) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
+	return s.queries.Serve(stream)
+}
+
+// runQuery is a querymux.Handler.
+func (s *Service) runQuery(
+	ctx context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
+) (last *searchv1.QueryResponse, err error) {
 	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer func() { end(err) }()
 	reader, filters, err := s.parseRequest(ctx, req)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	channels := req.GetChannels()
+	if len(channels) > maxChannels {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("got %d channels, maximum is %d", len(channels), maxChannels))
+	}
+	channels = slices.DeleteFunc(channels, func(h string) bool { return !nostr.ValidChannelID(h) })
 	if req.GetAfter() != nil {
-		page, err := s.resume(ctx, reader, filters, eventlog.PositionOf(req.GetAfter()))
+		page, err := s.resume(ctx, reader, filters, eventlog.PositionOf(req.GetAfter()), channels...)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		return send(stream, &searchv1.QueryResponse{Position: page.Position.Proto(), Truncated: page.More}, page.Events)
+		return chunk(send, firstResponse(page.Start, page.More), page.Events)
 	}
 	pages, err := parsePaging(req.GetPaging(), filters)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	position, ranked, results, err := s.query(ctx, reader, filters, pages)
+	start, ranked, results, err := s.query(ctx, reader, filters, pages, channels...)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
 	var events [][]byte
 	for e := range join(ranked, merge(results)) {
 		events = append(events, e.Raw)
 	}
-	return send(stream, &searchv1.QueryResponse{Position: position.Proto(), Truncated: truncated}, events)
+	return chunk(send, firstResponse(start, truncated), events)
+}
+
+func firstResponse(start store.Start, truncated bool) *searchv1.QueryResponse {
+	return &searchv1.QueryResponse{Position: start.Proto(), ReadableChannels: start.Readable, Truncated: truncated}
 }
 
 // resumeEntries is the number of log entries that one page of a resume scans.
@@ -61,7 +73,7 @@ const resumeEntries = 8192
 
 // resume returns the next page of what a subscription at after would have received.
 func (s *Service) resume(
-	ctx context.Context, r access.Reader, filters []*nostr.Filter, after eventlog.Position,
+	ctx context.Context, r access.Reader, filters []*nostr.Filter, after eventlog.Position, channels ...string,
 ) (store.Resumed, error) {
 	w := plan.Window{After: after, Entries: resumeEntries, Rows: s.cfg.MaxLimit, Bytes: s.bytesPerFilter(len(filters))}
 	var plans []plan.Plan
@@ -70,15 +82,15 @@ func (s *Service) resume(
 			plans = append(plans, p)
 		}
 	}
-	return s.store.Resume(ctx, r.Community, w, plans, s.metrics.queryObserver(ctx))
+	return s.store.Resume(ctx, r, channels, w, plans, s.metrics.queryObserver(ctx))
 }
 
 // query runs filters in one snapshot and returns a result list for each filter that can match.
 // Full-text results are in ranked, by relevance. The others are in results, newest first. pages
-// must be empty or parallel to filters.
+// must be empty or parallel to filters. channels are the candidates for start.Readable.
 func (s *Service) query(
-	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page,
-) (position eventlog.Position, ranked, results [][]store.Event, err error) {
+	ctx context.Context, r access.Reader, filters []*nostr.Filter, pages []plan.Page, channels ...string,
+) (start store.Start, ranked, results [][]store.Event, err error) {
 	budget := s.bytesPerFilter(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
@@ -97,11 +109,11 @@ func (s *Service) query(
 			others = append(others, p)
 		}
 	}
-	position, results, err = s.store.Query(ctx, r.Community, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
+	start, results, err = s.store.Query(ctx, r, channels, slices.Concat(searches, others), s.metrics.queryObserver(ctx))
 	if err != nil {
-		return eventlog.Position{}, nil, nil, err
+		return store.Start{}, nil, nil, err
 	}
-	return position, results[:len(searches)], results[len(searches):], nil
+	return start, results[:len(searches)], results[len(searches):], nil
 }
 
 // bytesPerFilter splits the response size limit evenly among the given number of filters.
@@ -190,16 +202,14 @@ func merge(results [][]store.Event) iter.Seq[*store.Event] {
 	}
 }
 
-// send streams events in chunks of about rpc.BatchBytes. resp is the first chunk and is sent even
-// if there are no events.
-func send(
-	stream grpc.ServerStreamingServer[searchv1.QueryResponse], resp *searchv1.QueryResponse, events [][]byte,
-) error {
+// chunk splits events into responses of about rpc.BatchBytes, of which resp is the first. It sends
+// all but the last, which it returns.
+func chunk(send querymux.SendFunc, resp *searchv1.QueryResponse, events [][]byte) (*searchv1.QueryResponse, error) {
 	size := 0
 	for _, raw := range events {
 		if size > 0 && size+len(raw) > rpc.BatchBytes {
-			if err := stream.Send(resp); err != nil {
-				return fault.Wrap(fault.Canceled, "", err)
+			if err := send(resp); err != nil {
+				return nil, err
 			}
 			resp = &searchv1.QueryResponse{}
 			size = 0
@@ -207,10 +217,7 @@ func send(
 		resp.Events = append(resp.Events, raw)
 		size += len(raw)
 	}
-	if err := stream.Send(resp); err != nil {
-		return fault.Wrap(fault.Canceled, "", err)
-	}
-	return nil
+	return resp, nil
 }
 
 // Count implements searchv1.SearchServiceServer.

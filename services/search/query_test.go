@@ -29,7 +29,7 @@ func TestQuery_ChunksResponses(t *testing.T) {
 	events = append(events, big)
 	db.Insert(t, community, events...)
 
-	responses, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+	responses, err := c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{}))
 	require.NoError(t, err)
 	require.Greater(t, len(responses), 4)
 	require.Less(t, len(responses), len(events)/4)
@@ -59,7 +59,7 @@ func TestQuery_ResponseSizeLimit(t *testing.T) {
 		"results must end with the event that crosses the size limit")
 	for n, want := range map[int]bool{3: false, 4: true, 5: true} {
 		alice.Limit = &n
-		responses, err := collect(c.Query(t.Context(), queryFor(community, principal(), alice)))
+		responses, err := c.Query(t.Context(), queryFor(community, principal(), alice))
 		require.NoError(t, err)
 		require.Equal(t, want, responses[0].GetTruncated(), "limit %d", n)
 	}
@@ -207,7 +207,7 @@ func TestQuery_HiddenEqualsMissing(t *testing.T) {
 		"foreign channel":     queryFor(closed, principal(alice), in("secret")),
 	} {
 		t.Run(name, func(t *testing.T) {
-			responses, err := collect(c.Query(t.Context(), req))
+			responses, err := c.Query(t.Context(), req)
 			require.NoError(t, err)
 			require.Len(t, responses, 1)
 			responses[0].Position = nil // never reaches a client
@@ -258,7 +258,6 @@ func TestQuery_RejectsInvalidRequests(t *testing.T) {
 	values := make([]uint32, maxValues+1)
 	for name, req := range map[string]*searchv1.QueryRequest{
 		"no community":     {Filters: []*commonv1.Filter{ok}},
-		"no filter":        {Community: 1},
 		"too many filters": {Community: 1, Filters: slices.Repeat([]*commonv1.Filter{ok}, maxFilters+1)},
 		"short key": {
 			Community: 1, Filters: []*commonv1.Filter{ok}, Principal: &commonv1.Principal{Pubkeys: [][]byte{{1}}},
@@ -269,7 +268,7 @@ func TestQuery_RejectsInvalidRequests(t *testing.T) {
 		"too many values": {Community: 1, Filters: []*commonv1.Filter{{Kinds: values}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := collect(c.Query(t.Context(), req))
+			_, err := c.Query(t.Context(), req)
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 			_, err = c.Count(t.Context(), &searchv1.CountRequest{
 				Community: req.GetCommunity(), Principal: req.GetPrincipal(), Filters: req.GetFilters(),
@@ -299,7 +298,7 @@ func TestQuery_RejectsInvalidPaging(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			req.Community = 1
-			_, err := collect(c.Query(t.Context(), req))
+			_, err := c.Query(t.Context(), req)
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 		})
 	}

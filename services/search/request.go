@@ -20,6 +20,7 @@ const (
 	maxFilters       = nostrpb.MaxFilters
 	maxPrincipalKeys = 16
 	maxValues        = nostrpb.MaxValues
+	maxChannels      = 5000
 	maxAccessKeys    = 4096
 	maxPagedEvents   = nostrpb.MaxPaged
 )
@@ -45,7 +46,8 @@ func (s *Service) parseRequest(ctx context.Context, req filtersRequest) (access.
 	if err != nil {
 		return bad(fmt.Errorf("principal: %w", err))
 	}
-	if n := len(req.GetFilters()); n == 0 || n > maxFilters {
+	_, isQuery := req.(*searchv1.QueryRequest) // without filters, it returns only a position
+	if n := len(req.GetFilters()); n == 0 && !isQuery || n > maxFilters {
 		return bad(fmt.Errorf("request has %d filters, want 1 to %d", n, maxFilters))
 	}
 	filters := make([]*nostr.Filter, len(req.GetFilters()))

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
@@ -35,6 +36,8 @@ type Deps struct {
 	// Bus feeds the full-text indexer. If it is nil, this replica serves searches but does not index.
 	// The service does not close it.
 	Bus *bus.Bus
+	// Draining is closed to reject new queries and end their streams. It may be nil.
+	Draining <-chan struct{}
 	// Log may be nil.
 	Log *slog.Logger
 	// Meter may be nil.
@@ -57,6 +60,7 @@ type Service struct {
 	now       func() time.Time
 	store     *store.Store
 	directory *directory.Directory
+	queries   *querymux.Server
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
 	// can starve the access checks that live delivery depends on.
 	querySlots, accessSlots, resolveSlots *semaphore.Weighted
@@ -95,14 +99,16 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			return nil, fmt.Errorf("create indexer: %w", err)
 		}
 	}
-	return &Service{
+	s := &Service{
 		cfg: cfg, db: deps.DB, log: deps.Log, now: deps.Now, store: st,
 		directory:    directory.New(st, cfg.ReplicaLagTimeout),
 		querySlots:   semaphore.NewWeighted(cfg.MaxRequests),
 		accessSlots:  semaphore.NewWeighted(cfg.MaxRequests),
 		resolveSlots: semaphore.NewWeighted(cfg.MaxRequests),
 		metrics:      m, index: ix,
-	}, nil
+	}
+	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log)
+	return s, nil
 }
 
 // Register registers all of the search services with r.

@@ -119,7 +119,7 @@ func (s *Service) fetch(
 	if !ok {
 		return nil, 0, nil
 	}
-	_, results, err := s.store.Query(ctx, r.Community, []plan.Plan{p}, s.metrics.queryObserver(ctx))
+	_, results, err := s.store.Query(ctx, r, nil, []plan.Plan{p}, s.metrics.queryObserver(ctx))
 	events = slices.Concat(results...)
 	for i := range events {
 		size += int64(len(events[i].Raw))

@@ -2,15 +2,16 @@ package gatewaytest
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -70,8 +71,15 @@ func (s *Search) ResolveCommunity(
 	return proto.CloneOf(c), nil
 }
 
-// Query implements searchv1.SearchServiceServer.
-func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) error {
+// RunQueries implements searchv1.SearchServiceServer.
+func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
+	handle := func(_ context.Context, req *searchv1.QueryRequest, send querymux.SendFunc) (*searchv1.QueryResponse, error) {
+		return nil, s.query(req, send)
+	}
+	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler)).Serve(stream)
+}
+
+func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {
 	s.mu.Lock()
 	hook := s.OnQuery
 	truncated := s.Truncated
@@ -80,10 +88,10 @@ func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingSe
 	if hook != nil {
 		return hook(req, func(resp *searchv1.QueryResponse) error {
 			resp.Truncated = truncated
-			return stream.Send(resp)
+			return send(resp)
 		})
 	}
-	return stream.Send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}})
+	return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}})
 }
 
 // Count implements searchv1.SearchServiceServer.

@@ -9,8 +9,6 @@ package query
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"net/netip"
 	"slices"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -44,6 +43,7 @@ type Config struct {
 type Deps struct {
 	Metrics  *metrics.Metrics
 	Search   searchv1.SearchServiceClient
+	Queries  *querymux.Client
 	Presence ingestv1.PresenceServiceClient
 	Overlays ingestv1.OverlayServiceClient
 }
@@ -163,7 +163,7 @@ func (e *Executor) StoredPage(
 	return first.GetTruncated(), err
 }
 
-// stream runs the Query RPC while holding a slot. It sets the community and principal of req from c,
+// stream runs a query while holding a slot. It sets the community and principal of req from c,
 // and returns the first response.
 func (e *Executor) stream(
 	ctx context.Context, c Caller, req *searchv1.QueryRequest, emit EmitFunc,
@@ -182,29 +182,23 @@ func (e *Executor) stream(
 
 	req.Community = c.Community
 	req.Principal = c.Principal
-	stream, err := e.Search.Query(ctx, req)
-	if err != nil {
-		return nil, rpcError(ctx, err)
-	}
-	for {
-		resp, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return first, nil
-		}
-		if err != nil {
-			return nil, rpcError(ctx, err)
-		}
+	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
 		if first == nil {
 			first = resp
 		}
 		for _, raw := range resp.GetEvents() {
 			if err := emit(raw); err != nil {
-				return nil, err
+				return err
 			}
 		}
 		watchdog.Reset(e.cfg.RPCTimeout)
+		return nil
+	})
+	if err != nil {
+		return nil, rpcError(ctx, err)
 	}
+	return first, nil
 }
 
 // Count returns the number of matching presence and stored events. hll holds the HyperLogLog

@@ -23,6 +23,11 @@ type Plan struct {
 	Args []any
 }
 
+// CheckChannels makes a plan from Rows also return which of the channels the reader can read.
+func (p *Plan) CheckChannels(channels []string) {
+	p.Args[slices.Index(statementOf(p.Shape).params, "subscribed")] = channels
+}
+
 // maxAddresses is the maximum number of (kind, author) pairs for DriverAddress. Above it, an
 // ordered index scan is cheaper.
 const maxAddresses = 4096
@@ -30,8 +35,9 @@ const maxAddresses = 4096
 // Rows plans a query for up to limit events. The result ends with the event that brings the total
 // JSON size to maxBytes or more. It returns false if nothing can match.
 //
-// Each row has whether the server is a standby, the history and seq of the community's head, and an
-// event's created_at, ID and body. If no event matches, there is one row whose last three are NULL.
+// Each row has whether the server is a standby, the history and seq of the community's head, an
+// event's created_at, ID and body, and, only in the first row, the result of CheckChannels. If no
+// event matches, there is one row whose event columns are NULL.
 func Rows(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Plan, bool) {
 	return build(f, r, outRows, limit, maxBytes)
 }
@@ -135,18 +141,19 @@ func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape
 		return Shape{}, nil, false
 	}
 	return Shape{Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds)}, arguments{
-		"community": int64(r.Community),
-		"keys":      keysOf(r.Keys),
-		"now":       r.Now,
-		"since":     bound(f.Since, math.MinInt64),
-		"until":     bound(f.Until, math.MaxInt64),
-		"cursor":    int64(math.MaxInt64),
-		"ids":       idsOf(f.IDs),
-		"authors":   authorsOf(f.Authors),
-		"kinds":     kindsOf(f.Kinds),
-		"channels":  channels,
-		"limit":     int64(limit),
-		"bytes":     maxBytes,
+		"community":  int64(r.Community),
+		"keys":       keysOf(r.Keys),
+		"now":        r.Now,
+		"since":      bound(f.Since, math.MinInt64),
+		"until":      bound(f.Until, math.MaxInt64),
+		"cursor":     int64(math.MaxInt64),
+		"ids":        idsOf(f.IDs),
+		"authors":    authorsOf(f.Authors),
+		"kinds":      kindsOf(f.Kinds),
+		"channels":   channels,
+		"subscribed": []string(nil),
+		"limit":      int64(limit),
+		"bytes":      maxBytes,
 	}, true
 }
 

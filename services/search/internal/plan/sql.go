@@ -317,7 +317,7 @@ func checks(s Shape) string {
 // first @bytes of JSON.
 func withinBytes(rows string) string {
 	return withHead(`
-    SELECT created_at, id, body FROM (
+    SELECT created_at, id, body, before FROM (
         SELECT created_at, id, body, sum(size) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
         FROM (` + rows + `
         ) AS r
@@ -325,12 +325,22 @@ func withinBytes(rows string) string {
     WHERE before < @bytes ORDER BY created_at DESC, id`)
 }
 
-// withHead adds the end of the log to rows. A single statement then needs no transaction.
+// Readable returns an array of those of the given channel IDs that the reader can read.
+//
+// Index: channels_h_key.
+func Readable(channels string) string {
+	return `ARRAY(SELECT q.h FROM unnest(` + channels + `::text[]) AS q (h)
+    WHERE ` + access.ReaderAdmitted + ` AND EXISTS (SELECT FROM ingest.channels ch
+        WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0))`
+}
+
+// withHead adds what a subscription needs to rows, so that a single statement is enough.
 //
 // Index: heads_pkey.
 func withHead(rows string) string {
 	return `
-SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body
+SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body,
+    CASE WHEN coalesce(page.before, 0) = 0 THEN ` + Readable("@subscribed") + ` END AS readable
 FROM commitlog.heads h LEFT JOIN (` + rows + `
 ) AS page ON true
 WHERE h.community_id = @community`

@@ -164,7 +164,7 @@ const score = `coalesce((
 // rankedRows orders the matches by window and score, and applies the same size limit as
 // withinBytes.
 var rankedRows = withHead(`
-SELECT created_at, id, body FROM (
+SELECT created_at, id, body, before FROM (
     SELECT *, sum(size) OVER (ORDER BY tier, score DESC, created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
     FROM (
         SELECT created_at, id, size, body, (row_number() OVER () - 1) / ` + strconv.Itoa(RankWindow) + ` AS tier,

@@ -10,10 +10,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
@@ -56,11 +56,21 @@ SELECT pg_catalog.pg_is_in_recovery() AS standby, coalesce(h.history, 0) AS hist
 FROM (SELECT) AS one LEFT JOIN commitlog.heads h ON h.community_id = $1`
 )
 
+// Index: channels_h_key.
+var readableChannels = access.Bind(access.ReaderCTE+"\nSELECT "+plan.Readable("$3")+" AS readable", "$1", "$2")
+
+// Start is the state from which a subscription continues after a query.
+type Start struct {
+	eventlog.Position
+	// Readable lists the requested channels that the reader can read.
+	Readable []string
+}
+
 var errStandby = errors.New("database is a standby; queries require the primary")
 
 // head is the end of a community's log in a snapshot.
 type head struct {
-	eventlog.Position
+	Start
 	standby bool
 	// start is the seq after which the requested position continues, or nil if it is unknown.
 	start *int64
@@ -76,20 +86,26 @@ func (h *head) requirePrimary() error {
 }
 
 // Query runs plans from plan.Rows in one snapshot. It returns the end of the community's log in that
-// snapshot, and each plan's events.
+// snapshot, which of channels r can read, and each plan's events.
 func (s *Store) Query(
-	ctx context.Context, community tenant.ID, plans []plan.Plan, observe Observer,
-) (eventlog.Position, [][]Event, error) {
+	ctx context.Context, r access.Reader, channels []string, plans []plan.Plan, observe Observer,
+) (Start, [][]Event, error) {
+	if len(plans) > 0 {
+		plans[0].CheckChannels(channels)
+	}
 	var results [][]Event
 	h, err := s.inSnapshot(ctx, reading{
-		community: community, plans: plans, hasHead: len(plans) > 0, observe: observe,
+		reader: r, channels: channels, plans: plans, hasHead: len(plans) > 0, observe: observe,
 		reset: func() { results = make([][]Event, 0, len(plans)) },
 		scan: func(rows pgx.Rows, h *head) (int, error) {
 			var events []Event
 			var createdAt pgtype.Int8
 			var id pgtype.DriverBytes // aliases the read buffer until the next row
 			var raw eventlog.JSON
-			_, err := pgx.ForEachRow(rows, []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw}, func() error {
+			var readable []string
+			columns := []any{&h.standby, &h.History, &h.Seq, &createdAt, &id, &raw, &readable}
+			_, err := pgx.ForEachRow(rows, columns, func() error {
+				h.Readable = append(h.Readable, readable...)
 				switch {
 				case !createdAt.Valid:
 				case len(id) != len(nostr.ID{}):
@@ -104,9 +120,9 @@ func (s *Store) Query(
 		},
 	})
 	if err != nil {
-		return eventlog.Position{}, nil, err
+		return Start{}, nil, err
 	}
-	return h.Position, results, nil
+	return h.Start, results, nil
 }
 
 // Count returns the number of distinct events that match any plan, capped at limit. If aggregated
@@ -202,7 +218,9 @@ func (s *Store) run(
 
 // reading describes plans to run in one snapshot.
 type reading struct {
-	community tenant.ID
+	reader access.Reader
+	// channels are the candidates for Start.Readable.
+	channels []string
 	// after is an optional position to resolve.
 	after *eventlog.Position
 	plans []plan.Plan
@@ -245,9 +263,13 @@ func (r *reading) queue(b *pgx.Batch, h *head) {
 			history = &r.after.History
 			seq = &r.after.Seq
 		}
-		b.Queue(readHead, r.community, history, seq).QueryRow(func(row pgx.Row) error {
+		b.Queue(readHead, r.reader.Community, history, seq).QueryRow(func(row pgx.Row) error {
 			return row.Scan(&h.standby, &h.History, &h.Seq, &h.start)
 		})
+	}
+	if !r.hasHead && len(r.channels) > 0 {
+		b.Queue(readableChannels, r.reader.Community, keyBytes(r.reader.Keys), r.channels).
+			QueryRow(func(row pgx.Row) error { return row.Scan(&h.Readable) })
 	}
 	last := time.Now()
 	bitmaps := false

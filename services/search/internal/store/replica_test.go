@@ -12,7 +12,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
@@ -54,10 +53,10 @@ func (r *replicated) publish(ctx context.Context, createdAt int64) error {
 }
 
 // history returns the created_at of the readable messages.
-func (r *replicated) history(t *testing.T) (position eventlog.Position, times []int64) {
+func (r *replicated) history(t *testing.T) (position Start, times []int64) {
 	t.Helper()
 	p, _ := plan.Rows(&nostr.Filter{}, r.reader, 1000, 1<<20)
-	position, results, err := r.store.Query(t.Context(), r.reader.Community, []plan.Plan{p},
+	position, results, err := r.store.Query(t.Context(), r.reader, nil, []plan.Plan{p},
 		func(*plan.Plan, time.Duration, int) {})
 	require.NoError(t, err)
 	for _, e := range results[0] {

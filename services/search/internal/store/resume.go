@@ -8,16 +8,16 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
 
 // Resumed is a page of a resume.
 type Resumed struct {
+	Start
 	// Events holds the JSON of the matching entries up to Position, in commit order.
-	Events   [][]byte
-	Position eventlog.Position
+	Events [][]byte
 	// More is true if the log continues after Position.
 	More bool
 }
@@ -25,12 +25,12 @@ type Resumed struct {
 // Resume runs plans from plan.Resume, all for the window w, in one snapshot. It fails with NotFound
 // if the community or the position's history is unknown.
 func (s *Store) Resume(
-	ctx context.Context, community tenant.ID, w plan.Window, plans []plan.Plan, observe Observer,
+	ctx context.Context, r access.Reader, channels []string, w plan.Window, plans []plan.Plan, observe Observer,
 ) (Resumed, error) {
 	var events map[int64][]byte // by seq
 	var complete int64          // the seq up to which no filter has left out a match
 	h, err := s.inSnapshot(ctx, reading{
-		community: community, after: &w.After, plans: plans, observe: observe,
+		reader: r, channels: channels, after: &w.After, plans: plans, observe: observe,
 		reset: func() {
 			events = map[int64][]byte{}
 			complete = math.MaxInt64
@@ -57,13 +57,13 @@ func (s *Store) Resume(
 	if h.start == nil {
 		return Resumed{}, errUnknownPosition
 	}
-	page := Resumed{Position: h.Position}
+	page := Resumed{Start: h.Start}
 	if len(plans) > 0 {
-		page.Position.Seq = min(h.Seq, *h.start+w.Entries, complete)
+		page.Seq = min(h.Seq, *h.start+w.Entries, complete)
 	}
-	page.More = page.Position.Seq < h.Seq
+	page.More = page.Seq < h.Seq
 	for _, seq := range slices.Sorted(maps.Keys(events)) {
-		if seq <= page.Position.Seq {
+		if seq <= page.Seq {
 			page.Events = append(page.Events, events[seq])
 		}
 	}

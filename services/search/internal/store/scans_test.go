@@ -25,6 +25,7 @@ var staticStatements = map[string]string{
 	"communityByHost":  communityByHost,
 	"topicAccess":      topicAccess,
 	"sharedChannels":   sharedChannels,
+	"readableChannels": readableChannels,
 	"readHead":         readHead,
 	"readHeads":        readHeads,
 	"readLog":          readLog,

@@ -93,7 +93,174 @@ func (ModerationList) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// QueryRequest selects stored events.
+// RunQueriesRequest starts a query, acknowledges its responses or cancels it.
+type RunQueriesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id identifies the query within the stream.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// query is set to start the query.
+	Query *QueryRequest `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
+	// timeout_ms is required with query. It limits the query's duration, in milliseconds.
+	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// traceparent is the W3C trace context of the query, empty when it is not sampled.
+	Traceparent string `protobuf:"bytes,4,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// consumed acknowledges that many more responses. At most 16 are sent unacknowledged, apart from
+	// the one with done.
+	Consumed uint32 `protobuf:"varint,5,opt,name=consumed,proto3" json:"consumed,omitempty"`
+	// cancel stops the query.
+	Cancel        bool `protobuf:"varint,6,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunQueriesRequest) Reset() {
+	*x = RunQueriesRequest{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunQueriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunQueriesRequest) ProtoMessage() {}
+
+func (x *RunQueriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunQueriesRequest.ProtoReflect.Descriptor instead.
+func (*RunQueriesRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RunQueriesRequest) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetQuery() *QueryRequest {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *RunQueriesRequest) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *RunQueriesRequest) GetConsumed() uint32 {
+	if x != nil {
+		return x.Consumed
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+// RunQueriesResponse holds a query's next response, its end, or both.
+type RunQueriesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id identifies the query.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// response may be unset if done is true.
+	Response *QueryResponse `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
+	// done is true in the query's last message.
+	Done bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	// status is an encoded google.rpc.Status if the query failed.
+	Status        []byte `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunQueriesResponse) Reset() {
+	*x = RunQueriesResponse{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunQueriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunQueriesResponse) ProtoMessage() {}
+
+func (x *RunQueriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunQueriesResponse.ProtoReflect.Descriptor instead.
+func (*RunQueriesResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RunQueriesResponse) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *RunQueriesResponse) GetResponse() *QueryResponse {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+func (x *RunQueriesResponse) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *RunQueriesResponse) GetStatus() []byte {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+// QueryRequest selects the distinct stored events that match, newest first, with ties broken by
+// lowest ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that
+// the principal cannot read are silently omitted.
 type QueryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
@@ -118,7 +285,7 @@ type QueryRequest struct {
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -130,7 +297,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -143,7 +310,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *QueryRequest) GetCommunity() int64 {
@@ -207,7 +374,7 @@ type Paging struct {
 
 func (x *Paging) Reset() {
 	*x = Paging{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -219,7 +386,7 @@ func (x *Paging) String() string {
 func (*Paging) ProtoMessage() {}
 
 func (x *Paging) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -232,7 +399,7 @@ func (x *Paging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paging.ProtoReflect.Descriptor instead.
 func (*Paging) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Paging) GetAfterId() []byte {
@@ -284,7 +451,7 @@ type QueryResponse struct {
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +463,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +476,7 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *QueryResponse) GetPosition() *v1.Position {
@@ -355,7 +522,7 @@ type ListIDsRequest struct {
 
 func (x *ListIDsRequest) Reset() {
 	*x = ListIDsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -367,7 +534,7 @@ func (x *ListIDsRequest) String() string {
 func (*ListIDsRequest) ProtoMessage() {}
 
 func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -380,7 +547,7 @@ func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsRequest.ProtoReflect.Descriptor instead.
 func (*ListIDsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListIDsRequest) GetCommunity() int64 {
@@ -417,7 +584,7 @@ type ListIDsResponse struct {
 
 func (x *ListIDsResponse) Reset() {
 	*x = ListIDsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -429,7 +596,7 @@ func (x *ListIDsResponse) String() string {
 func (*ListIDsResponse) ProtoMessage() {}
 
 func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -442,7 +609,7 @@ func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsResponse.ProtoReflect.Descriptor instead.
 func (*ListIDsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListIDsResponse) GetCreatedAt() []int64 {
@@ -474,7 +641,7 @@ type DescribeThreadsRequest struct {
 
 func (x *DescribeThreadsRequest) Reset() {
 	*x = DescribeThreadsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -486,7 +653,7 @@ func (x *DescribeThreadsRequest) String() string {
 func (*DescribeThreadsRequest) ProtoMessage() {}
 
 func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -499,7 +666,7 @@ func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DescribeThreadsRequest) GetCommunity() int64 {
@@ -534,7 +701,7 @@ type DescribeThreadsResponse struct {
 
 func (x *DescribeThreadsResponse) Reset() {
 	*x = DescribeThreadsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +713,7 @@ func (x *DescribeThreadsResponse) String() string {
 func (*DescribeThreadsResponse) ProtoMessage() {}
 
 func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +726,7 @@ func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribeThreadsResponse) GetThreads() []*Thread {
@@ -590,7 +757,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +769,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +782,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -690,7 +857,7 @@ type QueryThreadRequest struct {
 
 func (x *QueryThreadRequest) Reset() {
 	*x = QueryThreadRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +869,7 @@ func (x *QueryThreadRequest) String() string {
 func (*QueryThreadRequest) ProtoMessage() {}
 
 func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +882,7 @@ func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadRequest.ProtoReflect.Descriptor instead.
 func (*QueryThreadRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QueryThreadRequest) GetCommunity() int64 {
@@ -801,7 +968,7 @@ type QueryThreadResponse struct {
 
 func (x *QueryThreadResponse) Reset() {
 	*x = QueryThreadResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +980,7 @@ func (x *QueryThreadResponse) String() string {
 func (*QueryThreadResponse) ProtoMessage() {}
 
 func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +993,7 @@ func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadResponse.ProtoReflect.Descriptor instead.
 func (*QueryThreadResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QueryThreadResponse) GetEvents() [][]byte {
@@ -858,7 +1025,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +1037,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +1050,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CountRequest) GetCommunity() int64 {
@@ -922,7 +1089,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +1101,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +1114,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CountResponse) GetCount() uint64 {
@@ -980,7 +1147,7 @@ type ResolveCommunityRequest struct {
 
 func (x *ResolveCommunityRequest) Reset() {
 	*x = ResolveCommunityRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1159,7 @@ func (x *ResolveCommunityRequest) String() string {
 func (*ResolveCommunityRequest) ProtoMessage() {}
 
 func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1172,7 @@ func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResolveCommunityRequest) GetHost() string {
@@ -1067,7 +1234,7 @@ type ResolveCommunityResponse struct {
 
 func (x *ResolveCommunityResponse) Reset() {
 	*x = ResolveCommunityResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1079,7 +1246,7 @@ func (x *ResolveCommunityResponse) String() string {
 func (*ResolveCommunityResponse) ProtoMessage() {}
 
 func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1092,7 +1259,7 @@ func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolveCommunityResponse) GetCommunity() int64 {
@@ -1208,7 +1375,7 @@ type ResolveNameRequest struct {
 
 func (x *ResolveNameRequest) Reset() {
 	*x = ResolveNameRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1387,7 @@ func (x *ResolveNameRequest) String() string {
 func (*ResolveNameRequest) ProtoMessage() {}
 
 func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1400,7 @@ func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNameRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResolveNameRequest) GetCommunity() int64 {
@@ -1268,7 +1435,7 @@ type ResolveNameResponse struct {
 
 func (x *ResolveNameResponse) Reset() {
 	*x = ResolveNameResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1447,7 @@ func (x *ResolveNameResponse) String() string {
 func (*ResolveNameResponse) ProtoMessage() {}
 
 func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1460,7 @@ func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNameResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResolveNameResponse) GetPubkey() []byte {
@@ -1328,7 +1495,7 @@ type CheckAccessRequest struct {
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1340,7 +1507,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1353,7 +1520,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckAccessRequest) GetCommunity() int64 {
@@ -1443,7 +1610,7 @@ type CheckAccessResponse struct {
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1622,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1635,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1562,7 +1729,7 @@ type Guest struct {
 
 func (x *Guest) Reset() {
 	*x = Guest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1741,7 @@ func (x *Guest) String() string {
 func (*Guest) ProtoMessage() {}
 
 func (x *Guest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1754,7 @@ func (x *Guest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guest.ProtoReflect.Descriptor instead.
 func (*Guest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Guest) GetPubkey() []byte {
@@ -1620,7 +1787,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1799,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1812,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1684,7 +1851,7 @@ type ListModerationRequest struct {
 
 func (x *ListModerationRequest) Reset() {
 	*x = ListModerationRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1863,7 @@ func (x *ListModerationRequest) String() string {
 func (*ListModerationRequest) ProtoMessage() {}
 
 func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1876,7 @@ func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationRequest.ProtoReflect.Descriptor instead.
 func (*ListModerationRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListModerationRequest) GetCommunity() int64 {
@@ -1744,7 +1911,7 @@ type ListModerationResponse struct {
 
 func (x *ListModerationResponse) Reset() {
 	*x = ListModerationResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1923,7 @@ func (x *ListModerationResponse) String() string {
 func (*ListModerationResponse) ProtoMessage() {}
 
 func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1936,7 @@ func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationResponse.ProtoReflect.Descriptor instead.
 func (*ListModerationResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
@@ -1792,7 +1959,7 @@ type ModerationEntry struct {
 
 func (x *ModerationEntry) Reset() {
 	*x = ModerationEntry{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1971,7 @@ func (x *ModerationEntry) String() string {
 func (*ModerationEntry) ProtoMessage() {}
 
 func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1984,7 @@ func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationEntry.ProtoReflect.Descriptor instead.
 func (*ModerationEntry) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{22}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ModerationEntry) GetValue() string {
@@ -1838,7 +2005,20 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\x9b\x02\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xce\x01\n" +
+	"\x11RunQueriesRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
+	"\x05query\x18\x02 \x01(\v2\x1e.apiary.search.v1.QueryRequestR\x05query\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12 \n" +
+	"\vtraceparent\x18\x04 \x01(\tR\vtraceparent\x12\x1a\n" +
+	"\bconsumed\x18\x05 \x01(\rR\bconsumed\x12\x16\n" +
+	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\x8d\x01\n" +
+	"\x12RunQueriesResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
+	"\bresponse\x18\x02 \x01(\v2\x1f.apiary.search.v1.QueryResponseR\bresponse\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\bR\x04done\x12\x16\n" +
+	"\x06status\x18\x04 \x01(\fR\x06status\"\x9b\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1977,9 +2157,10 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x1dMODERATION_LIST_BANNED_EVENTS\x10\x03\x12#\n" +
 	"\x1fMODERATION_LIST_REPORTED_EVENTS\x10\x04\x12!\n" +
 	"\x1dMODERATION_LIST_ALLOWED_KINDS\x10\x05\x12\x1f\n" +
-	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xf3\a\n" +
-	"\rSearchService\x12J\n" +
-	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12W\n" +
+	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\x84\b\n" +
+	"\rSearchService\x12[\n" +
+	"\n" +
+	"RunQueries\x12#.apiary.search.v1.RunQueriesRequest\x1a$.apiary.search.v1.RunQueriesResponse(\x010\x01\x12W\n" +
 	"\n" +
 	"SearchText\x12#.apiary.search.v1.SearchTextRequest\x1a$.apiary.search.v1.SearchTextResponse\x12W\n" +
 	"\n" +
@@ -2006,86 +2187,90 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
-	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 2: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 3: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 4: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 5: apiary.search.v1.ListIDsResponse
-	(*DescribeThreadsRequest)(nil),   // 6: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 7: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 8: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 9: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 10: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 11: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 12: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 13: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 14: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 15: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 16: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 17: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 18: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 19: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 20: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 21: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 22: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 23: apiary.search.v1.ModerationEntry
-	nil,                              // 24: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 25: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 26: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 27: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 28: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 29: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 30: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 31: apiary.search.v1.QueryGraphResponse
+	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
+	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
+	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
+	(*DescribeThreadsRequest)(nil),   // 8: apiary.search.v1.DescribeThreadsRequest
+	(*DescribeThreadsResponse)(nil),  // 9: apiary.search.v1.DescribeThreadsResponse
+	(*Thread)(nil),                   // 10: apiary.search.v1.Thread
+	(*QueryThreadRequest)(nil),       // 11: apiary.search.v1.QueryThreadRequest
+	(*QueryThreadResponse)(nil),      // 12: apiary.search.v1.QueryThreadResponse
+	(*CountRequest)(nil),             // 13: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 14: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 15: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 16: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 17: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 18: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 19: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 20: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 21: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 22: apiary.search.v1.Agent
+	(*ListModerationRequest)(nil),    // 23: apiary.search.v1.ListModerationRequest
+	(*ListModerationResponse)(nil),   // 24: apiary.search.v1.ListModerationResponse
+	(*ModerationEntry)(nil),          // 25: apiary.search.v1.ModerationEntry
+	nil,                              // 26: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 27: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 28: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 29: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 30: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 31: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 32: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 33: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	25, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	26, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
-	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	27, // 3: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	27, // 4: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
-	25, // 5: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	26, // 6: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	25, // 7: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	8,  // 8: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	25, // 9: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 10: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	26, // 11: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	24, // 12: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	20, // 13: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	19, // 14: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	0,  // 15: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	23, // 16: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 17: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	28, // 18: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	29, // 19: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	6,  // 20: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	9,  // 21: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	11, // 22: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 23: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	13, // 24: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	15, // 25: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	17, // 26: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	21, // 27: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 28: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	30, // 29: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	31, // 30: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	7,  // 31: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	10, // 32: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	12, // 33: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 34: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	14, // 35: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	16, // 36: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	18, // 37: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	22, // 38: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	28, // [28:39] is the sub-list for method output_type
-	17, // [17:28] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
+	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
+	27, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
+	29, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	29, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	27, // 7: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 8: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	27, // 9: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	10, // 10: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	27, // 11: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	27, // 12: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 13: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	26, // 14: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	22, // 15: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	21, // 16: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	0,  // 17: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	25, // 18: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 19: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	30, // 20: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	31, // 21: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	8,  // 22: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	11, // 23: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	13, // 24: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	6,  // 25: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	15, // 26: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	17, // 27: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	19, // 28: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	23, // 29: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	2,  // 30: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	32, // 31: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	33, // 32: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	9,  // 33: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	12, // 34: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	14, // 35: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	7,  // 36: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	16, // 37: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	18, // 38: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	20, // 39: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	24, // 40: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	30, // [30:41] is the sub-list for method output_type
+	19, // [19:30] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -2101,7 +2286,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   24,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
