@@ -101,7 +101,7 @@ var sources = [numDrivers]source{
 		// filter, which would otherwise read all of a range that has no matches.
 		outer: readableChannels,
 		scan: `(
-            (` + channelRange("NOT e.in_thread") + `) UNION ALL (` + channelRange("e.in_thread") + `)
+            (` + channelRange("false") + `) UNION ALL (` + channelRange("true") + `)
             ORDER BY ord DESC OFFSET 0
         ) AS e`,
 		conditions: kindMatches + ` AND ` + authorMatches,
@@ -145,19 +145,21 @@ var readableChannels = `unnest(@channels::text[]) AS q (h)
             WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
         ) AS d`
 
-// channelRange selects the events of channel d that meet a condition on in_thread, newest first.
+// channelRange selects the events of channel d that have a value of in_thread, newest first. The
+// planner would simplify a comparison with a constant, and then prefer events_time on an empty table.
 //
 // Index: events_channel.
 func channelRange(inThread string) string {
 	return `SELECT * FROM ingest.events e
-            WHERE e.community_id = @community AND e.channel_id = d.id AND ` + inThread + ` AND ` + eventInRange + `
+            WHERE e.community_id = @community AND e.channel_id = d.id AND e.in_thread = (SELECT ` + inThread + `)
+                AND ` + eventInRange + `
             ORDER BY e.ord DESC`
 }
 
 // topLevelSource is the source for DriverChannel without thread replies.
 var topLevelSource = source{
 	outer:      readableChannels,
-	scan:       `(` + channelRange("NOT e.in_thread") + ` OFFSET 0) AS e`,
+	scan:       `(` + channelRange("false") + ` OFFSET 0) AS e`,
 	conditions: kindMatches + ` AND ` + authorMatches,
 	order:      "e.ord",
 }
