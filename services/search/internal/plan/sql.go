@@ -97,16 +97,15 @@ var sources = [numDrivers]source{
 		order:      "k.ord",
 	},
 	DriverChannel: {
-		// Index: channels_h_key, then events_channel, which has thread replies in a range of their own.
-		outer: `unnest(@channels::text[]) AS q (h)
-        CROSS JOIN LATERAL (
-            SELECT ch.id, unnest(@threads::boolean[]) AS in_thread FROM ingest.channels ch
-            WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
-        ) AS d`,
-		scan: `ingest.events e`,
-		conditions: `e.community_id = @community AND e.channel_id = d.id AND e.in_thread = d.in_thread AND ` +
-			eventInRange + ` AND ` + kindMatches + ` AND ` + authorMatches,
-		order: "e.ord",
+		// events_channel has thread replies in a range of their own. The ranges are merged before any
+		// filter, which would otherwise read all of a range that has no matches.
+		outer: readableChannels,
+		scan: `(
+            (` + channelRange("false") + `) UNION ALL (` + channelRange("true") + `)
+            ORDER BY ord DESC OFFSET 0
+        ) AS e`,
+		conditions: kindMatches + ` AND ` + authorMatches,
+		order:      "e.ord",
 	},
 	DriverAuthors: {
 		// Index: events_author.
@@ -137,6 +136,32 @@ var sources = [numDrivers]source{
 		conditions: `e.community_id = @community AND ` + eventInRange,
 		order:      "e.ord",
 	},
+}
+
+// Index: channels_h_key.
+var readableChannels = `unnest(@channels::text[]) AS q (h)
+        CROSS JOIN LATERAL (
+            SELECT ch.id FROM ingest.channels ch
+            WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0
+        ) AS d`
+
+// channelRange selects the events of channel d that have a value of in_thread, newest first. The
+// planner would simplify a comparison with a constant, and then prefer events_time on an empty table.
+//
+// Index: events_channel.
+func channelRange(inThread string) string {
+	return `SELECT * FROM ingest.events e
+            WHERE e.community_id = @community AND e.channel_id = d.id AND e.in_thread = (SELECT ` + inThread + `)
+                AND ` + eventInRange + `
+            ORDER BY e.ord DESC`
+}
+
+// topLevelSource is the source for DriverChannel without thread replies.
+var topLevelSource = source{
+	outer:      readableChannels,
+	scan:       `(` + channelRange("false") + ` OFFSET 0) AS e`,
+	conditions: kindMatches + ` AND ` + authorMatches,
+	order:      "e.ord",
 }
 
 // kindList returns the comma-separated kinds whose rules match.
@@ -172,6 +197,8 @@ func render(s Shape) string {
 		return with + renderResume(s)
 	case s.MultiValue:
 		src = multiValueSource
+	case s.Driver == DriverChannel && s.TopLevel:
+		src = topLevelSource
 	}
 	const anyRows = "\n        LIMIT @limit"
 	switch s.out {
@@ -292,7 +319,7 @@ func checks(s Shape) string {
 // first @bytes of JSON.
 func withinBytes(rows string) string {
 	return withHead(`
-    SELECT created_at, id, body FROM (
+    SELECT created_at, id, body, before FROM (
         SELECT created_at, id, body, sum(size) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
         FROM (` + rows + `
         ) AS r
@@ -300,12 +327,22 @@ func withinBytes(rows string) string {
     WHERE before < @bytes ORDER BY created_at DESC, id`)
 }
 
-// withHead adds the end of the log to rows. A single statement then needs no transaction.
+// Readable returns an array of those of the given channel IDs that the reader can read.
+//
+// Index: channels_h_key.
+func Readable(channels string) string {
+	return `ARRAY(SELECT q.h FROM unnest(` + channels + `::text[]) AS q (h)
+    WHERE ` + access.ReaderAdmitted + ` AND EXISTS (SELECT FROM ingest.channels ch
+        WHERE ch.community_id = @community AND ch.h = q.h AND ` + access.ReadableChannel + ` OFFSET 0))`
+}
+
+// withHead adds what a subscription needs to rows, so that a single statement is enough.
 //
 // Index: heads_pkey.
 func withHead(rows string) string {
 	return `
-SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body
+SELECT pg_catalog.pg_is_in_recovery() AS standby, h.history, h.seq, page.created_at, page.id, page.body,
+    CASE WHEN coalesce(page.before, 0) = 0 THEN ` + Readable("@subscribed") + ` END AS readable
 FROM commitlog.heads h LEFT JOIN (` + rows + `
 ) AS page ON true
 WHERE h.community_id = @community`
