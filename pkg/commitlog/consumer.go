@@ -225,7 +225,8 @@ func (c *Consumer) write(ctx context.Context, scan func(pgx.Rows) error, sql str
 	defer cancel()
 	b := &pgx.Batch{}
 	b.Queue(`BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE`)
-	if q := b.Queue(sql, args...); scan != nil {
+	q := b.Queue(sql, args...)
+	if scan != nil {
 		q.Query(scan)
 	}
 	b.Queue(`COMMIT`)

@@ -87,6 +87,29 @@ func TestRead_NamesDeletedChannel(t *testing.T) {
 	require.Equal(t, "general", f.next(1).Messages[0].Envelope.GetHeader().GetChannel())
 }
 
+func TestRead_CachedPlanDoesNotScanChannels(t *testing.T) {
+	f := newFixture(t)
+	f.exec(`ANALYZE ingest.channels`)
+	tx, err := f.admin.Begin(t.Context())
+	require.NoError(t, err)
+	defer tx.Rollback(context.WithoutCancel(t.Context()))
+	const read = `SELECT count(channel) FROM commitlog.read('audit', 0, '{1}', NULL, true, false) WHERE type = 'event'`
+	var named, scanned int
+	require.NoError(t, tx.QueryRow(t.Context(), read).Scan(&named))
+
+	f.exec(`INSERT INTO ingest.channels (community_id, h, created_by)
+SELECT 1, 'c' || n, sha256('') FROM generate_series(1, 100) AS n`)
+	e := event("a")
+	e.ChannelID = 50
+	f.send((&eventlog.Append{Logs: []*eventlog.Log{{Community: 1, Events: []eventlog.Event{e}}}}).Queue)
+	require.NoError(t, tx.QueryRow(t.Context(), read).Scan(&named))
+	require.Equal(t, 1, named)
+	require.NoError(t, tx.QueryRow(t.Context(), `
+SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid)) FROM pg_index WHERE indrelid = 'ingest.channels'::regclass`).
+		Scan(&scanned))
+	require.Less(t, scanned, 10)
+}
+
 func TestRead_DeliversRecordsWithoutACommunity(t *testing.T) {
 	f := newFixture(t)
 	f.audit(0, "relay")

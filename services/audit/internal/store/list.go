@@ -130,8 +130,9 @@ func (l *Log) boundActions(ctx context.Context, q *Query) error {
 // scan returns the encodings of up to q.Limit matching entries, and narrows q to the entries that it
 // has not examined.
 func (l *Log) scan(ctx context.Context, q *Query) (lines []json.RawMessage, err error) {
+	examined := 0
 	// Without a filter, the first read fills the page.
-	for wanted, examined := q.Limit, 0; q.From < q.To && examined < maxScan; wanted = auditlog.MaxPageSize {
+	for wanted := q.Limit; q.From < q.To && examined < maxScan; wanted = auditlog.MaxPageSize {
 		entries, err := l.readBlocks(ctx, q, wanted)
 		if err != nil {
 			return nil, err

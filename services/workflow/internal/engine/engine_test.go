@@ -168,7 +168,8 @@ func (f *fixture) batch(community int64, author string, at time.Time, opts ...no
 		Header: &commonv1.Header{Community: community, Channel: "ops", ChannelId: channel, Kind: 9},
 		Raw:    nostrtest.Raw(nostrtest.Event(f, author, append(opts, nostrtest.CreatedAt(1000))...)),
 	}
-	return &commitlog.Batch{Community: tenant.ID(community), Messages: []*commitlog.Message{{Time: at, Envelope: envelope}}}
+	messages := []*commitlog.Message{{Time: at, Envelope: envelope}}
+	return &commitlog.Batch{Community: tenant.ID(community), Messages: messages}
 }
 
 func (f *fixture) runIDs() []uuid.UUID { return column[uuid.UUID](f, `SELECT id FROM workflow.runs`) }
