@@ -10,6 +10,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -107,38 +108,26 @@ func TestAccess_DeliversOnlyAfterGrant(t *testing.T) {
 	g.requireDelivery(e, 1)
 }
 
-func TestAccess_FailedCheckBlocksOnlyItsPartition(t *testing.T) {
+func TestAccess_FailedCheckBlocksOnlyItsCommunity(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
-	hive, wax := c.event("hive"), c.event(c.channelInOtherPartition("hive"))
-	n := c.startNode(func(cfg *Config, _ *Deps) { cfg.AccessTimeout = 10 * time.Millisecond })
-	g := n.attach()
-	g.send(subscribe(1, "hive", chats))
-	g.requireAttached(1)
-	g.send(subscribe(2, wax.envelope.GetHeader().GetChannel(), chats))
+	g := c.follow()
+	g.send(subscribe(2, "wax", chats, inCommunity(2)))
 	g.requireAttached(2)
-	c.publish(hive)
-	g.requireDelivery(hive, 1)
-	c.publish(wax)
-	g.requireDelivery(wax, 2)
+	other := c.event("wax", ofCommunity(2))
+	c.publish(other)
+	g.requireDelivery(other, 2)
 
 	c.search.fail(errDown)
-	v := c.search.allow("hive", alice)
-	blocked := c.event("hive", versions(0, v))
 	checks := c.search.checkCount()
-	c.publish(blocked, c.event("hive"))
-	wax = c.event(wax.envelope.GetHeader().GetChannel())
-	c.publish(wax)
-	g.requireDelivery(wax, 2)
-	// Commands are still processed. A new subscription starts after the blocked envelope.
-	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond,
-		"access check did not start")
-	g.send(subscribe(3, "hive", chats))
-	require.False(t, blocked.at.IsAfter(g.requireAttached(3)[0]))
-	g.requireQuiet()
+	blocked := c.event("hive")
+	c.publish(blocked)
+	require.Eventually(t, func() bool { return c.search.checkCount() > checks }, waitTimeout, time.Millisecond)
+	other = c.event("wax", ofCommunity(2))
+	c.publish(other)
+	g.requireDelivery(other, 2)
 	c.search.fail(nil)
 	g.requireDelivery(blocked, 1)
-	require.ElementsMatch(t, []uint64{1, 3}, g.next().GetDelivery().GetHandles())
 }
 
 func TestAccess_TimeoutDropsUncheckedSubscriptions(t *testing.T) {
@@ -288,22 +277,9 @@ func TestAccess_GlobalChannelStateRequiresChannelAccess(t *testing.T) {
 	g.send(subscribe(3, "hive", everything, asKeys(alice)))
 	g.requireAttached(3)
 	state := c.event("hive", ofKind(nostr.KindGroupMetadata), tagged("d", "hive"), versions(0, 1))
-	global := c.event("").envelope.GetHeader().GetPartition()
-	if p := state.envelope.GetHeader().GetPartition(); p != global {
-		c.publish(state)
-		g.requireDelivery(state, 3)
-		c.publishAt(global, state)
-		g.requireDelivery(state, 1)
-	} else {
-		c.publish(state)
-		g.requireDelivery(state, 1, 3)
-	}
-	// Without a channel in the header, the d tag determines which channel's access applies.
-	bare := c.event("", ofKind(nostr.KindGroupMembers), tagged("d", "hive"))
-	c.publish(bare)
-	g.requireDelivery(bare, 1)
-	plain := c.event("hive")
-	c.publishAt(global, plain)
+	c.publish(state)
+	g.requireDelivery(state, 1, 3)
+	c.publish(c.event("", ofKind(nostr.KindGroupMembers), tagged("d", "hive"))) // no channel to check
 	c.publish(c.event("hive"))
 	require.Equal(t, []uint64{3}, g.next().GetDelivery().GetHandles(), "other kinds must not reach global subscriptions")
 }
@@ -325,30 +301,44 @@ func TestAccess_LowerVersionVerdictAppliesOnce(t *testing.T) {
 	g.requireQuiet()
 }
 
-func TestAccess_PrefetchesNewKeys(t *testing.T) {
+func TestAccess_ReportsRevocationWithoutEarlierCheck(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	g := c.startNode().attach()
-	g.send(subscribe(1, "hive", chats))
+	g.send(subscribe(1, "hive", reactions, readable("hive")))
 	g.requireAttached(1)
-	require.Eventually(t, func() bool { return c.search.checkCount() == 1 }, waitTimeout, time.Millisecond,
-		"access check did not start")
-	c.search.fail(errDown)
-	e := c.event("hive")
-	c.publish(e)
-	g.requireDelivery(e, 1)
+	g.requireCaughtUp(1)
+	require.Zero(t, c.search.checkCount(), "subscribing must not cost a check")
+	c.publish(c.event("hive", versions(0, c.search.revoke("hive", alice))))
+	g.requireLost(fault.Blocked, 1)
 }
 
-// channelInOtherPartition returns a channel in a different partition than the given one.
-func (c *cluster) channelInOtherPartition(channel string) string {
-	c.t.Helper()
-	for _, name := range []string{"wax", "comb", "drone", "queen", "nectar", "pollen"} {
-		if c.event(name).envelope.GetHeader().GetPartition() != c.event(channel).envelope.GetHeader().GetPartition() {
-			return name
-		}
-	}
-	require.FailNow(c.t, "all channels in one partition")
-	return ""
+func TestAccess_ReportsRevocationDuringCatchUp(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	g := c.follow()
+	start := c.search.head(community)
+	e := c.event("hive", versions(0, c.search.revoke("hive", bob)))
+	c.publish(e)
+	g.requireDelivery(e, 1)
+	g.send(subscribe(2, "hive", reactions, asKeys(bob), readable("hive"), after(start)))
+	g.requireAttached(2)
+	g.requireLost(fault.Blocked, 2)
+}
+
+// A delayed NATS message holds an event that was deleted before the subscriber was added.
+func TestAccess_LaterGrantDoesNotRevealDeletedEvent(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	v := c.search.revoke("hive", alice)
+	g := c.follow(withoutPoll)
+	secret := c.event("hive", versions(0, v))
+	kept := c.event("hive", versions(0, v))
+	delayed := c.search.commit(secret, kept)
+	c.search.delete(secret)
+	c.search.allow("hive", alice)
+	c.notify(subject.Log(community), delayed)
+	g.requireDelivery(kept, 1)
 }
 
 func TestDelivery_TracesSampledEnvelopes(t *testing.T) {

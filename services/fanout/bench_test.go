@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkDeliver measures the path from JetStream to the gateways, in batches of 64. One
+// BenchmarkDeliver measures the path from NATS to the gateways, in batches of 64. One
 // operation is one envelope, delivered to every handle of every gateway.
 func BenchmarkDeliver(b *testing.B) {
 	for _, size := range []struct{ gateways, handles int }{{1, 1}, {4, 1}, {4, 250}} {

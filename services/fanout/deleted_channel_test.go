@@ -1,7 +1,6 @@
 package fanout
 
 import (
-	"strconv"
 	"testing"
 	"time"
 
@@ -74,43 +73,20 @@ func TestDeletedChannel_RevokesMoreThanMaxKeys(t *testing.T) {
 	requireRecreatedChannelHidden(c, g)
 }
 
-// An unchecked key and then the deletion arrive while another topic's check is in flight.
-func TestDeletedChannel_RevokesWithUncheckedKey(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t)
-	g := c.startNode().attach()
-	subscribeAtVersion8(c, g)
-	partition := c.event("hive").envelope.GetHeader().GetPartition()
-	other := "other"
-	for i := 0; c.event(other).envelope.GetHeader().GetPartition() != partition; i++ {
-		other = "other" + strconv.Itoa(i)
-	}
-	unblock := c.search.block()
-	g.send(subscribe(2, other, chats, asKeys(bob)))
-	g.requireAttached(2)
-	require.Eventually(t, func() bool { return c.search.blockedCount() == 1 }, waitTimeout, time.Millisecond)
-	g.send(subscribe(3, "hive", nostr.Filter{Kinds: []nostr.Kind{nostr.KindText}}, asKeys(bob)))
-	g.requireAttached(3)
-	last := c.event("hive", versions(0, 8))
-	c.publish(c.event("hive", versions(0, 9), ofKind(nostr.KindDeleteGroup)), last)
-	g.requireDelivery(last, 1)
-	c.search.deleteChannel("hive", alice, bob)
-	unblock()
-	g.requireLost(fault.Blocked, 1)
-	requireRecreatedChannelHidden(c, g)
-}
-
-// A partition that lags can match an event after its channel was deleted and the ID was reused.
+// A feed that lags can match an event after its channel was deleted and the ID was reused.
 func TestRecreatedChannel_HidesEventsOfItsPredecessor(t *testing.T) {
-	t.Skip("KNOWN GAP: see tools/e2e/replay_gap_test.go")
 	t.Parallel()
 	const predecessor, successor = 1 << 28, 2 << 28
 	c := newCluster(t)
 	c.search.versions["hive"] = successor
+	c.search.channelID = 2
 	g := c.startNode().attach()
 	g.send(subscribe(1, "hive", chats, asKeys(alice)))
 	g.requireAttached(1)
 	current := c.event("hive", versions(0, successor))
-	c.publish(c.event("hive", versions(0, predecessor+8)), current)
+	current.envelope.Header.ChannelId = 2
+	old := c.event("hive", versions(0, predecessor+8))
+	old.envelope.Header.ChannelId = 1
+	c.publish(old, current)
 	g.requireDelivery(current, 1)
 }

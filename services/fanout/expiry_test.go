@@ -108,9 +108,8 @@ func TestExpiry_HidesChannelState(t *testing.T) {
 	state := func(at int64) *event {
 		return c.event("hive", ofKind(nostr.KindGroupMetadata), tagged("d", "hive"), authorizedAt(at))
 	}
-	global := c.event("").envelope.GetHeader().GetPartition()
 	before, after := state(999), state(1000)
-	c.publishAt(global, before, after)
+	c.publish(before, after)
 	g.requireDelivery(before, 1, 2)
 	g.requireDelivery(after, 2)
 }

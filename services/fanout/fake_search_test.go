@@ -13,19 +13,20 @@ import (
 
 // fakeSearch is an in-memory Search. Every key can read every topic by default.
 type fakeSearch struct {
-	fakeJournal
-
-	mu       sync.Mutex
-	versions map[string]uint64 // ACL version by channel; "" is the community
-	denied   map[string]map[nostr.PubKey]bool
-	expiries map[string]map[nostr.PubKey]expiry
-	mods     map[nostr.PubKey]bool
-	err      error
-	calls    int
-	history  int64
-	channels []string
-	gate     chan struct{} // if non-nil, checks block until it is closed
-	blocked  int           // number of checks that reached the gate
+	mu        sync.Mutex
+	logs      map[int64]*fakeLog
+	logErr    error
+	reads     []int64
+	channelID int64             // of every channel
+	versions  map[string]uint64 // ACL version by channel; "" is the community
+	denied    map[string]map[nostr.PubKey]bool
+	expiries  map[string]map[nostr.PubKey]expiry
+	mods      map[nostr.PubKey]bool
+	err       error
+	calls     int
+	history   int64
+	gate      chan struct{} // if non-nil, checks block until it is closed
+	blocked   int           // number of checks that reached the gate
 }
 
 // expiry inverts a key's access at a given time without changing the ACL version.
@@ -37,7 +38,7 @@ type expiry struct {
 func newFakeSearch() *fakeSearch {
 	return &fakeSearch{
 		versions: map[string]uint64{}, denied: map[string]map[nostr.PubKey]bool{}, mods: map[nostr.PubKey]bool{},
-		expiries: map[string]map[nostr.PubKey]expiry{},
+		expiries: map[string]map[nostr.PubKey]expiry{}, logs: map[int64]*fakeLog{},
 	}
 }
 
@@ -146,12 +147,12 @@ func (s *fakeSearch) CheckAccess(
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls++
-	s.channels = append(s.channels, in.GetChannel())
 	if s.err != nil {
 		return nil, s.err
 	}
 	out := &searchv1.CheckAccessResponse{CommunityAclVersion: s.versions[""], HistoryId: s.history}
 	if in.GetChannel() != "" {
+		out.ChannelId = s.channelID
 		out.ChannelAclVersion = s.versions[in.GetChannel()]
 	}
 	for _, k := range in.GetPubkeys() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -17,24 +18,22 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
-	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
-	community      = 1
-	testPartitions = 4
-	waitTimeout    = 20 * time.Second
-	quietPeriod    = 150 * time.Millisecond
+	community   = 1
+	waitTimeout = 20 * time.Second
+	quietPeriod = 150 * time.Millisecond
 )
 
 var (
@@ -59,7 +58,6 @@ func newCluster(tb testing.TB, opts ...bustest.Option) *cluster {
 	tb.Helper()
 	server := bustest.New(tb, opts...)
 	b := server.Connect(tb)
-	bustest.EnsureStreams(tb, b)
 	return &cluster{t: tb, server: server, bus: b, search: newFakeSearch(), memory: rpc.NewMemory()}
 }
 
@@ -82,7 +80,9 @@ func (c *cluster) startNode(opts ...nodeOption) *node {
 	name := fmt.Sprintf("fanout-%d", c.nodes)
 	c.mu.Unlock()
 	cfg := DefaultConfig()
-	cfg.Partitions, cfg.WatermarkInterval, cfg.DrainGrace = testPartitions, 20*time.Millisecond, 0
+	cfg.PollInterval = 20 * time.Millisecond
+	cfg.DrainGrace = 0
+	cfg.BusTimeout = 2 * time.Second // a CPU-starved node must still listen before it serves
 	deps := Deps{Bus: c.bus, Search: c.search, Log: slog.New(slog.DiscardHandler)}
 	for _, opt := range opts {
 		opt(&cfg, &deps)
@@ -123,6 +123,7 @@ func (n *node) kill() {
 
 // gateway is one Attach stream.
 type gateway struct {
+	search         *fakeSearch
 	t              testing.TB
 	stream         grpc.BidiStreamingClient[fanoutv1.AttachRequest, fanoutv1.AttachResponse]
 	items          chan *fanoutv1.Item // all items except Bus
@@ -147,7 +148,8 @@ func (n *node) attachStalled() *gateway {
 	require.NoError(t, err)
 	t.Cleanup(cancel)
 	return &gateway{
-		t: t, stream: stream, items: make(chan *fanoutv1.Item, 1<<16), busUnavailable: make(chan bool, 1<<10), cancel: cancel,
+		t: t, search: n.cluster.search, stream: stream,
+		items: make(chan *fanoutv1.Item, 1<<16), busUnavailable: make(chan bool, 1<<10), cancel: cancel,
 	}
 }
 
@@ -172,8 +174,14 @@ func (g *gateway) collect() {
 	}
 }
 
+// send sends commands. A subscription without a position starts at the end of the log.
 func (g *gateway) send(commands ...*fanoutv1.Command) {
 	g.t.Helper()
+	for _, c := range commands {
+		if s := c.GetSubscribe(); s != nil && s.GetAfter() == nil {
+			s.After = g.search.head(s.GetCommunity())
+		}
+	}
 	require.NoError(g.t, g.stream.Send(&fanoutv1.AttachRequest{Commands: commands}))
 }
 
@@ -188,19 +196,22 @@ func asKeys(keys ...nostr.PubKey) subOption {
 	}
 }
 
-func resume(c position.Cursor) subOption {
-	return func(s *fanoutv1.Subscribe) { s.ResumeAfter = c.Proto() }
-}
+func after(p *commonv1.Position) subOption { return func(s *fanoutv1.Subscribe) { s.After = p } }
 
-func clientReplay(s *fanoutv1.Subscribe) { s.ClientReplay = true }
+func readable(channels ...string) subOption {
+	return func(s *fanoutv1.Subscribe) { s.ReadableChannels = channels }
+}
 
 func inCommunity(id int64) subOption {
 	return func(s *fanoutv1.Subscribe) { s.Community = id }
 }
 
 func subscribe(handle uint64, channel string, f nostr.Filter, opts ...subOption) *fanoutv1.Command {
+	if channel != "" {
+		f.Tags = append(slices.Clone(f.Tags), nostr.TagCondition{Name: 'h', Values: []string{channel}})
+	}
 	s := &fanoutv1.Subscribe{
-		Handle: handle, Community: community, Channel: channel, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
+		Handle: handle, Community: community, Filters: []*commonv1.Filter{nostrpb.FilterToProto(&f)},
 		Principal: &commonv1.Principal{Pubkeys: [][]byte{alice[:]}},
 	}
 	for _, opt := range opts {
@@ -263,13 +274,12 @@ func (g *gateway) requireCaughtUp(handle uint64) {
 	}
 }
 
-// requireAttached asserts that the next item acknowledges handle and returns its starting cursor.
-func (g *gateway) requireAttached(handle uint64) position.Cursor {
+// requireAttached asserts that the next item acknowledges handle.
+func (g *gateway) requireAttached(handle uint64) {
 	g.t.Helper()
 	item := g.next()
 	require.NotNil(g.t, item.GetAttached(), "unexpected %v", item)
 	require.Equal(g.t, handle, item.GetAttached().GetHandle())
-	return position.CursorFromProto(item.GetAttached().GetFrom(), position.Cursor{})
 }
 
 func (g *gateway) requireLost(reason commonv1.Reason, handles ...uint64) {
@@ -297,8 +307,6 @@ func (g *gateway) requireDelivery(e *event, handles ...uint64) *fanoutv1.Deliver
 type event struct {
 	*nostr.Event
 	envelope *commonv1.Envelope
-	stream   position.Stream
-	at       position.Position // once published
 }
 
 type eventOption func(*event)
@@ -345,58 +353,36 @@ func (c *cluster) event(channel string, opts ...eventOption) *event {
 	}
 	h := e.envelope.Header
 	h.Id, h.Pubkey, h.Kind, h.CreatedAt = e.ID[:], e.PubKey[:], uint32(e.Kind), e.CreatedAt
-	h.Partition = placement.Partition(h.GetCommunity(), channel, testPartitions)
 	e.envelope.Raw = e.AppendJSON(nil)
-	if e.Kind.IsEphemeral() {
-		e.stream = position.Ephemeral
-	}
 	return e
 }
 
-// publish publishes events as one message. They must share a partition and stream.
+// publish commits events of one community and publishes them, as ingest does.
 func (c *cluster) publish(events ...*event) {
 	c.t.Helper()
-	c.publishAt(events[0].envelope.GetHeader().GetPartition(), events...)
-}
-
-func (c *cluster) publishAt(partition uint32, events ...*event) {
-	c.t.Helper()
-	require.NoError(c.t, c.tryPublish(partition, events...))
-}
-
-// tryPublish is like publishAt but returns the error, so any goroutine can call it.
-func (c *cluster) tryPublish(partition uint32, events ...*event) error {
-	batch := &busv1.EnvelopeBatch{}
+	id := events[0].envelope.GetHeader().GetCommunity()
+	ephemeral := &busv1.EnvelopeBatch{}
+	var stored []*event
 	for _, e := range events {
-		batch.Envelopes = append(batch.Envelopes, e.envelope)
+		if e.Kind.IsEphemeral() {
+			ephemeral.Envelopes = append(ephemeral.Envelopes, e.envelope)
+		} else {
+			stored = append(stored, e)
+		}
 	}
-	payload, err := proto.Marshal(batch)
-	if err != nil {
-		return err
+	if len(stored) > 0 {
+		c.notify(subject.Log(id), c.search.commit(stored...))
 	}
-	stream := events[0].stream
-	ack, err := c.bus.Publish(c.t.Context(), stream.Subject(partition), "", payload)
-	if err != nil {
-		return err
+	if len(stored) < len(events) {
+		c.notify(subject.Ephemeral(id), ephemeral)
 	}
-	state, err := c.bus.StreamState(c.t.Context(), stream.Name())
-	if err != nil {
-		return err
-	}
-	if stream == position.Events {
-		c.search.record(partition, position.After(state.Epoch, ack.Sequence), payload)
-	}
-	for i, e := range events {
-		e.at = position.Position{Epoch: state.Epoch, Sequence: ack.Sequence, Index: uint32(i)}
-	}
-	return nil
 }
 
-func (c *cluster) epoch(s position.Stream) uint64 {
+func (c *cluster) notify(subject string, m proto.Message) {
 	c.t.Helper()
-	state, err := c.bus.StreamState(c.t.Context(), s.Name())
+	payload, err := proto.Marshal(m)
 	require.NoError(c.t, err)
-	return state.Epoch
+	require.NoError(c.t, c.bus.Notify(c.t.Context(), subject, payload))
 }
 
 // waitClosed waits for the stream to end and returns its error, or nil on EOF.

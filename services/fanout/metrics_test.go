@@ -12,11 +12,9 @@ import (
 func TestMetrics_CommitToDelivery(t *testing.T) {
 	t.Parallel()
 	c, reader := newCluster(t), sdkmetric.NewManualReader()
-	g := c.startNode(func(_ *Config, deps *Deps) {
+	g := c.follow(withoutPoll, func(_ *Config, deps *Deps) {
 		deps.Meter = sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)).Meter("fanout")
-	}).attach()
-	g.send(subscribe(1, "hive", chats))
-	g.requireAttached(1)
+	})
 	late, untimed := c.event("hive", authorizedAt(time.Now().Add(-time.Hour).UnixMicro())),
 		c.event("hive", authorizedAt(0))
 	c.publish(late, untimed)

@@ -32,7 +32,7 @@ func TestDrain_ClosesGraduallyAndRejectsUpgrades(t *testing.T) {
 	// This client does not answer its close frame, which keeps the drain running.
 	straggler, err := gw.LoginWithBuffer(t.Context(), "bob", 64<<10)
 	require.NoError(t, err)
-	e := gatewaytest.Envelope(t, "", 1)
+	e := gatewaytest.Envelope(t, "")
 	for range 50 {
 		gw.Fanouts[0].Publish(uint64(1+len(gw.Fanouts[0].Unsubscribed)), e)
 	}
@@ -64,10 +64,10 @@ func TestDrain_FlushesQueuedFrames(t *testing.T) {
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
-	e := gatewaytest.Envelope(t, "", 1, nostrtest.Content(strings.Repeat("x", 5000)))
+	e := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 5000)))
 	handle := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle()
 	for n := range 200 {
-		gw.Fanouts[0].Link(t).Deliver(uint64(n+1), gatewaytest.CloneWithID(e, n), handle)
+		gw.Fanouts[0].Link(t).Deliver(uint64(n+1), e, handle)
 	}
 	for range 100 {
 		c.Expect(wire.LabelEvent)

@@ -159,7 +159,7 @@ func runColumn(s *scene, col *column) {
 	for _, c := range cells {
 		s.lastResponse = ""
 		got := c.try()
-		if got != c.want && !replayGap[col.name+"/"+c.name] {
+		if got != c.want {
 			s.Errorf("%s: succeeded = %t, want %t; last response: %.200q", c.name, got, c.want, s.lastResponse)
 		}
 	}

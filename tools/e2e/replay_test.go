@@ -17,9 +17,6 @@ import (
 // Each case publishes an event and then withdraws it. A resume from before the event must skip it,
 // as a query does.
 func TestResume_SkipsWithdrawnEvents(t *testing.T) {
-	if replayGap[t.Name()] {
-		t.Skip("known gap")
-	}
 	t.Parallel()
 	c := e2e.AllInOne(t)
 	const article nostr.Kind = 30_999

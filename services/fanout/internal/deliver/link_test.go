@@ -15,22 +15,21 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
-	"github.com/apiary-relay/apiary/services/fanout/internal/position"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func register(t *testing.T, l *Link, id uint64) *Handle {
 	t.Helper()
-	h, _, err := l.Register(id, 3)
+	h, err := l.Register(id, 3)
 	require.NoError(t, err)
 	return h
 }
 
 func delivery(seq uint64) *Delivery {
 	return &Delivery{
-		Partition: 3, Position: position.After(1, seq), Size: 100,
-		Envelope: &commonv1.Envelope{Raw: []byte("{}")},
+		Size:     100,
+		Envelope: &commonv1.Envelope{Header: &commonv1.Header{Seq: int64(seq)}, Raw: []byte("{}")},
 	}
 }
 
@@ -45,17 +44,17 @@ func TestLink_PreservesOrder(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 10})
 	a, b := register(t, l, 1), register(t, l, 2)
-	l.Attached(a, position.Cursor{})
+	l.Attached(a)
 	n, ok := l.Deliver(delivery(5), []*Handle{a, b})
 	require.True(t, ok)
 	require.Equal(t, 2, n)
-	require.True(t, l.Watermark(3, position.Cursor{}))
+	l.Watermark(3, &commonv1.Position{History: 1, Seq: 1})
 	items := next(t, l)
 	require.Len(t, items, 3)
 	require.Equal(t, uint64(1), items[0].GetAttached().GetHandle())
 	require.Equal(t, []uint64{1, 2}, items[1].GetDelivery().GetHandles())
-	require.Equal(t, uint64(5), items[1].GetDelivery().GetPosition().GetSequence())
-	require.Equal(t, uint32(3), items[2].GetWatermark().GetPartition())
+	require.Equal(t, int64(5), items[1].GetDelivery().GetEnvelope().GetHeader().GetSeq())
+	require.Equal(t, int64(3), items[2].GetWatermark().GetCommunity())
 	count, bytes := l.Depth()
 	require.Zero(t, count)
 	require.Zero(t, bytes)
@@ -94,8 +93,8 @@ func TestDeliver_OverflowDropsOnlyRecipients(t *testing.T) {
 			require.False(t, ok)
 			_, ok = l.Deliver(delivery(3), []*Handle{a, b})
 			require.False(t, ok)
-			require.False(t, l.Alive(a))
-			require.True(t, l.Alive(c))
+			require.False(t, a.alive)
+			require.True(t, c.alive)
 
 			items := next(t, l)
 			require.Len(t, items, 3, "want two deliveries and one merged Lost")
@@ -118,22 +117,24 @@ func TestDeliver_OversizedItemFitsEmptyQueue(t *testing.T) {
 	require.True(t, ok)
 }
 
-func TestWatermark_SkippedWhenFull(t *testing.T) {
+func TestWatermark_SkippedWhenFullUnlessItListsHandles(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 1, Bytes: 1 << 20, Handles: 1})
-	require.True(t, l.Watermark(1, position.Cursor{}))
-	require.False(t, l.Watermark(1, position.Cursor{}))
+	l.Watermark(1, nil)
+	l.Watermark(1, nil)
+	l.Watermark(1, nil, register(t, l, 7))
+	items := next(t, l)
+	require.Len(t, items, 2)
+	require.Equal(t, []uint64{7}, items[1].GetWatermark().GetCaughtUp())
 }
 
 func TestRegister_InvalidatesReplacedHandle(t *testing.T) {
 	t.Parallel()
 	l := NewLink(Limits{Items: 10, Bytes: 1 << 20, Handles: 1})
 	old := register(t, l, 7)
-	h, replaced, err := l.Register(7, 4)
-	require.NoError(t, err)
-	require.Same(t, old, replaced)
-	require.Equal(t, uint32(4), h.Partition())
-	l.Attached(old, position.Cursor{})
+	require.Same(t, old, l.Unregister(7))
+	h := register(t, l, 7)
+	l.Attached(old)
 	l.Drop(old, fault.Overloaded, "late")
 	n, ok := l.Deliver(delivery(1), []*Handle{old})
 	require.True(t, ok)
@@ -141,7 +142,7 @@ func TestRegister_InvalidatesReplacedHandle(t *testing.T) {
 	count, _ := l.Depth()
 	require.Zero(t, count)
 
-	_, _, err = l.Register(8, 4)
+	_, err := l.Register(8, 4)
 	require.ErrorIs(t, err, ErrTooManyHandles)
 	require.Same(t, h, l.Unregister(7))
 	require.Nil(t, l.Unregister(7))
@@ -172,8 +173,8 @@ func nextWithSize(t *testing.T, l *Link) (items []*fanoutv1.Item, bytes int) {
 // sizedDelivery returns a delivery with a payload of the given length and an accurate Size.
 func sizedDelivery(seq uint64, content int) *Delivery {
 	d := &Delivery{
-		Partition: 3, Position: position.After(uint64(time.Now().UnixNano()), seq),
-		Envelope: &commonv1.Envelope{Raw: bytes.Repeat([]byte("x"), content)},
+		History:  time.Now().UnixNano(),
+		Envelope: &commonv1.Envelope{Header: &commonv1.Header{Seq: int64(seq)}, Raw: bytes.Repeat([]byte("x"), content)},
 	}
 	d.Size = proto.Size(d.Envelope)
 	return d
@@ -190,17 +191,16 @@ func TestNext_LimitsBatchSize(t *testing.T) {
 	for seq := range uint64(deliveries) {
 		_, ok := l.Deliver(sizedDelivery(seq, 500), handles[:1])
 		require.True(t, ok)
-		at := position.After(uint64(time.Now().UnixNano()), seq)
-		l.Attached(handles[seq], position.Cursor{at, at})
+		l.Attached(handles[seq])
 	}
-	var seqs []uint64
+	var seqs []int64
 	batches := 0
 	for ; len(seqs) < deliveries; batches++ {
 		items, size := nextWithSize(t, l)
 		require.LessOrEqual(t, size, rpc.BatchBytes)
 		for _, i := range items {
 			if d := i.GetDelivery(); d != nil {
-				seqs = append(seqs, d.GetPosition().GetSequence())
+				seqs = append(seqs, d.GetEnvelope().GetHeader().GetSeq())
 			}
 		}
 	}
@@ -215,7 +215,7 @@ func TestNext_LimitsBatchSize(t *testing.T) {
 	require.Len(t, next(t, l), 1)
 
 	for range deliveries {
-		require.True(t, l.Watermark(1, position.Cursor{}))
+		l.Watermark(1, &commonv1.Position{History: 1, Seq: 1})
 	}
 	items, size := nextWithSize(t, l)
 	require.LessOrEqual(t, size, rpc.BatchBytes)

@@ -24,14 +24,13 @@ func BenchmarkMatch(b *testing.B) {
 		PubKey: testKey(7), Kind: nostr.KindChat, CreatedAt: 1,
 		Tags: nostr.Tags{{"h", "hive"}, {"p", testKey(7).String()}, {"e", "root"}},
 	}
-	hive := nostr.TagCondition{Name: 'h', Values: []string{"hive"}}
 	cases := []struct {
 		name   string
 		want   int
 		filter func(n int) nostr.Filter
 	}{
 		{"few/mentions", 1, func(n int) nostr.Filter {
-			return nostr.Filter{Tags: []nostr.TagCondition{hive, {Name: 'p', Values: []string{testKey(n).String()}}}}
+			return nostr.Filter{Tags: []nostr.TagCondition{{Name: 'p', Values: []string{testKey(n).String()}}}}
 		}},
 		{"few/authors", 1, func(n int) nostr.Filter {
 			return nostr.Filter{Authors: []nostr.PubKey{testKey(n)}, Kinds: []nostr.Kind{nostr.KindChat}}
@@ -40,7 +39,7 @@ func BenchmarkMatch(b *testing.B) {
 			return nostr.Filter{Authors: []nostr.PubKey{testKey(7)}, Kinds: []nostr.Kind{nostr.KindChat + nostr.Kind(n)}}
 		}},
 		{"many/kind", subscriptions, func(int) nostr.Filter {
-			return nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat, nostr.KindReaction}, Tags: []nostr.TagCondition{hive}}
+			return nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat, nostr.KindReaction}}
 		}},
 		{"many/everything", subscriptions, func(int) nostr.Filter { return nostr.Filter{} }},
 	}

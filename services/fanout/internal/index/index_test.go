@@ -193,11 +193,6 @@ func TestPlan_PicksMostSelectiveCondition(t *testing.T) {
 			Authors: []nostr.PubKey{author}, Tags: []nostr.TagCondition{tag('e', "x")},
 		}, dimTag, 'e', 1, false},
 		{
-			"#h is not indexed",
-			nostr.Filter{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{tag('h', "c")}},
-			dimKind, 0, 1, false,
-		},
-		{
 			"authors with their kinds",
 			nostr.Filter{Authors: []nostr.PubKey{author}, Kinds: []nostr.Kind{1, 7}},
 			dimAuthor, 0, 2, true,

@@ -123,7 +123,7 @@ func TestSlowClient_OnePercentStalledDoesNotAffectTheRest(t *testing.T) {
 	var events []*commonv1.Envelope
 	var ids []nostr.ID
 	for n := range length {
-		env := gatewaytest.Envelope(t, "", uint64(100+n), nostrtest.Content(strconv.Itoa(n)+strings.Repeat("x", 10_000)))
+		env := gatewaytest.Envelope(t, "", nostrtest.Content(strconv.Itoa(n)+strings.Repeat("x", 10_000)))
 		events, ids = append(events, env), append(ids, nostr.ID(env.GetHeader().GetId()))
 	}
 	var following errgroup.Group

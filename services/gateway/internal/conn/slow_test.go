@@ -27,7 +27,7 @@ func TestSlowClient_LagsWithoutAffectingOthers(t *testing.T) {
 	fast.ExpectEOSE("fast")
 	slowHandle := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle()
 
-	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 20_000)))
+	env := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 20_000)))
 	sent := gw.Flood(env, func(sent int) bool {
 		if sent > 0 { // the fast client reads each event before the next is sent
 			require.Equal(t, "fast", fast.Expect(wire.LabelEvent).SubID)
@@ -62,7 +62,7 @@ func TestSlowClient_ReceivesAllControlFrames(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames = 20 }))
 	slow := gw.SlowLogin(t, `["REQ","slow",{"limit":0}]`)
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 20_000)))
+	env := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 20_000)))
 	gw.Flood(env, func(int) bool {
 		select {
 		case <-gw.Fanouts[0].Unsubscribed:
@@ -95,7 +95,7 @@ func TestSlowClient_ClosedWith1008(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.SendQueueFrames, c.SlowStrikes = 20, 1 }))
 	slow := gw.SlowLogin(t, `["REQ","slow",{"limit":0}]`)
 	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 400_000)))
+	env := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 400_000)))
 	gw.Flood(env, func(int) bool {
 		select {
 		case <-gw.Fanouts[0].Unsubscribed:
@@ -121,30 +121,12 @@ func TestSlowClient_DroppedAfterWriteTimeout(t *testing.T) {
 		c.WriteTimeout, c.MaxConnections = 300*time.Millisecond, 1
 	}))
 	gw.SlowLogin(t, `["REQ","stuck",{"limit":0}]`)
-	env := gatewaytest.Envelope(t, "", 100, nostrtest.Content(strings.Repeat("x", 200_000)))
+	env := gatewaytest.Envelope(t, "", nostrtest.Content(strings.Repeat("x", 200_000)))
 	gw.Flood(env, func(sent int) bool { return sent == 40 })
 	require.Eventually(t, func() bool {
 		_, err := gw.TryDial(gatewaytest.OpenHost)
 		return err == nil
 	}, gatewaytest.Timeout, 20*time.Millisecond, "the connection slot must be freed")
-}
-
-func TestHistory_LiveBufferOverflowIsLagged(t *testing.T) {
-	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.LiveBufferEvents = 10 }))
-	queried, release := make(chan struct{}), make(chan struct{})
-	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			close(queried)
-			<-release
-			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)})
-		}
-	})
-	defer close(release)
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{}]`)
-	gatewaytest.Receive(t, queried)
-	gw.Flood(gatewaytest.Envelope(t, "", 100), func(sent int) bool { return sent == 11 })
-	require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 }
 
 func TestGateway_AcceptsInputOneByteAtATime(t *testing.T) {
@@ -192,11 +174,11 @@ func TestGateway_AcceptsInputOneByteAtATime(t *testing.T) {
 func bigHistory(gw *gatewaytest.Harness, n int) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(q *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			if err := send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)}); err != nil {
+			if err := send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)}); err != nil {
 				return err
 			}
 			for i := range n {
-				if !slices.Equal(q.GetFilters()[0].GetKinds(), []uint32{7}) {
+				if len(q.GetFilters()) == 0 || !slices.Equal(q.GetFilters()[0].GetKinds(), []uint32{7}) {
 					return nil
 				}
 				raw := fmt.Appendf(nil, `{"id":"%064x","content":"%s"}`, i, strings.Repeat("x", 64<<10))
@@ -221,7 +203,7 @@ func TestHistory_SlowReadersReleaseQuerySlots(t *testing.T) {
 		s.Send(`["REQ","large",{"kinds":[7]}]`)
 		slow = append(slow, s)
 	}
-	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == len(slow) },
+	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == 2*len(slow) },
 		gatewaytest.Timeout, time.Millisecond, "both queries must run although neither client reads")
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
 	c := gw.Login(gatewaytest.ClosedHost, "alice")
@@ -245,7 +227,7 @@ func TestHistory_OverflowClosesOnlyThatSubscription(t *testing.T) {
 	bigHistory(gw, 100)
 	s := gw.SlowLogin(t, `["REQ","live",{"kinds":[1],"limit":0}]`)
 	s.Send(`["REQ","large",{"kinds":[7]}]`)
-	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == 1 }, gatewaytest.Timeout, time.Millisecond)
+	require.Eventually(t, func() bool { return len(gw.Search.Queries()) == 2 }, gatewaytest.Timeout, time.Millisecond)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"kinds":[1]}]`)
 	c.ExpectEOSE("s")

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 )
@@ -26,19 +27,21 @@ func (f fixedKey) GetCursorKey(
 
 func TestCodec_OpensOnlyItsOwnFreshCursors(t *testing.T) {
 	codec := func(key byte, community int64, channels ...string) *cursor.Codec {
-		issuer := &cursor.Issuer{Ingest: fixedKey{key: []byte{31: key}}, TTL: time.Hour}
+		issuer := &cursor.Issuer{Ingest: fixedKey{key: []byte{31: key}}}
 		c, err := issuer.Codec(t.Context(), community, channels)
 		require.NoError(t, err)
 		return c
 	}
 	own, now := codec(1, 1, "a", "b"), time.Now()
-	text := own.Seal([]byte("position"), now)
-	require.NotEqual(t, text, own.Seal([]byte("position"), now), "equal cursors would reveal an idle cluster")
-	got, err := codec(1, 1, "b", "a").Open(text, now.Add(59*time.Minute))
+	position := &commonv1.Position{History: -3, Seq: 5}
+	text := own.Seal(position, now)
+	require.NotEqual(t, text, own.Seal(position, now), "equal cursors would reveal an idle community")
+	require.Len(t, own.Seal(&commonv1.Position{Seq: 1 << 60}, now), len(text))
+	got, err := codec(1, 1, "b", "a").Open(text, now.Add(7*24*time.Hour))
 	require.NoError(t, err)
-	require.Equal(t, "position", string(got))
+	require.Equal(t, position.String(), got.String())
 
-	_, err = own.Open(text, now.Add(61*time.Minute))
+	_, err = own.Open(text, now.Add(cursor.TTL+time.Minute))
 	require.ErrorIs(t, err, cursor.ErrExpired)
 	for _, other := range []*cursor.Codec{codec(2, 1, "a", "b"), codec(1, 2, "a", "b"), codec(1, 1, "a")} {
 		_, err = other.Open(text, now)

@@ -18,8 +18,8 @@ import (
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 )
 
-// Fanout is a fake fanout node. By default it confirms every Subscribe at its head position. It
-// ignores filters.
+// Fanout is a fake fanout node. By default it confirms every Subscribe and reports it as caught
+// up. It ignores all filter conditions but #h.
 type Fanout struct {
 	fanoutv1.UnimplementedFanoutServiceServer
 
@@ -29,7 +29,6 @@ type Fanout struct {
 	mu    sync.Mutex
 	hook  func(*Link, *fanoutv1.Subscribe) bool
 	links []*Link
-	head  uint64
 }
 
 func newFanout() *Fanout {
@@ -102,10 +101,10 @@ func (f *Fanout) subscribe(l *Link, s *fanoutv1.Subscribe) {
 	l.mu.Unlock()
 	f.mu.Lock()
 	hook := f.hook
-	head := f.head
 	f.mu.Unlock()
 	if hook == nil || !hook(l, s) {
-		l.SendAttached(s, head)
+		l.SendAttached(s)
+		l.SendWatermark(s, uint64(s.GetAfter().GetSeq()), s.GetHandle())
 	}
 	f.Subscribed <- s
 }
@@ -116,13 +115,6 @@ func (f *Fanout) OnSubscribe(hook func(*Link, *fanoutv1.Subscribe) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.hook = hook
-}
-
-// SetHead sets the sequence number at which new subscriptions attach.
-func (f *Fanout) SetHead(sequence uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.head = sequence
 }
 
 // Links returns the open gateway streams, oldest first.
@@ -141,11 +133,10 @@ func (f *Fanout) Link(tb testing.TB) *Link {
 	return f.links[len(f.links)-1]
 }
 
-// Publish delivers env to all subscriptions on its topic and advances the head to sequence.
+// Publish delivers env to all subscriptions on its topic, with the given seq.
 func (f *Fanout) Publish(sequence uint64, env *commonv1.Envelope) {
 	f.mu.Lock()
 	links := append([]*Link(nil), f.links...)
-	f.head = max(f.head, sequence)
 	f.mu.Unlock()
 	for _, l := range links {
 		if handles := l.Handles(env.GetHeader().GetCommunity(), env.GetHeader().GetChannel()); len(handles) > 0 {
@@ -163,11 +154,9 @@ type Link struct {
 	busDown atomic.Pointer[bool] // bus state sent in heartbeats; nil disables them
 }
 
-// SendAttached confirms s at sequence number head.
-func (l *Link) SendAttached(s *fanoutv1.Subscribe, head uint64) {
-	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Attached{Attached: &fanoutv1.Attached{
-		Handle: s.GetHandle(), Partition: Partition(s.GetCommunity(), s.GetChannel()), From: Cursor(head),
-	}}})
+// SendAttached confirms s.
+func (l *Link) SendAttached(s *fanoutv1.Subscribe) {
+	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Attached{Attached: &fanoutv1.Attached{Handle: s.GetHandle()}}})
 }
 
 // Send sends items in one message.
@@ -195,11 +184,11 @@ func (l *Link) sendBusState(down bool) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
 }
 
-// SendWatermark reports that the topic's partition has advanced to sequence, and that the given
-// handles have finished their replays.
-func (l *Link) SendWatermark(topic *fanoutv1.Subscribe, sequence uint64, caughtUp ...uint64) {
+// SendWatermark reports that the community of s has advanced to sequence, and that the given handles
+// have caught up.
+func (l *Link) SendWatermark(s *fanoutv1.Subscribe, sequence uint64, caughtUp ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
-		Partition: Partition(topic.GetCommunity(), topic.GetChannel()), Cursor: Cursor(sequence), CaughtUp: caughtUp,
+		Community: s.GetCommunity(), Position: Position(sequence), CaughtUp: caughtUp,
 	}}})
 }
 
@@ -216,24 +205,36 @@ func (l *Link) Handles(community int64, channel string) []uint64 {
 	defer l.mu.Unlock()
 	var all []uint64
 	for h, s := range l.subs {
-		if s.GetCommunity() == community && s.GetChannel() == channel {
+		if s.GetCommunity() == community && slices.ContainsFunc(s.GetFilters(), appliesTo(channel)) {
 			all = append(all, h)
 		}
 	}
 	return all
 }
 
-// Deliver sends an envelope at a position to handles.
-func (l *Link) Deliver(sequence uint64, env *commonv1.Envelope, handles ...uint64) {
-	h := env.GetHeader()
-	stream := commonv1.Stream_STREAM_EVENTS
-	if h.GetKind() >= 20000 && h.GetKind() < 30000 {
-		stream = commonv1.Stream_STREAM_EPHEMERAL
+// appliesTo returns a predicate for the filters of a topic.
+func appliesTo(channel string) func(*commonv1.Filter) bool {
+	return func(f *commonv1.Filter) bool {
+		for _, tag := range f.GetTags() {
+			if tag.GetName() == "h" {
+				return slices.ContainsFunc(tag.GetValues(), func(v []byte) bool { return string(v) == channel })
+			}
+		}
+		return channel == ""
 	}
-	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
-		Partition: Partition(h.GetCommunity(), h.GetChannel()), Stream: stream, Position: Position(sequence),
-		Handles: handles, Envelope: env,
-	}}})
+}
+
+// Deliver sends Delivery(sequence, env, handles...).
+func (l *Link) Deliver(sequence uint64, env *commonv1.Envelope, handles ...uint64) {
+	l.Send(Delivery(sequence, env, handles...))
+}
+
+// Delivery returns an item that delivers env to handles. sequence is 0 for an ephemeral event.
+func Delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanoutv1.Item {
+	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
+		Handles: handles, History: History,
+		Envelope: &commonv1.Envelope{Raw: env.GetRaw(), Header: &commonv1.Header{Seq: int64(sequence)}},
+	}}}
 }
 
 // NextSubscribe waits for a Subscribe on any node and returns it with the node's index.
@@ -269,13 +270,13 @@ func (h *Harness) WaitForLinks() {
 	}, Timeout, time.Millisecond)
 }
 
-// Flood publishes copies of env on the first node until done returns true, and returns their
+// Flood publishes env repeatedly on the first node until done returns true, and returns their
 // number.
 func (h *Harness) Flood(env *commonv1.Envelope, done func(sent int) bool) int {
 	sent := 0
 	for !done(sent) {
 		sent++
-		h.Fanouts[0].Publish(uint64(sent), CloneWithID(env, sent))
+		h.Fanouts[0].Publish(uint64(sent), env)
 	}
 	return sent
 }

@@ -222,3 +222,7 @@ func (overlays) SignOverlays(
 	}
 	return resp, nil
 }
+
+func (overlays) GetCursorKey(context.Context, *ingestv1.GetCursorKeyRequest) (*ingestv1.GetCursorKeyResponse, error) {
+	return &ingestv1.GetCursorKeyResponse{Key: make([]byte, 32)}, nil
+}

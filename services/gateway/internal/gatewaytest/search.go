@@ -87,11 +87,11 @@ func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error
 	s.mu.Unlock()
 	if hook != nil {
 		return hook(req, func(resp *searchv1.QueryResponse) error {
-			resp.Truncated = truncated
+			resp.Truncated = resp.GetTruncated() || truncated
 			return send(resp)
 		})
 	}
-	return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}})
+	return send(&searchv1.QueryResponse{Position: Position(0)})
 }
 
 // Count implements searchv1.SearchServiceServer.
@@ -212,11 +212,11 @@ func (s *Search) ResolveName(
 	return &searchv1.ResolveNameResponse{Pubkey: key}, nil
 }
 
-// SetHistory makes every query return snap and envs.
-func (h *Harness) SetHistory(snap *commonv1.Snapshot, envs ...*commonv1.Envelope) {
+// SetHistory makes every query return position and envs.
+func (h *Harness) SetHistory(position *commonv1.Position, envs ...*commonv1.Envelope) {
 	h.Search.WithLock(func() {
 		h.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			if err := send(&searchv1.QueryResponse{Snapshot: snap}); err != nil {
+			if err := send(&searchv1.QueryResponse{Position: position}); err != nil {
 				return err
 			}
 			for _, e := range envs {

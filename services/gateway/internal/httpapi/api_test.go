@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
@@ -115,7 +114,7 @@ func TestQuery_ReturnsStoredEvents(t *testing.T) {
 		nostrtest.Raw(nostrtest.Event(t, "bob", nostrtest.Content("two")))
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			if err := send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{one}}); err != nil {
+			if err := send(&searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{one}}); err != nil {
 				return err
 			}
 			return send(&searchv1.QueryResponse{Events: [][]byte{two}})

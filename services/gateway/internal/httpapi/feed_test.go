@@ -27,7 +27,7 @@ func TestFeed_SharesLimitAndDeduplicates(t *testing.T) {
 			case len(f.GetTags()) > 0 && f.GetTags()[len(f.GetTags())-1].GetName() == "p":
 				response = []*nostr.Event{toMe, both}
 			}
-			resp := &searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}}
+			resp := &searchv1.QueryResponse{Position: gatewaytest.Position(1)}
 			for _, ev := range response {
 				resp.Events = append(resp.Events, nostrtest.Raw(ev))
 			}

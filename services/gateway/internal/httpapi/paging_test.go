@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
@@ -18,7 +17,7 @@ func TestQuery_PassesPagingToSearch(t *testing.T) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			name := []byte{'"', byte('0' + req.GetFilters()[0].GetKinds()[0]), '"'}
-			return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{name}})
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{name}})
 		}
 	})
 	id := strings.Repeat("ab", 32)

@@ -44,7 +44,7 @@ func array(events []*nostr.Event, more ...string) string {
 func stubAuxEvents(gw *gatewaytest.Harness, reaction, deletion *nostr.Event) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(req *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			resp := &searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{nostrtest.Raw(deletion)}}
+			resp := &searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{nostrtest.Raw(deletion)}}
 			if len(req.GetFilters()[0].GetKinds()) == 4 {
 				resp.Events = [][]byte{nostrtest.Raw(reaction)}
 			}
@@ -235,7 +235,7 @@ func TestWindow_RetriesOnceWhenACLChanges(t *testing.T) {
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
 			reads++
-			return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{nostrtest.Raw(reply)}})
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{nostrtest.Raw(reply)}})
 		}
 	})
 	versions := func(list ...uint64) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
@@ -32,7 +31,7 @@ func TestWindow_ReturnsRowsAuxEventsAndBounds(t *testing.T) {
 			case len(kinds) == 2:
 				response = []*nostr.Event{deletion}
 			}
-			resp := &searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}}
+			resp := &searchv1.QueryResponse{Position: gatewaytest.Position(1)}
 			for _, ev := range response {
 				resp.Events = append(resp.Events, nostrtest.Raw(ev))
 			}

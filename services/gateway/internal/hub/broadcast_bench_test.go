@@ -17,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -95,15 +94,16 @@ func broadcast(b *testing.B, n, length int, ownIDs bool) {
 		<-r.ready
 		all = append(all, r)
 	}
-	env := &commonv1.Envelope{Raw: []byte(`{"content":"` + strings.Repeat("x", 486) + `"}`)}
+	raw := []byte(`{"content":"` + strings.Repeat("x", 486) + `"}`)
 
 	want := int64(0)
 	b.ReportAllocs()
 	for b.Loop() {
-		batch := hub.NewBatch()
-		for range length {
-			batch.Add(hub.NewEvent(env))
+		events := make([]*hub.Event, length)
+		for i := range events {
+			events[i] = hub.NewEvent(raw)
 		}
+		batch := hub.NewBatch(events...)
 		for _, r := range all {
 			for _, f := range batch.Frames(r.id, r.prefix) {
 				want += int64(f.Size())

@@ -11,48 +11,17 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestRegistry_NeverReusesHandles(t *testing.T) {
-	r := hub.NewRegistry[int]()
-	var mu sync.Mutex
-	seen := make(map[uint64]bool)
-	var wg sync.WaitGroup
-	for i := range 8 {
-		wg.Go(func() {
-			for range 500 {
-				h := r.Add(i)
-				v, ok := r.Get(h)
-				if !ok || v != i {
-					t.Errorf("handle %d: %d %t", h, v, ok)
-				}
-				mu.Lock()
-				if seen[h] || h == 0 {
-					t.Errorf("handle %d is zero or was reused", h)
-				}
-				seen[h] = true
-				mu.Unlock()
-				r.Remove(h)
-				if _, ok := r.Get(h); ok {
-					t.Errorf("handle %d was not removed", h)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	require.Zero(t, r.Len())
-}
-
 func bytesOf(f wsframe.Frame) string { return string(f.Head) + string(f.Body) }
 
 func event(size int) (*hub.Event, []byte) {
 	raw := []byte(`{"content":"` + strings.Repeat("x", size) + `"}`)
-	return hub.NewEvent(&commonv1.Envelope{Raw: raw}), raw
+	return hub.NewEvent(raw), raw
 }
 
 func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
@@ -65,16 +34,17 @@ func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
 		"with a large one": {10, 100_000, 20}, "many": many,
 	} {
 		t.Run(name, func(t *testing.T) {
-			batch, want := hub.NewBatch(), map[string]string{}
+			var events []*hub.Event
+			want := map[string]string{}
 			ids := []string{"a", "b", `q"uote`}
 			for _, size := range sizes {
 				ev, raw := event(size)
-				batch.Add(ev)
+				events = append(events, ev)
 				for _, id := range ids {
 					want[id] += bytesOf(hub.Stored(hub.Prefix(id), raw))
 				}
 			}
-			require.Len(t, batch.Events(), len(sizes))
+			batch := hub.NewBatch(events...)
 			for _, id := range []string{"a", "b", "a", "a", "b", `q"uote`, "a"} {
 				var got strings.Builder
 				count := 0
@@ -90,18 +60,10 @@ func TestBatch_SharedFramesMatchIndividualFrames(t *testing.T) {
 			one, two := batch.Frames("a", hub.Prefix("a")), batch.Frames("a", hub.Prefix("a"))
 			require.Same(t, &one[0].Head[0], &two[0].Head[0], "equal subscription IDs must share frames")
 			other := batch.Frames("never seen", hub.Prefix("never seen"))
-			require.Same(t, &batch.Events()[0].Frame(nil).Body[0], &other[0].Body[0], "the event's bytes are not copied")
+			require.Same(t, &events[0].Frame(nil).Body[0], &other[0].Body[0], "the event's bytes are not copied")
 		})
 	}
 	require.JSONEq(t, `["EVENT","s",{"id":1}]`, string(hub.Stored(hub.Prefix("s"), []byte(`{"id":1}`)).Head[2:]))
-}
-
-func TestBatch_MinXID(t *testing.T) {
-	batch := hub.NewBatch()
-	for _, step := range []struct{ xid, minXID uint64 }{{0, 0}, {7, 7}, {9, 7}, {0, 7}, {5, 5}} {
-		batch.Add(hub.NewEvent(&commonv1.Envelope{Header: &commonv1.Header{CommitXid: step.xid}, Raw: []byte("{}")}))
-		require.Equal(t, step.minXID, batch.MinXID())
-	}
 }
 
 // member is a fake connection that closes a fixed time after Restart.

@@ -2,6 +2,7 @@ package live_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -19,13 +20,21 @@ import (
 // replayer gives a fake fan-out node realistic ordering: it registers handles between events and
 // replays missed events before live ones. Unless reliable is set, it also injects random faults.
 type replayer struct {
-	node *gatewaytest.Fanout
-
-	mu       sync.Mutex // serializes subscribe and publish, like a real partition
+	mu       sync.Mutex // serializes subscribe and publish, like a real feed
 	log      []*commonv1.Envelope
 	live     map[*gatewaytest.Link][]uint64
 	dead     map[*gatewaytest.Link]bool // canceled, although sent items may still arrive
+	after    map[uint64]uint64          // the position that each handle started at
 	reliable bool
+}
+
+func newReplayer(node *gatewaytest.Fanout, reliable bool) *replayer {
+	r := &replayer{
+		live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), after: make(map[uint64]uint64),
+		reliable: reliable,
+	}
+	node.OnSubscribe(r.subscribe)
+	return r
 }
 
 // committed returns event n of the global topic, counting from 0.
@@ -34,7 +43,7 @@ func committed(n int) *commonv1.Envelope {
 	return &commonv1.Envelope{
 		Raw: ev.AppendJSON(nil),
 		Header: &commonv1.Header{
-			Id: ev.ID[:], Kind: 1, Community: gatewaytest.OpenCommunity, CommitXid: uint64(n + 1), DatabaseId: 1,
+			Id: ev.ID[:], Kind: 1, Community: gatewaytest.OpenCommunity,
 		},
 	}
 }
@@ -50,13 +59,14 @@ func (r *replayer) subscribe(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		return true
 	}
 	head := uint64(len(r.log))
-	l.SendAttached(s, head)
-	if s.GetResumeAfter() != nil {
-		after := s.GetResumeAfter().GetEvents().GetSequence()
-		for n := after - min(after, rand.Uint64N(4)) + 1; n <= head; n++ { // may start too early
-			l.Deliver(n, r.log[n-1], s.GetHandle())
-		}
+	l.SendAttached(s)
+	for n := uint64(s.GetAfter().GetSeq()) + 1; n <= head; n++ {
+		l.Deliver(n, r.log[n-1], s.GetHandle())
 	}
+	if uint64(s.GetAfter().GetSeq()) <= head {
+		l.SendWatermark(s, head, s.GetHandle())
+	}
+	r.after[s.GetHandle()] = uint64(s.GetAfter().GetSeq())
 	r.live[l] = append(r.live[l], s.GetHandle())
 	return true
 }
@@ -71,13 +81,14 @@ func (r *replayer) publish(env *commonv1.Envelope) {
 			delete(r.live, l)
 			continue
 		}
-		l.Deliver(n, env, handles...)
+		due := slices.DeleteFunc(slices.Clone(handles), func(h uint64) bool { return r.after[h] >= n })
+		l.Deliver(n, env, due...)
 		if r.reliable {
 			continue
 		}
 		switch rand.N(200) {
 		case 0:
-			l.SendWatermark(&fanoutv1.Subscribe{Community: gatewaytest.OpenCommunity}, n, handles...)
+			l.SendWatermark(&fanoutv1.Subscribe{Community: gatewaytest.OpenCommunity}, n, due...)
 		case 1: // shed one subscription
 			last := len(handles) - 1
 			l.SendLost(fault.Overloaded, handles[last])
@@ -99,9 +110,7 @@ func TestLive_ExactlyOnceInOrderUnderRandomFaults(t *testing.T) {
 	gw.WaitForLinks()
 	var nodes []*replayer
 	for _, f := range gw.Fanouts {
-		r := &replayer{node: f, live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool)}
-		f.OnSubscribe(r.subscribe)
-		nodes = append(nodes, r)
+		nodes = append(nodes, newReplayer(f, false))
 	}
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	for i := range subs {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
@@ -25,14 +24,12 @@ func expectNumbered(t *testing.T, c *gatewaytest.Client, sub string, n int) {
 func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
-	for _, f := range gw.Fanouts {
-		f.SetHead(10)
-	}
+	gw.SetHistory(gatewaytest.Position(10))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
 	first, s := gw.NextSubscribe()
-	require.Nil(t, s.GetResumeAfter())
+	require.False(t, s.GetMoved())
 	dead, other := gw.Fanouts[first], gw.Fanouts[1-first]
 	for n := 11; n <= 13; n++ {
 		dead.Publish(uint64(n), gatewaytest.NumberedEnvelope(t, n))
@@ -40,10 +37,8 @@ func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 	}
 
 	other.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
-		l.SendAttached(s, 16)
-		// Start the replay too early and send everything twice.
-		for n := 12; n <= 16; n++ {
-			l.Deliver(uint64(n), gatewaytest.NumberedEnvelope(t, n), s.GetHandle())
+		l.SendAttached(s)
+		for n := 14; n <= 16; n++ {
 			l.Deliver(uint64(n), gatewaytest.NumberedEnvelope(t, n), s.GetHandle())
 		}
 		return true
@@ -51,8 +46,9 @@ func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 	gw.Stop("fanout-" + strconv.Itoa(first))
 	next, resumed := gw.NextSubscribe()
 	require.Equal(t, 1-first, next)
-	require.Equal(t, uint64(13), resumed.GetResumeAfter().GetEvents().GetSequence())
-	require.Equal(t, uint64(gatewaytest.Epoch), resumed.GetResumeAfter().GetEvents().GetEpoch())
+	require.Equal(t, int64(13), resumed.GetAfter().GetSeq())
+	require.Equal(t, int64(gatewaytest.History), resumed.GetAfter().GetHistory())
+	require.True(t, resumed.GetMoved())
 	for n := 14; n <= 16; n++ {
 		expectNumbered(t, c, "s", n)
 	}
@@ -60,27 +56,29 @@ func TestLive_ResumesOnAnotherNodeAfterCrash(t *testing.T) {
 	expectNumbered(t, c, "s", 17)
 }
 
-func TestLive_IdleSubscriptionResumesFromPartitionProgress(t *testing.T) {
+func TestLive_IdleSubscriptionResumesFromWatermark(t *testing.T) {
 	for name, tt := range map[string]struct {
 		advance func(*gatewaytest.Link, *fanoutv1.Subscribe)
-		want    uint64
+		want    int64
 	}{
 		"no progress": {func(*gatewaytest.Link, *fanoutv1.Subscribe) {}, 10},
 		"watermark":   {func(l *gatewaytest.Link, s *fanoutv1.Subscribe) { l.SendWatermark(s, 40) }, 40},
-		"delivery to another subscription": {func(l *gatewaytest.Link, _ *fanoutv1.Subscribe) {
-			l.Deliver(30, gatewaytest.NumberedEnvelope(t, 30), 999_999)
-		}, 30},
+		"rewind":      {func(l *gatewaytest.Link, s *fanoutv1.Subscribe) { l.SendWatermark(s, 4) }, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			gw := gatewaytest.New(t)
 			node := gw.Fanouts[0]
-			node.SetHead(10)
+			gw.SetHistory(gatewaytest.Position(10))
 			c := gw.Login(gatewaytest.OpenHost, "alice")
 			c.Send(`["REQ","s",{"limit":0}]`)
 			c.ExpectEOSE("s")
 			tt.advance(node.Link(t), gatewaytest.Receive(t, node.Subscribed))
 
-			// A round trip on another partition ensures that the gateway has seen the progress.
+			// A round trip ensures that the gateway has seen the progress.
+			node.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
+				l.SendAttached(s)
+				return true
+			})
 			c.Send(`["REQ","marker",{"#h":["elsewhere"],"limit":0}]`)
 			c.ExpectEOSE("marker")
 			gatewaytest.Receive(t, node.Subscribed)
@@ -88,15 +86,15 @@ func TestLive_IdleSubscriptionResumesFromPartitionProgress(t *testing.T) {
 			gatewaytest.Receive(t, node.Unsubscribed)
 
 			node.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
-			require.Equal(t, tt.want, gatewaytest.Receive(t, node.Subscribed).GetResumeAfter().GetEvents().GetSequence())
+			require.Equal(t, tt.want, gatewaytest.Receive(t, node.Subscribed).GetAfter().GetSeq())
 		})
 	}
 }
 
-func TestLive_InterruptedReplayResumesFromLastDelivery(t *testing.T) {
+func TestLive_InterruptedCatchUpResumesFromLastDelivery(t *testing.T) {
 	gw := gatewaytest.New(t)
 	f := gw.Fanouts[0]
-	f.SetHead(10)
+	gw.SetHistory(gatewaytest.Position(10))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
@@ -106,25 +104,25 @@ func TestLive_InterruptedReplayResumesFromLastDelivery(t *testing.T) {
 		return gatewaytest.Receive(t, f.Subscribed)
 	}
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
-		l.SendAttached(s, 50)
+		l.SendAttached(s)
 		l.Deliver(50, gatewaytest.NumberedEnvelope(t, 50), 999_999) // another subscription is far ahead
 		l.SendWatermark(s, 50, 999_999)
 		l.Deliver(11, gatewaytest.NumberedEnvelope(t, 11), s.GetHandle())
 		return true
 	})
-	require.Equal(t, uint64(10), disconnect().GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(10), disconnect().GetAfter().GetSeq())
 	expectNumbered(t, c, "s", 11)
 	f.OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
-		l.SendAttached(s, 50)
+		l.SendAttached(s)
 		l.Deliver(12, gatewaytest.NumberedEnvelope(t, 12), s.GetHandle())
 		l.SendWatermark(s, 60, s.GetHandle())
 		l.Deliver(61, gatewaytest.NumberedEnvelope(t, 61), s.GetHandle())
 		return true
 	})
-	require.Equal(t, uint64(11), disconnect().GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(11), disconnect().GetAfter().GetSeq())
 	expectNumbered(t, c, "s", 12)
 	expectNumbered(t, c, "s", 61)
-	require.Equal(t, uint64(61), disconnect().GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(61), disconnect().GetAfter().GetSeq())
 }
 
 func TestLive_MovesOffOverloadedNode(t *testing.T) {
@@ -139,7 +137,7 @@ func TestLive_MovesOffOverloadedNode(t *testing.T) {
 	gw.Fanouts[first].Link(t).SendLost(fault.Overloaded, s.GetHandle())
 	next, resumed := gw.NextSubscribe()
 	require.Equal(t, 1-first, next)
-	require.Equal(t, uint64(5), resumed.GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(5), resumed.GetAfter().GetSeq())
 	gw.Fanouts[next].Publish(6, gatewaytest.NumberedEnvelope(t, 6))
 	expectNumbered(t, c, "s", 6)
 }
@@ -160,11 +158,11 @@ func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
 
 	preferred.Link(t).SetBusDown(true)
 	resumed, fresh := gatewaytest.Receive(t, fallback.Subscribed), gatewaytest.Receive(t, fallback.Subscribed)
-	if resumed.GetResumeAfter() == nil {
+	if !resumed.GetMoved() {
 		resumed, fresh = fresh, resumed
 	}
-	require.Equal(t, uint64(5), resumed.GetResumeAfter().GetEvents().GetSequence())
-	require.Nil(t, fresh.GetResumeAfter())
+	require.Equal(t, int64(5), resumed.GetAfter().GetSeq())
+	require.False(t, fresh.GetMoved())
 	c.ExpectEOSE("unanswered")
 	removed := []uint64{gatewaytest.Receive(t, preferred.Unsubscribed), gatewaytest.Receive(t, preferred.Unsubscribed)}
 	require.Contains(t, removed, s.GetHandle())
@@ -179,7 +177,7 @@ func TestLive_EvacuatesNodeUntilItRegainsBus(t *testing.T) {
 
 	preferred.OnSubscribe(nil)
 	preferred.Link(t).SetBusDown(false)
-	require.Equal(t, uint64(6), gatewaytest.Receive(t, preferred.Subscribed).GetResumeAfter().GetEvents().GetSequence())
+	gatewaytest.Receive(t, preferred.Subscribed)
 	gatewaytest.Receive(t, preferred.Subscribed)
 	gatewaytest.Receive(t, fallback.Unsubscribed)
 	gatewaytest.Receive(t, fallback.Unsubscribed)
@@ -201,7 +199,7 @@ func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
 	before := frozen.Link(t)
 	before.SetBusDown(false)
 	before.StopHeartbeats()
-	require.Equal(t, uint64(5), gatewaytest.Receive(t, other.Subscribed).GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(5), gatewaytest.Receive(t, other.Subscribed).GetAfter().GetSeq())
 
 	require.Eventually(t, func() bool {
 		links := frozen.Links()
@@ -221,7 +219,7 @@ func TestLive_AvoidsNodeUntilHeartbeatsResume(t *testing.T) {
 		[]string{c.Expect(wire.LabelEvent).SubID, c.Expect(wire.LabelEvent).SubID})
 }
 
-func TestLive_DoesNotMigrateWhenAllNodesLoseBus(t *testing.T) {
+func TestLive_UsesPreferredNodeWhenAllLoseBus(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -231,18 +229,10 @@ func TestLive_DoesNotMigrateWhenAllNodesLoseBus(t *testing.T) {
 	preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
 	preferred.Link(t).SetBusDown(true)
 	gatewaytest.Receive(t, fallback.Subscribed)
-	gatewaytest.Receive(t, preferred.Unsubscribed)
-
 	fallback.Link(t).SetBusDown(true)
-	fallback.Publish(5, gatewaytest.NumberedEnvelope(t, 5)) // arrives after the bus status
-	expectNumbered(t, c, "s", 5)
-	c.Send(`["REQ","new",{"limit":0}]`)
-	c.ExpectEOSE("new")
-	require.Nil(t, gatewaytest.Receive(t, preferred.Subscribed).GetResumeAfter())
+	gatewaytest.Receive(t, preferred.Subscribed)
 	preferred.Publish(6, gatewaytest.NumberedEnvelope(t, 6))
-	expectNumbered(t, c, "new", 6)
-	require.Empty(t, fallback.Unsubscribed)
-	require.Empty(t, preferred.Subscribed)
+	expectNumbered(t, c, "s", 6)
 }
 
 func TestLive_RetriesOnlyNodeAfterOverload(t *testing.T) {
@@ -282,16 +272,16 @@ func TestLive_ReportsGapAsLagged(t *testing.T) {
 		gw.Stop("fanout-0")
 		require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
 	})
-	t.Run("one topic of two", func(t *testing.T) {
-		gw := gatewaytest.New(t)
+	t.Run("never catches up", func(t *testing.T) {
+		gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.ResumeTimeout = time.Second }))
+		gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
+			l.SendAttached(s)
+			return true
+		})
 		c := gw.Login(gatewaytest.OpenHost, "alice")
-		c.Send(`["REQ","s",{"#h":["a","b"],"limit":0}]`)
+		c.Send(`["REQ","s",{"limit":0}]`)
 		c.ExpectEOSE("s")
-		a, b := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed), gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-		gw.Fanouts[0].Link(t).SendLost(fault.NotFound, a.GetHandle())
 		require.Equal(t, gatewaytest.Lagged, c.Expect(wire.LabelClosed).Message)
-		require.Equal(t, b.GetHandle(), gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed))
-		c.ExpectNoFrame()
 	})
 }
 
@@ -317,40 +307,43 @@ func TestLive_SurvivesFanoutRestart(t *testing.T) {
 	gw.Stop("fanout-0")
 	gw.StartFanout(0)
 	resumed := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-	require.Equal(t, uint64(3), resumed.GetResumeAfter().GetEvents().GetSequence())
+	require.Equal(t, int64(3), resumed.GetAfter().GetSeq())
 	gw.Fanouts[0].Publish(4, gatewaytest.NumberedEnvelope(t, 4))
 	expectNumbered(t, c, "s", 4)
 }
 
-func TestLive_RebalancesToNewNode(t *testing.T) {
-	const subs = 40
+func TestLive_MovesBackToPreferredNode(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(2))
 	gw.WaitForLinks()
-	gw.Stop("fanout-1")
 	c := gw.Login(gatewaytest.OpenHost, "alice")
-	for i := range subs {
-		c.Send(`["REQ","s` + strconv.Itoa(i) + `",{"#h":["ch` + strconv.Itoa(i) + `"],"limit":0}]`)
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	first, _ := gw.NextSubscribe()
+	preferred, fallback := gw.Fanouts[first], gw.Fanouts[1-first]
+	gw.Stop("fanout-" + strconv.Itoa(first))
+	old := gatewaytest.Receive(t, fallback.Subscribed).GetHandle()
+	gw.StartFanout(first)
+	gatewaytest.Receive(t, preferred.Subscribed)
+	require.Equal(t, old, gatewaytest.Receive(t, fallback.Unsubscribed))
+	fallback.Link(t).Deliver(5, gatewaytest.NumberedEnvelope(t, 5), old) // stale handle
+	for n := 5; n <= 6; n++ {
+		preferred.Publish(uint64(n), gatewaytest.NumberedEnvelope(t, n))
+		expectNumbered(t, c, "s", n)
 	}
-	for range subs {
-		c.Expect(wire.LabelEOSE)
-	}
-	for range subs {
-		gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-	}
-	gw.StartFanout(1)
-	moved := gatewaytest.Receive(t, gw.Fanouts[1].Subscribed)
-	require.NotNil(t, moved.GetResumeAfter())
-	old := gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed)
-	require.NotEqual(t, old, moved.GetHandle())
+}
 
-	e := gatewaytest.Envelope(t, moved.GetChannel(), 5)
-	gw.Fanouts[0].Link(t).Deliver(5, e, old) // stale handle
-	gw.Fanouts[1].Publish(5, e)
-	require.Equal(t, gatewaytest.EventID(t, e), c.Expect(wire.LabelEvent).EventID.String())
-
-	e = gatewaytest.Envelope(t, moved.GetChannel(), 6, nostrtest.Content("later"))
-	gw.Fanouts[1].Publish(6, e)
-	require.Equal(t, gatewaytest.EventID(t, e), c.Expect(wire.LabelEvent).EventID.String())
+func TestLive_EphemeralEventKeepsPosition(t *testing.T) {
+	gw := gatewaytest.New(t)
+	gw.SetHistory(gatewaytest.Position(10))
+	node := gw.Fanouts[0]
+	c := gw.Login(gatewaytest.OpenHost, "alice")
+	c.Send(`["REQ","s",{"limit":0}]`)
+	c.ExpectEOSE("s")
+	gatewaytest.Receive(t, node.Subscribed)
+	node.Publish(0, gatewaytest.NumberedEnvelope(t, 0))
+	expectNumbered(t, c, "s", 0)
+	node.Link(t).Cancel(fault.New(fault.Overloaded, "injected failure"))
+	require.Equal(t, int64(10), gatewaytest.Receive(t, node.Subscribed).GetAfter().GetSeq())
 }
 
 func TestLive_ReportsRevokedChannelAccess(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
-func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
+func TestLive_SpreadsLargeCommunityWithoutGapsOrDuplicates(t *testing.T) {
 	const subs = 9
 	gw := gatewaytest.New(t, gatewaytest.WithFanouts(3), gatewaytest.WithConfig(func(c *gateway.Config) {
 		c.SpreadSubscriptions = subs / 3
@@ -20,18 +20,14 @@ func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
 	gw.WaitForLinks()
 	var nodes []*replayer
 	for _, f := range gw.Fanouts {
-		r := &replayer{
-			node: f, live: make(map[*gatewaytest.Link][]uint64), dead: make(map[*gatewaytest.Link]bool), reliable: true,
-		}
-		f.OnSubscribe(r.subscribe)
-		nodes = append(nodes, r)
+		nodes = append(nodes, newReplayer(f, true))
 	}
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	for i := range subs {
-		c.Send(`["REQ","s` + strconv.Itoa(i) + `",{"limit":0}]`)
-	}
+	var clients []*gatewaytest.Client
 	for range subs {
-		c.Expect(wire.LabelEOSE)
+		c := gw.Login(gatewaytest.OpenHost, "alice")
+		c.Send(`["REQ","s",{"limit":0}]`)
+		c.ExpectEOSE("s")
+		clients = append(clients, c)
 	}
 	serving := func() (counts []int) {
 		for _, f := range gw.Fanouts {
@@ -43,7 +39,6 @@ func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
 		}
 		return counts
 	}
-	next := make(map[string]int)
 	published := 0
 	publish := func() {
 		env := committed(published)
@@ -51,10 +46,9 @@ func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
 		for _, r := range nodes {
 			r.publish(env)
 		}
-		for range subs {
+		for _, c := range clients {
 			f := c.Expect(wire.LabelEvent)
-			require.Contains(t, string(f.RawEvent), `"event `+strconv.Itoa(next[f.SubID])+`"`, "subscription %s", f.SubID)
-			next[f.SubID]++
+			require.Contains(t, string(f.RawEvent), `"event `+strconv.Itoa(published-1)+`"`)
 		}
 	}
 	require.Eventually(t, func() bool {
@@ -63,5 +57,5 @@ func TestLive_SpreadsHotTopicWithoutGapsOrDuplicates(t *testing.T) {
 		return counts[0] == 3 && counts[1] == 3 && counts[2] == 3
 	}, gatewaytest.Timeout, 10*time.Millisecond, "subscriptions were not spread evenly")
 	publish()
-	c.ExpectNoFrame()
+	clients[0].ExpectNoFrame()
 }

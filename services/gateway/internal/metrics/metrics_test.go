@@ -34,7 +34,7 @@ func TestMetrics_ExportsAtomicCounters(t *testing.T) {
 		all.Go(func() {
 			for range 100 {
 				x.Flushed(3, 50)
-				x.Delivery(1, 2, 0)
+				x.Delivery(1, 2)
 			}
 		})
 	}
@@ -53,7 +53,6 @@ func TestMetrics_ExportsAtomicCounters(t *testing.T) {
 		"apiary_gateway_sent_bytes_total":      20000,
 		"apiary_gateway_fanout_events_total":   400,
 		"apiary_gateway_live_deliveries_total": 800,
-		"apiary_gateway_live_duplicates_total": 0,
 	}, totals)
 }
 

@@ -19,7 +19,7 @@ func TestPlan_DerivesTopics(t *testing.T) {
 		require.NoError(t, err)
 		return e.Plan(nil, f.Filters)
 	}
-	type topics map[string]int // filters per channel
+	type topics = []string
 	for _, tt := range []struct {
 		name, frame string
 		want        topics
@@ -27,23 +27,23 @@ func TestPlan_DerivesTopics(t *testing.T) {
 		stored      bool
 		reason      fault.Reason
 	}{
-		{"global", `["REQ","s",{}]`, topics{"": 1}, 1, true, 0},
-		{"two global", `["REQ","s",{"kinds":[1]},{"kinds":[2]}]`, topics{"": 2}, 2, true, 0},
-		{"channels", `["REQ","s",{"#h":["a","b"]},{"#h":["b"]}]`, topics{"a": 1, "b": 2}, 2, true, 0},
-		{"channel and global", `["REQ","s",{"#h":["a"]},{}]`, topics{"a": 1, "": 1}, 2, true, 0},
-		{"duplicate channel", `["REQ","s",{"#h":["a","a"]}]`, topics{"a": 1}, 1, true, 0},
-		{"upper case H is another tag", `["REQ","s",{"#H":["no channel!"]}]`, topics{"": 1}, 1, true, 0},
-		{"matches nothing", `["REQ","s",{"kinds":[],"#h":["a"]}]`, topics{}, 0, false, 0},
-		{"empty #h matches nothing", `["REQ","s",{"#h":[]}]`, topics{}, 0, false, 0},
-		{"live only", `["REQ","s",{"limit":0}]`, topics{"": 1}, 1, false, 0},
-		{"one stored", `["REQ","s",{"limit":0},{"limit":1}]`, topics{"": 2}, 2, true, 0},
-		{"longest id", `["REQ","s",{"#h":["` + longestID + `"]}]`, topics{longestID: 1}, 1, true, 0},
+		{"global", `["REQ","s",{}]`, topics{""}, 1, true, 0},
+		{"two global", `["REQ","s",{"kinds":[1]},{"kinds":[2]}]`, topics{""}, 2, true, 0},
+		{"channels", `["REQ","s",{"#h":["a","b"]},{"#h":["b"]}]`, topics{"a", "b"}, 2, true, 0},
+		{"channel and global", `["REQ","s",{"#h":["a"]},{}]`, topics{"", "a"}, 2, true, 0},
+		{"duplicate channel", `["REQ","s",{"#h":["a","a"]}]`, topics{"a"}, 1, true, 0},
+		{"upper case H is another tag", `["REQ","s",{"#H":["no channel!"]}]`, topics{""}, 1, true, 0},
+		{"matches nothing", `["REQ","s",{"kinds":[],"#h":["a"]}]`, nil, 0, false, 0},
+		{"empty #h matches nothing", `["REQ","s",{"#h":[]}]`, nil, 0, false, 0},
+		{"live only", `["REQ","s",{"limit":0}]`, topics{""}, 1, false, 0},
+		{"one stored", `["REQ","s",{"limit":0},{"limit":1}]`, topics{""}, 2, true, 0},
+		{"longest id", `["REQ","s",{"#h":["` + longestID + `"]}]`, topics{longestID}, 1, true, 0},
 		{"id too long", `["REQ","s",{"#h":["` + longestID + `x"]}]`, nil, 0, false, fault.Invalid},
 		{"bad character", `["REQ","s",{"#h":["a b"]}]`, nil, 0, false, fault.Invalid},
 		{"not ASCII", `["REQ","s",{"#h":["ä"]}]`, nil, 0, false, fault.Invalid},
 		{"invalid channel in unmatchable filter", `["REQ","s",{"kinds":[],"#h":["a b"]}]`, nil, 0, false, fault.Invalid},
 		{"too many channels", `["REQ","s",{"#h":["a","b","c"]},{"#h":["a","b"]}]`, nil, 0, false, fault.Invalid},
-		{"search is stored only", `["REQ","s",{"search":"x","#h":["a"]},{"search":"y"}]`, topics{}, 2, true, 0},
+		{"search is stored only", `["REQ","s",{"search":"x","#h":["a"]},{"search":"y"}]`, nil, 2, true, 0},
 		{"mixed search", `["REQ","s",{"search":"x"},{"#h":["a"]}]`, nil, 0, false, fault.Invalid},
 		{"invalid channel in search", `["REQ","s",{"search":"x","#h":["a b"]}]`, nil, 0, false, fault.Invalid},
 	} {
@@ -53,11 +53,7 @@ func TestPlan_DerivesTopics(t *testing.T) {
 			if err != nil {
 				return
 			}
-			got := topics{}
-			for _, topic := range p.Topics {
-				got[topic.Channel] = len(topic.Filters)
-			}
-			require.Equal(t, tt.want, got)
+			require.Equal(t, tt.want, p.Topics)
 			require.Len(t, p.filters, tt.filters)
 			require.Equal(t, tt.stored, p.stored)
 		})

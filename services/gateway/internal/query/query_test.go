@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
@@ -22,7 +21,7 @@ import (
 // and HTTP. Broader filters are accepted because search hides the private events.
 func TestPlan_RejectsOtherUsersPrivateEvents(t *testing.T) {
 	gw := gatewaytest.New(t)
-	gw.SetHistory(gatewaytest.Snapshot(10, 10))
+	gw.SetHistory(gatewaytest.Position(10))
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	alice, bob := nostrtest.PubKey("alice").String(), nostrtest.PubKey("bob").String()
 	const pGated = "p-gated events require #p matching your pubkey"
@@ -61,7 +60,7 @@ func TestPlan_SearchMatchesOnlyStoredEvents(t *testing.T) {
 	found := nostrtest.Raw(nostrtest.Event(t, "bob"))
 	gw.Search.WithLock(func() {
 		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			return send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}, Events: [][]byte{found}})
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1), Events: [][]byte{found}})
 		}
 	})
 	c := gw.Login(gatewaytest.OpenHost, "alice")
@@ -117,8 +116,8 @@ func TestPlan_ZeroLimitIsLiveOnly(t *testing.T) {
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"limit":0}]`)
 	c.ExpectEOSE("s")
-	require.Empty(t, gw.Search.Queries())
-	e := gatewaytest.Envelope(t, "", 1)
+	require.Empty(t, gw.Search.Queries()[0].GetFilters(), "the query only finds the position")
+	e := gatewaytest.Envelope(t, "")
 	gw.Fanouts[0].Publish(1, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.ExpectEvent("s"))
 }
@@ -132,55 +131,6 @@ func TestPlan_ClampsLimits(t *testing.T) {
 	require.Equal(t, []uint32{1000, 500, 3}, []uint32{f[0].GetLimit(), f[1].GetLimit(), f[2].GetLimit()})
 }
 
-func TestPlan_GroupsFiltersByTopic(t *testing.T) {
-	gw := gatewaytest.New(t)
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{"kinds":[9],"#h":["bees","hive","bees"]},{"kinds":[7],"#h":["hive"]},{"kinds":[0]}]`)
-	c.ExpectEOSE("s")
-	got := make(map[string]int)
-	for range 3 {
-		s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-		require.Equal(t, int64(gatewaytest.OpenCommunity), s.GetCommunity())
-		require.Nil(t, s.GetResumeAfter())
-		got[s.GetChannel()] = len(s.GetFilters())
-	}
-	require.Equal(t, map[string]int{"bees": 1, "hive": 2, "": 1}, got)
-	require.Empty(t, gw.Fanouts[0].Subscribed)
-}
-
-func TestPlan_NarrowsFiltersToEachChannel(t *testing.T) {
-	gw := gatewaytest.New(t)
-	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{"limit":0,"kinds":[9],"#t":["x","y"],"#h":["bees","hive","bees"],"since":5},` +
-		`{"limit":0,"#h":["hive"]}]`)
-	c.ExpectEOSE("s")
-	got := make(map[string][]*commonv1.Filter)
-	for range 2 {
-		s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
-		got[s.GetChannel()] = s.GetFilters()
-	}
-	values := func(f *commonv1.Filter, name string) (all []string) {
-		for _, tag := range f.GetTags() {
-			for _, v := range tag.GetValues() {
-				if tag.GetName() == name {
-					all = append(all, string(v))
-				}
-			}
-		}
-		return all
-	}
-	require.Len(t, got["bees"], 1)
-	require.Len(t, got["hive"], 2)
-	for channel, filters := range got {
-		for _, f := range filters {
-			require.Equal(t, []string{channel}, values(f, "h"))
-		}
-		require.Equal(t, []string{"x", "y"}, values(filters[0], "t"))
-		require.Equal(t, []uint32{9}, filters[0].GetKinds())
-		require.Equal(t, int64(5), filters[0].GetSince())
-	}
-}
-
 func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
 	gw := gatewaytest.New(t)
 	calls := 0
@@ -189,7 +139,7 @@ func TestRun_RetriesBeforeFirstResponse(t *testing.T) {
 			if calls++; calls == 1 {
 				return fault.New(fault.Overloaded, "")
 			}
-			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)})
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)})
 		}
 	})
 	c := gw.Login(gatewaytest.OpenHost, "alice")

@@ -45,8 +45,8 @@ func TestReq_LimitsSubscriptions(t *testing.T) {
 	c.ExpectEOSE("more")
 }
 
-// A large REQ on many channels produces more commands than fit in one gRPC message. An oversized
-// message would break the fanout stream that all clients share.
+// A large REQ on many channels must fit in one gRPC message. An oversized message would break the
+// fanout stream that all clients share.
 func TestReq_HugeFilterKeepsFanoutStreamOpen(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.MaxFilterValues = 0 }))
 	other := gw.Login(gatewaytest.OpenHost, "bob")
@@ -58,7 +58,7 @@ func TestReq_HugeFilterKeepsFanoutStreamOpen(t *testing.T) {
 	c.Send(`["REQ","s",{"limit":0,"#h":[` + quotedList(100, "c%d") + `],"#e":[` + quotedList(2000, "%064x") + `]}]`)
 	c.ExpectEOSE("s")
 	require.Same(t, link, gw.Fanouts[0].Link(t), "the fanout stream must not reconnect")
-	e := gatewaytest.Envelope(t, "c7", 1)
+	e := gatewaytest.Envelope(t, "c7")
 	gw.Fanouts[0].Publish(1, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.ExpectEvent("s"))
 }
@@ -86,9 +86,9 @@ func TestReq_LimitsValuesPerConnection(t *testing.T) {
 	}
 	c.Send(`["CLOSE"]`)
 	c.Expect(wire.LabelNotice) // proves that all earlier frames were processed
-	e := gatewaytest.Envelope(t, "x", 1)
+	e := gatewaytest.Envelope(t, "x")
 	gw.Fanouts[0].Publish(1, e)
-	e = gatewaytest.Envelope(t, "", 2)
+	e = gatewaytest.Envelope(t, "")
 	gw.Fanouts[0].Publish(2, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.ExpectEvent("b"), "only subscription b should be open")
 }
@@ -116,7 +116,7 @@ func TestReq_LimitsQueriesPerConnection(t *testing.T) {
 			if slices.Equal(q.GetFilters()[0].GetKinds(), []uint32{7}) {
 				<-release
 			}
-			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)})
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)})
 		}
 	})
 	busy := gw.Login(gatewaytest.OpenHost, "alice")
@@ -140,7 +140,7 @@ func TestAttach_ThrottlesOnlyLargeSubscriptions(t *testing.T) {
 		if len(s.GetFilters()[0].GetAuthors()) == 0 {
 			return false
 		}
-		pending <- func() { l.SendAttached(s, 0) }
+		pending <- func() { l.SendAttached(s) }
 		return true
 	})
 	attackers := []*gatewaytest.Client{
@@ -171,32 +171,21 @@ func TestAttach_FailoverFreesSlots(t *testing.T) {
 	}))
 	gw.WaitForLinks()
 	c := gw.Login(gatewaytest.OpenHost, "bob")
-	channels := [2]string{} // one channel per node
-	for i := 0; channels[0] == "" || channels[1] == ""; i++ {
-		channel := fmt.Sprintf("channel-%d", i)
-		c.Send(fmt.Sprintf(`["REQ","%s",{"limit":0,"#h":["%s"]}]`, channel, channel))
-		c.ExpectEOSE(channel)
-		node, _ := gw.NextSubscribe()
-		channels[node] = channel
-	}
-	frozen, other := gw.Fanouts[0], gw.Fanouts[1]
-	large := func(values int, channel string) string {
-		return fmt.Sprintf(`["REQ","large",{"limit":0,"#h":["%s"],"authors":[%s]}]`, channel, quotedList(values, "%064x"))
+	c.Send(`["REQ","first",{"limit":0}]`)
+	c.ExpectEOSE("first")
+	node, _ := gw.NextSubscribe()
+	frozen := gw.Fanouts[node]
+	large := func(values int) string {
+		return fmt.Sprintf(`["REQ","large",{"limit":0,"authors":[%s]}]`, quotedList(values, "%064x"))
 	}
 	frozen.OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true })
 	frozen.Link(t).SetBusDown(false)
 	attackers := []*gatewaytest.Client{gw.Login(gatewaytest.OpenHost, "alice"), gw.Login(gatewaytest.OpenHost, "carol")}
 	for _, a := range attackers {
-		a.Send(large(4500, channels[0]))
+		a.Send(large(4500))
 		gatewaytest.Receive(t, frozen.Subscribed)
 	}
-	c.Send(large(600, channels[1]))
-	c.Send(`["REQ","small",{"limit":0,"#h":["` + channels[1] + `"]}]`)
-	c.ExpectEOSE("small")
-	require.Empty(t, gatewaytest.Receive(t, other.Subscribed).GetFilters()[0].GetAuthors(),
-		"a small subscription needs no slot")
-	require.Empty(t, other.Subscribed, "all attach slots should be in use")
-
+	c.Send(large(600))
 	frozen.Link(t).StopHeartbeats()
 	c.ExpectEOSE("large")
 	for _, a := range attackers {

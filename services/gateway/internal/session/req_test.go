@@ -20,15 +20,16 @@ import (
 
 func TestReq_SendsHistoryThenEOSEThenLive(t *testing.T) {
 	gw := gatewaytest.New(t)
-	old, older := gatewaytest.Envelope(t, "", 5, nostrtest.Content("old")),
-		gatewaytest.Envelope(t, "", 4, nostrtest.Content("older"))
-	gw.SetHistory(gatewaytest.Snapshot(10, 10), old, older)
+	old, older := gatewaytest.Envelope(t, "", nostrtest.Content("old")),
+		gatewaytest.Envelope(t, "", nostrtest.Content("older"))
+	gw.SetHistory(gatewaytest.Position(10), old, older)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{"kinds":[1],"limit":20}]`)
 	require.Equal(t, gatewaytest.EventID(t, old), c.ExpectEvent("s"))
 	require.Equal(t, gatewaytest.EventID(t, older), c.ExpectEvent("s"))
 	c.ExpectEOSE("s")
-	fresh := gatewaytest.Envelope(t, "", 11, nostrtest.Content("fresh"))
+	gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+	fresh := gatewaytest.Envelope(t, "", nostrtest.Content("fresh"))
 	gw.Fanouts[0].Publish(1, fresh)
 	f := c.Expect(wire.LabelEvent)
 	require.Equal(t, string(fresh.GetRaw()), string(f.RawEvent), "the event must not be re-encoded")
@@ -41,63 +42,41 @@ func TestReq_SendsHistoryThenEOSEThenLive(t *testing.T) {
 	require.Equal(t, [][]byte{pk[:]}, q[0].GetPrincipal().GetPubkeys())
 }
 
-// An event committed between attaching and the snapshot arrives from both search and fanout, and is
-// sent once. Events outside the snapshot are sent live.
-func TestReq_DeduplicatesBySnapshot(t *testing.T) {
+func TestReq_RegistersOnceAtQueryPosition(t *testing.T) {
 	gw := gatewaytest.New(t)
-	duplicate := gatewaytest.Envelope(t, "", 9, nostrtest.Content("both"))
-	running := gatewaytest.Envelope(t, "", 8, nostrtest.Content("was running"))
-	after := gatewaytest.Envelope(t, "", 12, nostrtest.Content("after"))
-	otherDatabase := gatewaytest.Envelope(t, "", 3, nostrtest.Content("another database"))
-	otherDatabase.Header.DatabaseId = 2
-	ephemeral := gatewaytest.Envelope(t, "", 0, nostrtest.Content("ephemeral"), nostrtest.Kind(20001))
-	started, release := make(chan struct{}), make(chan struct{})
 	gw.Search.WithLock(func() {
-		gw.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			close(started)
-			<-release
-			return send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(8, 12, 8), Events: [][]byte{duplicate.GetRaw()}})
+		gw.Search.OnQuery = func(q *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
+			return send(&searchv1.QueryResponse{Position: gatewaytest.Position(42), ReadableChannels: q.GetChannels()[:1]})
 		}
 	})
 	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{}]`)
-	gatewaytest.Receive(t, started)
-	for i, e := range []*commonv1.Envelope{duplicate, running, after, otherDatabase} {
-		gw.Fanouts[0].Publish(uint64(i+1), e)
-	}
-	gw.Fanouts[0].Publish(1, ephemeral)
-	close(release)
-	require.Equal(t, gatewaytest.EventID(t, duplicate), c.ExpectEvent("s"))
+	c.Send(`["REQ","s",{"kinds":[9],"#h":["hive","bees"]},{"kinds":[0]}]`)
 	c.ExpectEOSE("s")
-	require.Equal(t, gatewaytest.EventID(t, running), c.ExpectEvent("s"))
-	require.Equal(t, gatewaytest.EventID(t, after), c.ExpectEvent("s"))
-	require.Equal(t, gatewaytest.EventID(t, otherDatabase), c.ExpectEvent("s"))
-	require.Equal(t, gatewaytest.EventID(t, ephemeral), c.ExpectEvent("s"))
-
-	// Deduplication continues after EOSE, because the outbox may republish an old event.
-	late := gatewaytest.Envelope(t, "", 7, nostrtest.Content("late"))
-	gw.Fanouts[0].Publish(5, late)
-	marker := gatewaytest.Envelope(t, "", 20, nostrtest.Content("marker"))
-	gw.Fanouts[0].Publish(6, marker)
-	require.Equal(t, gatewaytest.EventID(t, marker), c.ExpectEvent("s"))
+	s := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
+	require.Equal(t, int64(42), s.GetAfter().GetSeq())
+	require.Len(t, s.GetFilters(), 2)
+	require.Equal(t, []string{"bees"}, s.GetReadableChannels())
 }
 
-// Channel state is published on both the channel topic and the global topic.
-func TestReq_DeliversChannelStateOnce(t *testing.T) {
-	gw := gatewaytest.New(t)
+func TestReq_WaitsForFanoutOnlyIfLiveEventsAreExpected(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithConfig(func(c *gateway.Config) { c.AttachTimeout = 20 * time.Millisecond }))
+	gw.Fanouts[0].OnSubscribe(func(*gatewaytest.Link, *fanoutv1.Subscribe) bool { return true }) // never confirm
+	stored := gatewaytest.Envelope(t, "")
+	gw.SetHistory(gatewaytest.Position(1), stored)
+	id := gatewaytest.EventID(t, stored)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
-	c.Send(`["REQ","s",{"kinds":[39000]},{"#h":["bees"]}]`)
-	c.ExpectEOSE("s")
-	state := gatewaytest.Envelope(t, "bees", 5, nostrtest.Kind(39000))
-	gw.Fanouts[0].Publish(1, state)
-	global := &commonv1.Envelope{Raw: state.GetRaw(), Header: &commonv1.Header{
-		Id: state.GetHeader().GetId(), Kind: 39000, Community: gatewaytest.OpenCommunity, CommitXid: 5, DatabaseId: 1,
-	}}
-	gw.Fanouts[0].Publish(2, global)
-	marker := gatewaytest.Envelope(t, "", 6)
-	gw.Fanouts[0].Publish(3, marker)
-	require.Equal(t, gatewaytest.EventID(t, state), c.ExpectEvent("s"))
-	require.Equal(t, gatewaytest.EventID(t, marker), c.ExpectEvent("s"))
+	for filter, want := range map[string]wire.Label{
+		`{"kinds":[1]}`:           wire.LabelEOSE,
+		`{"ids":["` + id + `"]}`:  wire.LabelEOSE,
+		`{}`:                      wire.LabelClosed,
+		`{"kinds":[1,20002]}`:     wire.LabelClosed,
+		`{"kinds":[1],"limit":0}`: wire.LabelClosed,
+		`{"ids":["` + id + `","` + strings.Repeat("0", 64) + `"]}`: wire.LabelClosed,
+	} {
+		c.Send(`["REQ","s",` + filter + `]`)
+		c.ExpectEvent("s")
+		require.Equal(t, want, c.Next().Label, filter)
+	}
 }
 
 func TestReq_DropsEventsOfReplacedSubscription(t *testing.T) {
@@ -108,15 +87,15 @@ func TestReq_DropsEventsOfReplacedSubscription(t *testing.T) {
 	old := gatewaytest.Receive(t, gw.Fanouts[0].Subscribed)
 	gw.Fanouts[0].OnSubscribe(func(l *gatewaytest.Link, s *fanoutv1.Subscribe) bool {
 		// Late deliveries for the old handle, before and after the new one is confirmed.
-		l.Deliver(1, gatewaytest.Envelope(t, "old", 1, nostrtest.Content("late")), old.GetHandle())
-		l.SendAttached(s, 1)
-		l.Deliver(2, gatewaytest.Envelope(t, "old", 2, nostrtest.Content("later")), old.GetHandle())
+		l.Deliver(1, gatewaytest.Envelope(t, "old", nostrtest.Content("late")), old.GetHandle())
+		l.SendAttached(s)
+		l.Deliver(2, gatewaytest.Envelope(t, "old", nostrtest.Content("later")), old.GetHandle())
 		return true
 	})
 	c.Send(`["REQ","s",{"#h":["new"]}]`)
 	c.ExpectEOSE("s")
 	require.Equal(t, old.GetHandle(), gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed))
-	e := gatewaytest.Envelope(t, "new", 3)
+	e := gatewaytest.Envelope(t, "new")
 	gw.Fanouts[0].Publish(3, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.ExpectEvent("s"))
 }
@@ -143,11 +122,7 @@ func TestReq_ReportsSearchErrors(t *testing.T) {
 		c.Send(`["COUNT","n",{}]`)
 		require.Equal(t, tt.want, c.Expect(wire.LabelClosed).Message)
 	}
-	// The failed subscriptions are also removed from fanout.
-	for range 3 {
-		require.Equal(t, gatewaytest.Receive(t, gw.Fanouts[0].Subscribed).GetHandle(),
-			gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed))
-	}
+	require.Empty(t, gw.Fanouts[0].Subscribed)
 }
 
 func TestReq_TimesOutWaitingForFanout(t *testing.T) {
@@ -156,7 +131,6 @@ func TestReq_TimesOutWaitingForFanout(t *testing.T) {
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{}]`)
 	require.Equal(t, "error: temporarily unavailable, try again", c.Expect(wire.LabelClosed).Message)
-	require.Empty(t, gw.Search.Queries(), "history must not be queried before fanout confirms")
 }
 
 func TestReq_SendsHistoryLargerThanQueue(t *testing.T) {
@@ -167,7 +141,7 @@ func TestReq_SendsHistoryLargerThanQueue(t *testing.T) {
 	for i := range n {
 		stored = append(stored, &commonv1.Envelope{Raw: fmt.Appendf(nil, `{"id":"%064x","content":"%s"}`, i, body)})
 	}
-	gw.SetHistory(gatewaytest.Snapshot(1, 1), stored...)
+	gw.SetHistory(gatewaytest.Position(1), stored...)
 	c := gw.Login(gatewaytest.OpenHost, "alice")
 	c.Send(`["REQ","s",{}]`)
 	for i := range n {
@@ -188,7 +162,7 @@ func TestReq_QueuesWhenWorkersAreBusy(t *testing.T) {
 		open[c.Expect(wire.LabelEOSE).SubID] = true
 	}
 	require.Len(t, open, n)
-	e := gatewaytest.Envelope(t, "", 1)
+	e := gatewaytest.Envelope(t, "")
 	gw.Fanouts[0].Publish(1, e)
 	for range n {
 		f := c.Expect(wire.LabelEvent)
@@ -207,7 +181,7 @@ func TestClose_StopsDelivery(t *testing.T) {
 	c.ExpectEOSE("b")
 	c.Send(`["CLOSE","a"]`)
 	require.Equal(t, handle, gatewaytest.Receive(t, gw.Fanouts[0].Unsubscribed))
-	e := gatewaytest.Envelope(t, "", 1)
+	e := gatewaytest.Envelope(t, "")
 	gw.Fanouts[0].Link(t).Deliver(1, e, handle)
 	gw.Fanouts[0].Publish(1, e)
 	require.Equal(t, gatewaytest.EventID(t, e), c.ExpectEvent("b"))
@@ -223,7 +197,7 @@ func TestClose_CancelsQuery(t *testing.T) {
 			close(started)
 			defer close(stopped)
 			for { // until the gateway cancels the stream
-				if err := send(&searchv1.QueryResponse{Snapshot: gatewaytest.Snapshot(1, 1)}); err != nil {
+				if err := send(&searchv1.QueryResponse{Position: gatewaytest.Position(1)}); err != nil {
 					return err
 				}
 			}

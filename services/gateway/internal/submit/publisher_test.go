@@ -169,3 +169,31 @@ func TestPublish_OneOKPerEventDespiteStreamFailures(t *testing.T) {
 	close(stop)
 	chaos.Wait()
 }
+
+func TestPublish_PrefersOneReplicaPerCommunity(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithIngests(3))
+	var clients []*gatewaytest.Client
+	for range 6 {
+		clients = append(clients, gw.Login(gatewaytest.OpenHost, "alice"))
+	}
+	received := func() (counts []int) {
+		for _, in := range gw.Ingests {
+			counts = append(counts, len(in.Received()))
+		}
+		return counts
+	}
+	// The preference is stable once all streams are open.
+	require.Eventually(t, func() bool {
+		before := received()
+		for i, ev := range gatewaytest.UnsignedEvents(len(clients), "") {
+			clients[i].Publish(ev)
+			clients[i].Expect(wire.LabelOK)
+		}
+		for i, n := range received() {
+			if n-before[i] == len(clients) {
+				return true
+			}
+		}
+		return false
+	}, gatewaytest.Timeout, time.Millisecond)
+}
