@@ -69,7 +69,8 @@ func TestResume(t *testing.T) {
 	c := e2e.New(t, e2e.Gateways(2), e2e.Fanouts(2), e2e.Configure(func(cfg *apiary.Config) {
 		cfg.Gateway.SendQueueFrames = queue
 		// With the race detector, subscribing to 2,048 channels can starve the services for seconds.
-		cfg.Gateway.AttachTimeout, cfg.Fanout.OpenTimeout, cfg.Fanout.BusTimeout = time.Minute, time.Minute, time.Minute
+		cfg.Gateway.AttachTimeout = time.Minute
+		cfg.Fanout.BusTimeout = time.Minute
 		cfg.Fanout.AccessTimeout, cfg.Fanout.AccessRetryTimeout = 30*time.Second, time.Minute
 	}))
 	chats := func(channels ...string) nostr.Filter {
@@ -141,7 +142,7 @@ func TestResume(t *testing.T) {
 		first.until(wire.LabelEOSE)
 		require.NoError(t, first.conn.Write(t.Context(), wire.AppendResumableReq(nil, "replacement", "", f)))
 		cursor, _ := first.disconnectAfter(0)
-		require.LessOrEqual(t, len(cursor), 768)
+		require.Len(t, cursor, 86)
 		want := []nostr.ID{post("a"), post("b")}
 		_, got := resume(t, c.Gateway(1), "bob", cursor, f).disconnectAfter(len(want))
 		require.ElementsMatch(t, want, got)
