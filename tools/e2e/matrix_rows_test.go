@@ -13,7 +13,7 @@ import (
 )
 
 var matrixRows = slices.Concat(
-	resumeLast(socketReadRows), socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
+	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
 )
 
 // matrixExemptions lists the entry points that have no row, by reason.
