@@ -103,7 +103,7 @@ func TestResolveName_IgnoresVanishedProfiles(t *testing.T) {
 	profile := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMetadata),
 		nostrtest.Content(`{"nip05":"alice@acme.example"}`))
 	db.Insert(t, community, profile)
-	require.NoError(t, s.store.Index(t.Context(), community, profile))
+	require.NoError(t, s.store.Index(t.Context(), community, "", profile))
 	request := &searchv1.ResolveNameRequest{Community: int64(community), Host: "acme.example", Name: "alice"}
 	_, err := s.ResolveName(t.Context(), request)
 	require.NoError(t, err)
