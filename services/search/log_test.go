@@ -24,7 +24,8 @@ func addEntry(t *testing.T, db *fixture.DB, community tenant.ID, entryType strin
 	h, _ := e.Channel()
 	db.Exec(t, `
 WITH head AS (UPDATE commitlog.heads SET seq = seq + 1 WHERE community_id = $1 RETURNING seq)
-INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, due_at, kind, type, id, pubkey, body)
+INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, due_at, kind,
+    type, id, pubkey, body)
 SELECT $1, seq, now(), $2, (SELECT id FROM ingest.channels WHERE community_id = $1 AND h = $3),
     CASE $5 WHEN 'reminder' THEN 77 END, $4, $5, $6, $7, CASE $5 WHEN 'summary' THEN $8::bytea END
 FROM head`, community, e.CreatedAt, h, int32(e.Kind), entryType, e.ID[:], e.PubKey[:], eventlog.Pack(nostrtest.Raw(e)))
@@ -62,7 +63,8 @@ func TestReadLog(t *testing.T) {
 		heads, err := s.ReadHeads(t.Context(), &searchv1.ReadHeadsRequest{Communities: []int64{int64(community), 999}})
 		require.NoError(t, err)
 		require.Len(t, heads.GetHeads(), 1)
-		require.Equal(t, eventlog.PositionOf(resp.GetBatch().GetUpto()), eventlog.PositionOf(heads.GetHeads()[int64(community)]))
+		require.Equal(t, eventlog.PositionOf(resp.GetBatch().GetUpto()),
+			eventlog.PositionOf(heads.GetHeads()[int64(community)]))
 	})
 	t.Run("omits what must not be delivered", func(t *testing.T) {
 		community := db.Community(t, "open")

@@ -85,7 +85,8 @@ func TestQuery_SettlesCollidingKeys(t *testing.T) {
 	author := nostr.PubKey{31: 1}
 	for _, n := range []byte{3, 1, 5, 2, 4} {
 		db.Insert(t, community, &nostr.Event{
-			ID: nostr.ID{31: n}, PubKey: author, Kind: nostr.KindChat, CreatedAt: 9, Tags: nostr.Tags{{"h", "lobby"}, {"t", "x"}},
+			ID: nostr.ID{31: n}, PubKey: author, Kind: nostr.KindChat, CreatedAt: 9,
+			Tags: nostr.Tags{{"h", "lobby"}, {"t", "x"}},
 		})
 	}
 	db.Insert(t, community, &nostr.Event{ID: nostr.ID{1}, PubKey: nostr.PubKey{31: 2}, Kind: 1, CreatedAt: 1})

@@ -73,7 +73,9 @@ func (s *Search) ResolveCommunity(
 
 // RunQueries implements searchv1.SearchServiceServer.
 func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
-	handle := func(_ context.Context, req *searchv1.QueryRequest, send querymux.SendFunc) (*searchv1.QueryResponse, error) {
+	handle := func(
+		_ context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
+	) (*searchv1.QueryResponse, error) {
 		return nil, s.query(req, send)
 	}
 	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler)).Serve(stream)

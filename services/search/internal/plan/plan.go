@@ -137,7 +137,8 @@ func buildPage(f *nostr.Filter, r access.Reader, out output, page *Page, limit i
 func prepare(f *nostr.Filter, r access.Reader, limit int, maxBytes int64) (Shape, arguments, bool) {
 	channels, ok := channelsOf(f)
 	unsatisfiable := slices.ContainsFunc(f.Tags, func(c nostr.TagCondition) bool { return len(c.Values) == 0 })
-	if !ok || unsatisfiable || f.MatchesNothing || limit <= 0 || (f.Since != nil && f.Until != nil && *f.Since > *f.Until) {
+	emptyRange := f.Since != nil && f.Until != nil && *f.Since > *f.Until
+	if !ok || unsatisfiable || emptyRange || f.MatchesNothing || limit <= 0 {
 		return Shape{}, nil, false
 	}
 	return Shape{Channel: channels != nil, Audience: needsAudienceCheck(f.Kinds)}, arguments{

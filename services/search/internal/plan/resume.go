@@ -50,7 +50,8 @@ func renderResume(s Shape) string {
 			scan: scan,
 			conditions: alias + `.community_id = @community AND ` + seq + ` > (SELECT seq FROM start) AND ` +
 				seq + ` <= (SELECT seq + @entries FROM start) AND ` + condition + `
-            AND e.created_at BETWEEN @since AND @until AND ` + idMatches + ` AND ` + kindMatches + ` AND ` + authorMatches,
+            AND e.created_at BETWEEN @since AND @until
+            AND ` + idMatches + ` AND ` + kindMatches + ` AND ` + authorMatches,
 		}
 		return candidates(s, src, seq+", e.size, e.body", "\n        ORDER BY "+seq+" LIMIT @limit")
 	}

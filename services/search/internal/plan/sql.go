@@ -274,7 +274,8 @@ func candidates(s Shape, src source, columns, limit string) string {
 	if s.Paged {
 		conditions += " AND " + afterCursor
 	}
-	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan + checks(s) + "\n        WHERE " + conditions + limit
+	scan := "\n        SELECT " + columns + "\n        FROM " + src.scan + checks(s) +
+		"\n        WHERE " + conditions + limit
 	if src.outer == "" {
 		return scan
 	}
@@ -320,7 +321,8 @@ func checks(s Shape) string {
 func withinBytes(rows string) string {
 	return withHead(`
     SELECT created_at, id, body, before FROM (
-        SELECT created_at, id, body, sum(size) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
+        SELECT created_at, id, body,
+            sum(size) OVER (ORDER BY created_at DESC, id ROWS UNBOUNDED PRECEDING) - size AS before
         FROM (` + rows + `
         ) AS r
     ) AS w

@@ -44,7 +44,8 @@ WHERE CASE WHEN $4::text IS NULL THEN true ELSE commitlog.advance($4::text::json
 	currentVersions = `
 SELECT e.id, edit.id AS edit_id, coalesce(edit.body, e.body) AS body
 FROM (
-    SELECT (SELECT e.seq FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id) FROM unnest($2::bytea[]) AS q (id)
+    SELECT (SELECT e.seq FROM ingest.events e WHERE e.community_id = $1 AND e.id = q.id)
+    FROM unnest($2::bytea[]) AS q (id)
     UNION SELECT unnest($3::bigint[])
 ) AS q (seq)
 CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = $1 AND e.seq = q.seq OFFSET 0) AS e

@@ -125,7 +125,9 @@ func statements(t *testing.T) []statement {
 	}
 	root := fixture.EventID(0)
 	r := access.Reader{Community: fixture.Seeded, Keys: []nostr.PubKey{fixture.Author(2)}, Now: fixture.End}
-	for name, f := range map[string]*nostr.Filter{"resume": {}, "resume_channel": {Tags: []nostr.TagCondition{tag('h', "c2")}}} {
+	for name, f := range map[string]*nostr.Filter{
+		"resume": {}, "resume_channel": {Tags: []nostr.TagCondition{tag('h', "c2")}},
+	} {
 		p, _ := plan.Resume(f, r, plan.Window{Entries: 100, Rows: planLimit, Bytes: 1 << 20})
 		list = append(list, statement{name, 2, p})
 	}

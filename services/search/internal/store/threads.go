@@ -157,8 +157,8 @@ const (
 func scanAllDepths(afterCursor, order string) string {
 	return `
         SELECT k.created_at, k.id FROM ingest.replies k
-        WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + ` AND k.community_id = @community AND k.root_id = $3
-            AND k.depth <= $6
+        WHERE ` + access.ReaderAdmitted + ` AND ` + readableThread + `
+            AND k.community_id = @community AND k.root_id = $3 AND k.depth <= $6
             AND ` + afterCursor + `
         ORDER BY ` + order + ` LIMIT $10`
 }
