@@ -59,15 +59,17 @@ var triggerTypes = map[nostr.Kind]workflow.TriggerType{
 	nostr.KindMessageDiff: workflow.OnDiff,
 }
 
-// source is a type of event in one channel.
+// source is a type of event in one channel. It holds the surrogate key, because a channel that reuses
+// a deleted one's h value must not get its events.
 type source struct {
 	community int64
+	channelID int64
 	channel   string
 	on        workflow.TriggerType
 }
 
 func sourceOf(h *commonv1.Header) source {
-	return source{h.GetCommunity(), h.GetChannel(), triggerTypes[nostr.Kind(h.GetKind())]}
+	return source{h.GetCommunity(), h.GetChannelId(), h.GetChannel(), triggerTypes[nostr.Kind(h.GetKind())]}
 }
 
 var errOverShare = errors.New("the community exceeded its share of trigger processing time")
@@ -169,23 +171,22 @@ func (e *Engine) loadDefinitions(ctx context.Context, listeners map[source][]*li
 // findListeners returns the workflows in the messages' channels, using one query.
 func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Message) (map[source][]*liveWorkflow, error) {
 	listeners := map[source][]*liveWorkflow{}
-	var communities []int64
-	var channels []string
+	var communities, channels []int64
 	for _, m := range messages {
 		src := sourceOf(m.Envelope.GetHeader())
-		if _, seen := listeners[src]; !seen && src.on != "" && src.channel != "" {
+		if _, seen := listeners[src]; !seen && src.on != "" && src.channelID != 0 {
 			listeners[src] = nil
 			communities = append(communities, src.community)
-			channels = append(channels, src.channel)
+			channels = append(channels, src.channelID)
 		}
 	}
 	if len(channels) == 0 {
 		return listeners, nil
 	}
-	found, err := e.findWorkflows(ctx, `(community_id, h) IN (SELECT * FROM unnest($1::bigint[], $2::text[]))`,
-		communities, channels)
+	found, err := e.findWorkflows(ctx,
+		`(community_id, channel_id) IN (SELECT * FROM unnest($1::bigint[], $2::bigint[]))`, communities, channels)
 	for _, w := range found {
-		src := source{w.Community, w.Channel, w.On}
+		src := source{w.Community, w.ChannelID, w.Channel, w.On}
 		listeners[src] = append(listeners[src], w)
 	}
 	return listeners, err
@@ -198,7 +199,8 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		s.communities[src.community] = true
 	}
 	isDecision := k == nostr.KindGrantApproval || k == nostr.KindDenyApproval
-	if !isDecision && len(listeners) == 0 {
+	// A run could republish the text of a deleted message, or send it to a webhook.
+	if !isDecision && (len(listeners) == 0 || m.Removed) {
 		return nil
 	}
 	limits := wire.DefaultLimits()

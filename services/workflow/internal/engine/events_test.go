@@ -17,9 +17,9 @@ import (
 )
 
 // post commits a chat message to the community's only channel.
-func (f *fixture) post(community int64) {
+func (f *fixture) post(community int64, opts ...nostrtest.Option) {
 	f.Helper()
-	e := nostrtest.Event(f, "alice")
+	e := nostrtest.Event(f, "alice", opts...)
 	e.Kind = nostr.KindChat
 	channel := column[int64](f, `SELECT id FROM ingest.channels WHERE community_id = $1`, community)[0]
 	l := &eventlog.Log{Community: community}
@@ -78,4 +78,24 @@ func TestHandleEvents_SetsAsideEventsOfUnreadableWorkflow(t *testing.T) {
 	f.consume(f.HandleEvents)
 	f.awaitCursors()
 	require.Len(t, column[string](f, `SELECT error FROM commitlog.dead_letters`), 1)
+}
+
+func TestHandleEvents_IgnoresMessageThatWasDeletedFirst(t *testing.T) {
+	f := newFixture(t)
+	f.post(f.create("on: message_posted", postStep).Community)
+	f.exec(`DELETE FROM ingest.events WHERE kind = 9`)
+	f.consume(f.HandleEvents)
+	f.awaitCursors()
+	require.Empty(t, f.runIDs())
+}
+
+func TestHandleEvents_IgnoresMessageOfEarlierChannelWithTheSameID(t *testing.T) {
+	f := newFixture(t)
+	community := f.create("on: message_posted", postStep).Community
+	f.post(community, nostrtest.Channel("ops"), nostrtest.Content("in the deleted channel"))
+	f.exec(`UPDATE ingest.events SET channel_id = -1 WHERE kind = 9`)
+	f.post(community, nostrtest.Channel("ops"), nostrtest.Content("in the new channel"))
+	f.consume(f.HandleEvents)
+	f.awaitCursors()
+	require.Len(t, f.runIDs(), 1)
 }

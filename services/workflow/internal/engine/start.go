@@ -22,7 +22,7 @@ import (
 
 const (
 	sqlSelectWorkflows = `
-SELECT key, id, community_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended
+SELECT key, id, community_id, channel_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended
 FROM workflow.live_definitions WHERE `
 
 	sqlInsertRun = `
@@ -40,6 +40,7 @@ ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + $3, message = $
 type liveWorkflow struct {
 	Key, ID    uuid.UUID
 	Community  int64
+	ChannelID  int64
 	Channel    string
 	Version    []byte
 	On         workflow.TriggerType
