@@ -12,10 +12,9 @@ import (
 const (
 	// summaryRetention lets fanout repair a gap in live delivery.
 	summaryRetention = 10 * time.Minute
-	// reminderRetention outlasts a resume cursor.
-	reminderRetention = 8 * 24 * time.Hour
-	// historyRetention is how long a position from before a restart or failover can be resolved.
-	historyRetention = 30 * 24 * time.Hour
+	// resumeRetention keeps what a resume needs: due reminders, and the ends of earlier histories. It
+	// must be at least the TTL of the gateway's cursors.
+	resumeRetention = 30 * 24 * time.Hour
 	// catchUpTime keeps expired entries for a consumer whose cursor has moved this recently. A restore
 	// relies on it, because the backlog in an archive can have any age.
 	catchUpTime = time.Hour
@@ -34,7 +33,7 @@ WITH entries AS (
             WHEN 'summary' THEN e.committed_at < now() - $3::interval
             WHEN 'reminder' THEN e.committed_at < now() - $4::interval
             ELSE NOT EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = e.community_id AND c.seq < e.seq
-                AND (e.committed_at >= now() - $1::interval OR c.moved_at >= now() - $6::interval))
+                AND (e.committed_at >= now() - $1::interval OR c.moved_at >= now() - $5::interval))
             END
         LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING community_id, seq, type
@@ -44,7 +43,7 @@ WITH entries AS (
         WHERE NOT EXISTS (SELECT FROM commitlog.consumers WHERE wants_audit)
             OR r.created_at < now() - $1::interval AND NOT EXISTS (
                 SELECT FROM commitlog.cursors c JOIN commitlog.consumers k ON k.name = c.consumer
-                WHERE c.community_id = r.community_id AND k.wants_audit AND c.moved_at >= now() - $6::interval)
+                WHERE c.community_id = r.community_id AND k.wants_audit AND c.moved_at >= now() - $5::interval)
         LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING community_id
 ), letters AS (
@@ -53,7 +52,7 @@ WITH entries AS (
     RETURNING consumer, community_id
 ), histories AS (
     DELETE FROM commitlog.histories WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - $5::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
+        SELECT ctid FROM commitlog.histories WHERE ended_at < now() - $4::interval LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING 1
 ), lost AS (
     SELECT c.consumer, e.community_id FROM entries e
@@ -80,7 +79,7 @@ func Trim(
 	ctx context.Context, pool *pgxpool.Pool, maxRetention time.Duration, limit int,
 ) (trimmed, dropped int, err error) {
 	err = pool.QueryRow(ctx, sqlTrim, replan, maxRetention, limit,
-		summaryRetention, reminderRetention, historyRetention, min(catchUpTime, maxRetention)).Scan(&trimmed, &dropped)
+		summaryRetention, resumeRetention, min(catchUpTime, maxRetention)).Scan(&trimmed, &dropped)
 	if err != nil {
 		return 0, 0, fmt.Errorf("trim commit log: %w", err)
 	}

@@ -34,7 +34,7 @@ func TestTrim_ExpiresSummariesRemindersAndHistories(t *testing.T) {
 INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, kind, type, id, pubkey, body)
 SELECT 1, seq, now() - age::interval, 0, 0, type, '', '', body::bytea FROM (VALUES
     (1, '11 minutes', 'summary', ''), (2, '9 minutes', 'summary', ''),
-    (3, '9 days', 'reminder', NULL), (4, '7 days', 'reminder', NULL)) AS q (seq, age, type, body);
+    (3, '31 days', 'reminder', NULL), (4, '29 days', 'reminder', NULL)) AS q (seq, age, type, body);
 INSERT INTO commitlog.histories VALUES (1, 1, 0, now() - interval '31 days'), (1, 2, 0, now() - interval '29 days')`)
 	require.Equal(t, [2]int{3, 0}, f.trim())
 	require.Equal(t, 2, f.count("entries WHERE seq IN (2, 4)"))
