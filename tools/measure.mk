@@ -32,7 +32,7 @@ bench/compare: postgres build peers #: Write and query costs against another com
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
 
-bench/counts: postgres build #: SQL statements and stored bytes of this build, in two minutes
+bench/counts: postgres build #: SQL statements and stored bytes of this build, in three minutes
 	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
 
 bench/standby: postgres build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)

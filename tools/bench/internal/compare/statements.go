@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// The idle and writing periods are equally long, so that periodic jobs fall into both.
-	idleTime     = 30 * time.Second
-	loneMessages = 60
+	// The idle and writing periods are equally long, so that periodic jobs fall into both. Messages
+	// are over a second apart, because consumers batch those that are closer.
+	idleTime     = 45 * time.Second
+	loneMessages = 36
 	reqChannels  = 14
 	// settleTime lets the consumers and the live registrations finish within a period.
 	settleTime = 2 * time.Second
@@ -101,14 +102,15 @@ func (r *relay) count(ctx context.Context, work func() error) (counts, float64, 
 	return found, time.Since(start).Seconds(), err
 }
 
-// countEach returns the statements for each of the n operations of work, less the idle rates.
+// countEach returns the statements for each of the n operations of work, less the idle rates. A
+// periodic statement that happens to run less often than usual does not offset the others.
 func (r *relay) countEach(ctx context.Context, idle counts, n int, work func() error) (counts, error) {
 	found, seconds, err := r.count(ctx, work)
 	if err != nil {
 		return nil, err
 	}
 	for statement, rate := range idle {
-		found[statement] -= rate * seconds
+		found[statement] = max(found[statement]-rate*seconds, 0)
 	}
 	for statement := range found {
 		found[statement] /= float64(n)
