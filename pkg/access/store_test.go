@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -57,19 +57,8 @@ func bytesOf(name string) []byte {
 // insertEvent is the only function that knows how events are stored.
 func insertEvent(b *pgx.Batch, c *community, name string, e event) {
 	ev := e.signed(name)
-	b.Queue(`INSERT INTO ingest.events (community_id, id, pubkey, kind, created_at, channel_id, expires_at, raw)
-		VALUES ($1, $2, $3, $4, $5, nullif($6, 0), nullif($7::bigint, 0), '')`,
-		c.id, ev.ID[:], ev.PubKey[:], int32(ev.Kind), ev.CreatedAt, channelIDs[e.channel], e.expires)
-	insertTag := func(name, value string) {
-		b.Queue(`INSERT INTO ingest.event_tags (community_id, name, value, created_at, id, kind)
-			VALUES ($1, $2, $3, $4, $5, $6)`, c.id, name, postgres.TagKey(value), ev.CreatedAt, ev.ID[:], int32(ev.Kind))
-	}
-	for tag := range ev.Tags.All("p") {
-		insertTag("p", tag.Value())
-	}
-	if mark, ok := kind.Mark(ev); ok {
-		insertTag(kind.MarkName, mark)
-	}
+	stored := eventlog.Event{Event: ev, JSON: []byte("{}"), ChannelID: channelIDs[e.channel], ExpiresAt: e.expires}
+	(&eventlog.Append{Logs: []*eventlog.Log{{Community: c.id, Events: []eventlog.Event{stored}}}}).Queue(b)
 	if c.attached[name] {
 		b.Queue(`INSERT INTO ingest.attachments
 			(community_id, sha256, event_id, pubkey, kind, created_at, channel_id, expires_at)

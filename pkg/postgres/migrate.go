@@ -21,7 +21,9 @@ var (
 	ErrSchemaBehind = errors.New("the database schema is out of date; run `apiary migrate up`")
 	// ErrSchemaIncompatible means that the database was created before the current migration history.
 	ErrSchemaIncompatible = errors.New("the database was created by a pre-release version of Apiary and cannot be " +
-		"upgraded; its data was not changed; use a new database or data directory, or run the version that created it")
+		`upgraded; its data was not changed. To keep its events, run "apiary export HOST FILE" for each community ` +
+		`with the version that created it, then use a new database or data directory with this version, create the ` +
+		`communities, and load the files with "apiary import HOST FILE"`)
 	// ErrPooled means that an operation that needs its own session was attempted through a pooler.
 	ErrPooled = errors.New("migrations hold a session lock and cannot run through a connection pooler; " +
 		"connect directly to Postgres")
@@ -32,6 +34,8 @@ const (
 	migrationLockTimeout = "10s"
 	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
 	migrationLockTries = 300
+	// firstMigration starts the current migration history. Lower versions belong to pre-release schemas.
+	firstMigration = 101
 	// schemaTable records applied migrations. It is qualified so that search_path has no effect.
 	schemaTable = "public.apiary_migrations"
 )
@@ -48,17 +52,6 @@ func Migrate(ctx context.Context, url string) error {
 		}
 		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)
-		}
-		return nil
-	})
-}
-
-// MigrateDown rolls back all migrations after version and discards their data. Version 0 rolls back
-// everything.
-func MigrateDown(ctx context.Context, url string, version int64) error {
-	return withProvider(ctx, url, func(p *goose.Provider) error {
-		if _, err := p.DownTo(ctx, version); err != nil {
-			return fmt.Errorf("migrate down: %w", err)
 		}
 		return nil
 	})
@@ -140,8 +133,8 @@ type Querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// sqlSchemaState reports whether the version table and ingest's schema exist. Pre-release databases
-// have only the latter.
+// sqlSchemaState reports whether the version table and ingest's schema exist. The earliest
+// pre-release databases have only the latter.
 const sqlSchemaState = `
 SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || tablename = $1),
     EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'ingest' AND tablename = 'communities')`
@@ -157,7 +150,7 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("read schema version: %w", err)
 	}
-	if populated && !versioned {
+	if (populated && !versioned) || (version > 0 && version < firstMigration) {
 		return 0, ErrSchemaIncompatible
 	}
 	return version, nil
@@ -178,14 +171,4 @@ func CheckSchema(ctx context.Context, q Querier) error {
 		return fmt.Errorf("schema version %d, need %d: %w", have, want, ErrSchemaBehind)
 	}
 	return nil
-}
-
-// SystemIdentifier returns the cluster ID assigned by initdb, which replicas share. Transaction IDs
-// are comparable only within one cluster.
-func SystemIdentifier(ctx context.Context, q Querier) (uint64, error) {
-	var id int64
-	if err := q.QueryRow(ctx, `SELECT system_identifier FROM pg_catalog.pg_control_system()`).Scan(&id); err != nil {
-		return 0, fmt.Errorf("read system identifier: %w", err)
-	}
-	return uint64(id), nil
 }

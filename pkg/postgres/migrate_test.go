@@ -32,36 +32,25 @@ func pool(t *testing.T, url, role string) *pgxpool.Pool {
 	return p
 }
 
-func TestMigrate_IsReversible(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow; run make test-all")
-	}
+func TestMigrate_AppliesEachMigrationOnce(t *testing.T) {
 	t.Parallel()
 	db := pgtest.Empty(t)
 	p := pool(t, db, "")
 	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
-	require.NoError(t, postgres.Migrate(t.Context(), db))
-	require.NoError(t, postgres.CheckSchema(t.Context(), p))
-	list, err := postgres.Migrations(t.Context(), db)
+	list, err := postgres.Migrations(t.Context(), db) // creates the version table
 	require.NoError(t, err)
-	// Roll back to each version in turn, and migrate up again.
-	for i := len(list) - 1; i >= 0; i-- {
-		require.True(t, list[i].Applied)
-		below := int64(0)
-		if i > 0 {
-			below = list[i-1].Version
-		}
-		require.NoError(t, postgres.MigrateDown(t.Context(), db, below), list[i].Name)
-		require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
-		require.NoError(t, postgres.Migrate(t.Context(), db), list[i].Name)
+	require.False(t, list[0].Applied)
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaBehind)
+
+	for range 2 {
+		require.NoError(t, postgres.Migrate(t.Context(), db))
+		require.NoError(t, postgres.CheckSchema(t.Context(), p))
 	}
-	require.NoError(t, postgres.MigrateDown(t.Context(), db, 0))
-	var left []string
-	require.NoError(t, p.QueryRow(t.Context(), `SELECT coalesce(array_agg(nspname::text), '{}') FROM pg_namespace
-		WHERE nspname IN ('commitlog', 'ingest', 'search', 'audit', 'workflow', 'media')`).Scan(&left))
-	require.Empty(t, left)
-	require.NoError(t, postgres.Migrate(t.Context(), db))
-	require.NoError(t, postgres.Migrate(t.Context(), db), "Migrate must be idempotent")
+	list, err = postgres.Migrations(t.Context(), db)
+	require.NoError(t, err)
+	for _, m := range list {
+		require.True(t, m.Applied, m.Name)
+	}
 }
 
 func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
@@ -88,26 +77,32 @@ func TestMigrate_ReportsConnectionErrors(t *testing.T) {
 
 func TestMigrate_LeavesPreReleaseSchemaUntouched(t *testing.T) {
 	t.Parallel()
-	db := pgtest.Empty(t)
-	p := pool(t, db, "")
-	_, err := p.Exec(t.Context(), `
-CREATE TABLE public.goose_db_version AS SELECT 21 AS version_id, true AS is_applied;
+	for _, versionTable := range []string{"goose_db_version", "apiary_migrations"} {
+		t.Run(versionTable, func(t *testing.T) {
+			t.Parallel()
+			db := pgtest.Empty(t)
+			p := pool(t, db, "")
+			_, err := p.Exec(t.Context(), `
+CREATE TABLE public.`+versionTable+` AS SELECT generate_series(0, 30) AS version_id, true AS is_applied;
 CREATE SCHEMA ingest;
 CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
-	require.NoError(t, err)
-	dump := func() (xml string) {
-		require.NoError(t, p.QueryRow(t.Context(), `SELECT database_to_xml(true, false, '')::text`).Scan(&xml))
-		return xml
-	}
-	before := dump()
-	require.Contains(t, before, "example")
+			require.NoError(t, err)
+			dump := func() (xml string) {
+				require.NoError(t, p.QueryRow(t.Context(), `SELECT database_to_xml(true, false, '')::text`).Scan(&xml))
+				return xml
+			}
+			before := dump()
+			require.Contains(t, before, "example")
 
-	require.ErrorIs(t, postgres.Migrate(t.Context(), db), postgres.ErrSchemaIncompatible)
-	require.ErrorIs(t, postgres.MigrateDown(t.Context(), db, 0), postgres.ErrSchemaIncompatible)
-	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaIncompatible)
-	_, err = postgres.Migrations(t.Context(), db)
-	require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
-	require.Equal(t, before, dump())
+			err = postgres.Migrate(t.Context(), db)
+			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+			require.Regexp(t, "apiary export .*apiary import", err.Error())
+			require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaIncompatible)
+			_, err = postgres.Migrations(t.Context(), db)
+			require.ErrorIs(t, err, postgres.ErrSchemaIncompatible)
+			require.Equal(t, before, dump())
+		})
+	}
 }
 
 // On managed Postgres, the user only owns its database and may create roles.
@@ -131,18 +126,7 @@ func TestMigrate_WorksWithoutSuperuser(t *testing.T) {
 	for _, role := range []string{"apiary_ingest", "apiary_search", "apiary_audit", "apiary_workflow", "apiary_media"} {
 		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, u.String(), role)), role)
 	}
-	ingest := pool(t, u.String(), "apiary_ingest")
-	var created int
-	require.NoError(t, ingest.QueryRow(t.Context(), `SELECT ingest.ensure_event_partitions(now(), 2)`).Scan(&created))
-	require.Equal(t, 4, created)
-}
-
-func TestSystemIdentifier_IsReadableByServiceRole(t *testing.T) {
-	t.Parallel()
-	want, err := postgres.SystemIdentifier(t.Context(), pgtest.New(t))
+	// The trigger that creates the log runs as the migrating user.
+	_, err = pool(t, u.String(), "apiary_ingest").Exec(t.Context(), `INSERT INTO ingest.communities DEFAULT VALUES`)
 	require.NoError(t, err)
-	require.NotZero(t, want)
-	got, err := postgres.SystemIdentifier(t.Context(), pgtest.NewAs(t, "apiary_search"))
-	require.NoError(t, err)
-	require.Equal(t, want, got)
 }

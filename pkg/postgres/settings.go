@@ -17,8 +17,8 @@ import (
 type Settings map[string]string
 
 // IndexPlans returns the planner settings of the search service. They force generic plans with
-// nested loops over indexes, because statistics for a new partition are unreliable. They also
-// disable parallel workers and JIT compilation.
+// nested loops over indexes, because table statistics say little about one community. They
+// also disable parallel workers and JIT compilation.
 func IndexPlans() Settings {
 	return Settings{
 		"plan_cache_mode": "force_generic_plan", "max_parallel_workers_per_gather": "0", "jit": "off",
@@ -33,8 +33,7 @@ func (c *Config) sessionSettings() Settings {
 	return Settings{
 		"statement_timeout": ms(c.StatementTimeout), "lock_timeout": ms(c.LockTimeout),
 		"idle_in_transaction_session_timeout": ms(c.IdleTxTimeout),
-		// Cost estimates grow with the number of partitions. With a few years of history, Postgres would
-		// spend seconds compiling index lookups.
+		// Compiling costs far more than the index lookups that services run.
 		"jit": "off",
 	}
 }

@@ -16,15 +16,15 @@ const (
 	idPrefix     = 0x02
 )
 
-// TagKey returns the event_tags.value column for a tag value:
+// TagKey returns the compact form of a tag value. The d columns of ingest.addresses and
+// ingest.address_tombstones hold it, and eventlog.IndexKey hashes it.
 //
 //   - An event ID or public key in lowercase hex is stored as 0x02 followed by its 32 bytes.
 //   - A value that is longer than 200 bytes, or starts with 0x01 or 0x02, is stored as 0x01
 //     followed by its SHA-256, so the forms cannot collide.
 //   - Any other value is stored verbatim.
 //
-// The SQL function ingest.tag_key computes the first form from the 32 bytes. The d columns of
-// addresses and address_tombstones hold the same keys.
+// The SQL function ingest.tag_key computes the first form from the 32 bytes.
 //
 // The result is never nil, which would be SQL NULL.
 func TagKey(value string) []byte {

@@ -63,7 +63,7 @@ func TestREADME_ListsEveryTableUnderItsSchema(t *testing.T) {
 	t.Parallel()
 	requireSame(t, documented(t, "Data ownership", 1), selectTexts(t, `
 SELECT n.nspname || ' ' || c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relname !~ '^river_'
+WHERE c.relkind IN ('r', 'p') AND c.relname !~ '^river_'
     AND n.nspname !~ '^(pg_|information_schema$|public$)'`))
 }
 

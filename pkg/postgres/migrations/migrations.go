@@ -1,5 +1,6 @@
 // Package migrations embeds the SQL migrations that postgres.Migrate runs. Never edit a released
-// migration; add a new one. schema.golden.sql shows the resulting schema.
+// migration; add a new one. Migrations have no Down sections, because the way back is a backup.
+// schema.golden.sql shows the resulting schema.
 package migrations
 
 import (

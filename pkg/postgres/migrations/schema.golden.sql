@@ -24,16 +24,40 @@ CREATE TYPE workflow.river_job_state AS ENUM (
     'scheduled'
 );
 
+CREATE FUNCTION audit.append(community bigint, previous_note text, first_hash bigint, first_seq bigint, size bigint, note text, hashes bytea, pruned_before bigint, actions text[], entries bytea, keys text[]) RETURNS boolean
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM audit.communities c WHERE c.id = community)
+        OR previous_note <> coalesce((SELECT c.note FROM audit.checkpoints c
+            WHERE c.community_id = community ORDER BY c.first_hash DESC LIMIT 1), '')
+        OR EXISTS (SELECT FROM audit.blocks b WHERE b.community_id = community AND b.first_seq >= append.first_seq)
+    THEN
+        RETURN false;
+    END IF;
+    INSERT INTO audit.checkpoints (community_id, first_hash, size, note, hashes)
+    VALUES (community, first_hash, size, note, hashes);
+    INSERT INTO audit.blocks VALUES (community, first_seq, size, pruned_before, actions, entries);
+    IF keys IS NOT NULL THEN
+        INSERT INTO audit.recent_keys (community_id, key) SELECT community, unnest(keys);
+    END IF;
+    RETURN true;
+END
+$$;
+
 CREATE FUNCTION audit.prune(community bigint) RETURNS boolean
     LANGUAGE sql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     WITH deleted AS (
-        DELETE FROM audit.entries WHERE community_id = community
-            AND seq < (SELECT min(seq) + 10000 FROM audit.entries WHERE community_id = community)
-            AND seq < (SELECT (details ->> 'before')::bigint FROM audit.entries
-                WHERE community_id = community AND action = 'log.pruned' ORDER BY seq DESC LIMIT 1)
-            AND seq < (SELECT size FROM audit.checkpoints
+        DELETE FROM audit.blocks WHERE community_id = community
+            AND first_seq < (SELECT min(first_seq) + 10000 FROM audit.blocks WHERE community_id = community)
+            AND size <= (SELECT pruned_before FROM audit.blocks
+                WHERE community_id = community AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1)
+            AND size <= (SELECT size FROM audit.checkpoints
                 WHERE community_id = community AND created_at < now() - interval '720 hours'
                 ORDER BY created_at DESC LIMIT 1)
         RETURNING 1
@@ -51,8 +75,8 @@ BEGIN
     END IF;
     -- Waits for appends in flight, which lock this row through the foreign key.
     PERFORM FROM audit.logs WHERE community_id = community FOR UPDATE;
-    DELETE FROM audit.entries WHERE community_id = community
-        AND seq < (SELECT min(seq) + 10000 FROM audit.entries WHERE community_id = community);
+    DELETE FROM audit.blocks WHERE community_id = community
+        AND first_seq < (SELECT min(first_seq) + 10000 FROM audit.blocks WHERE community_id = community);
     IF FOUND THEN
         RETURN false;
     END IF;
@@ -66,28 +90,371 @@ BEGIN
 END
 $$;
 
-CREATE FUNCTION commitlog.append_audit(records bytea) RETURNS void
-    LANGUAGE sql SECURITY DEFINER
+CREATE FUNCTION commitlog.advance(move jsonb) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+    me CONSTANT commitlog.consumers := commitlog.own_consumer(move ->> 'consumer');
+    community CONSTANT bigint := move ->> 'community';
+    after CONSTANT bigint := move ->> 'after';
+    upto CONSTANT bigint := move ->> 'upto';
+    valid boolean := (move ->> 'history')::bigint = commitlog.history();
+    retried bigint[] := '{}';
+    deleted bigint;
+BEGIN
+    IF valid AND after IS NOT NULL THEN
+        UPDATE commitlog.cursors c SET seq = upto, moved_by = (move ->> 'replica')::bigint, moved_at = clock_timestamp()
+        WHERE c.community_id = community AND c.consumer = me.name AND c.seq = after
+            AND upto BETWEEN after AND (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = community);
+        valid := FOUND;
+    END IF;
+    IF valid AND move ? 'records' THEN
+        DELETE FROM commitlog.audit_records r WHERE me.wants_audit AND r.community_id = community
+            AND r.id = ANY (ARRAY(SELECT jsonb_array_elements_text(move -> 'records')::bigint));
+        GET DIAGNOSTICS deleted = ROW_COUNT;
+        valid := deleted = jsonb_array_length(move -> 'records');
+    END IF;
+    IF valid AND move ? 'letters' THEN
+        WITH letters AS (
+            DELETE FROM commitlog.dead_letters d
+            WHERE d.consumer = me.name AND d.community_id = community AND d.requeued
+                AND d.id = ANY (ARRAY(SELECT jsonb_array_elements_text(move -> 'letters')::bigint))
+            RETURNING d.seq, d.records IS NULL AS is_event)
+        SELECT count(*), array_agg(l.seq) FILTER (WHERE l.is_event) INTO deleted, retried FROM letters l;
+        valid := deleted = jsonb_array_length(move -> 'letters');
+    END IF;
+    IF valid AND move ? 'dropped' THEN
+        DELETE FROM commitlog.gaps g
+        WHERE g.consumer = me.name AND g.community_id = community AND g.dropped = (move ->> 'dropped')::bigint;
+        valid := FOUND;
+    END IF;
+    IF valid IS NOT TRUE THEN
+        RAISE SQLSTATE 'AP001'
+        USING MESSAGE = 'the batch is out of date, probably because another replica processed it';
+    END IF;
+    IF move ? 'dead' THEN
+        INSERT INTO commitlog.dead_letters (consumer, community_id, seq, records, committed_at, error)
+        SELECT me.name, community, d.seq, decode(d.records, 'base64'), d.time, d.error
+        FROM jsonb_to_recordset(move -> 'dead') AS d (seq bigint, records text, "time" timestamptz, error text)
+        WHERE d.records IS NOT NULL OR (d.seq > after AND d.seq <= upto) OR d.seq = ANY (retried);
+    END IF;
+    RETURN true;
+END
+$$;
+
+CREATE FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) RETURNS record
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    AS $$
+DECLARE
+    refused integer[] := '{}';
+    head commitlog.heads;
+BEGIN
+    after_seqs := array_fill(NULL::bigint, ARRAY[cardinality(communities)]);
+    after_histories := after_seqs;
+    appended_at := clock_timestamp();
+    IF versions IS NOT NULL THEN
+        IF cached_history <> current_history OR extract(epoch FROM appended_at) * 1000000 >= valid_until THEN
+            RETURN;
+        END IF;
+        -- This can run before the lock. A new tombstone or ban raises the version, and a concurrent
+        -- duplicate violates events_id.
+        refused := ARRAY(
+            SELECT q.log FROM unnest(logs, ids) AS q (log, id)
+            WHERE EXISTS (SELECT FROM ingest.events e
+                    WHERE e.community_id = communities[q.log] AND e.id = q.id OFFSET 0)
+                OR EXISTS (SELECT FROM ingest.tombstones t
+                    WHERE t.community_id = communities[q.log] AND t.id = q.id OFFSET 0)
+                OR EXISTS (SELECT FROM ingest.banned_events b
+                    WHERE b.community_id = communities[q.log] AND b.id = q.id OFFSET 0));
+    END IF;
+    FOR n IN 1..cardinality(communities) LOOP
+        CONTINUE WHEN n = ANY (refused);
+        SELECT * INTO head FROM commitlog.heads h
+        WHERE h.community_id = communities[n] AND h.version = coalesce(versions[n], h.version)
+        FOR NO KEY UPDATE SKIP LOCKED;
+        CONTINUE WHEN NOT FOUND;
+        IF head.history <> current_history THEN
+            INSERT INTO commitlog.histories VALUES (head.community_id, head.history, head.seq)
+            ON CONFLICT (community_id, history) DO UPDATE SET last_seq = excluded.last_seq;
+        END IF;
+        UPDATE commitlog.heads h SET history = current_history, seq = h.seq + lengths[n]
+        WHERE h.community_id = head.community_id;
+        after_histories[n] := head.history;
+        after_seqs[n] := head.seq;
+    END LOOP;
+    -- In the select list, unnest streams its rows. In FROM, it would copy every body first.
+    INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, channel_id, expires_at,
+        kind, size, in_thread, imported, id, pubkey, tag_keys, audience, traceparent, body)
+    SELECT communities[q.log], after_seqs[q.log] + q.n, q.ord, q.author_key, q.created_at, appended_at,
+        nullif(q.channel, 0), nullif(q.expires_at, 0), q.kind, q.size, q.in_thread, append.imported, q.id, q.pubkey,
+        tags[nullif(q.tag_from, 0):q.tag_to], audiences[nullif(q.reader_from, 0):q.reader_to],
+        nullif(q.traceparent, ''), q.body
+    FROM (
+        SELECT unnest(logs), unnest(offsets), unnest(ords), unnest(author_keys), unnest(created), unnest(channels),
+            unnest(expires), unnest(kinds), unnest(sizes), unnest(in_threads), unnest(ids), unnest(pubkeys),
+            unnest(traceparents), unnest(bodies), unnest(tags_from), unnest(tags_to), unnest(audience_from),
+            unnest(audience_to)
+    ) AS q (log, n, ord, author_key, created_at, channel, expires_at, kind, size, in_thread, id, pubkey, traceparent,
+        body, tag_from, tag_to, reader_from, reader_to)
+    WHERE after_seqs[q.log] IS NOT NULL;
+    IF cardinality(tags) > 0 THEN
+        INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
+        SELECT unnest(tags[tags_from[i]:tags_to[i]]), ords[i], communities[logs[i]], after_seqs[logs[i]] + offsets[i],
+            kinds[i]
+        FROM generate_series(1, cardinality(logs)) AS i
+        WHERE tags_from[i] > 0 AND after_seqs[logs[i]] IS NOT NULL;
+    END IF;
+END
+$$;
+
+CREATE FUNCTION commitlog.append_audit(community bigint, records bytea) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    INSERT INTO commitlog.audit_records (community_id, after_seq, records)
+    VALUES (community, coalesce((SELECT h.seq FROM commitlog.heads h WHERE h.community_id = community), 0), records);
+END
+$$;
+
+CREATE FUNCTION commitlog.create_log() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
-    WITH batch AS (INSERT INTO commitlog.batches (audit) VALUES (records) RETURNING id)
-    INSERT INTO commitlog.deliveries (consumer, batch_id)
-    SELECT c.name, batch.id FROM batch, commitlog.consumers c WHERE c.wants_audit
+BEGIN
+    INSERT INTO commitlog.heads (community_id) VALUES (NEW.id);
+    INSERT INTO commitlog.cursors (community_id, consumer)
+    SELECT NEW.id, c.name FROM commitlog.consumers c WHERE c.wants_envelopes;
+    RETURN NULL;
+END
+$$;
+
+CREATE TABLE public.apiary_migrations (
+    id integer NOT NULL,
+    version_id bigint NOT NULL,
+    is_applied boolean NOT NULL,
+    tstamp timestamp without time zone DEFAULT now() NOT NULL
+);
+
+CREATE FUNCTION commitlog.history() RETURNS bigint
+    LANGUAGE sql STABLE
+    RETURN hashtextextended(pg_relation_filepath('public.apiary_migrations'::regclass), ((EXTRACT(epoch FROM pg_postmaster_start_time()) * (1000000)::numeric))::bigint);
+
+CREATE TABLE commitlog.consumers (
+    name text NOT NULL,
+    wants_envelopes boolean DEFAULT false NOT NULL,
+    wants_audit boolean DEFAULT false NOT NULL,
+    wants_imports boolean DEFAULT false NOT NULL
+);
+
+CREATE FUNCTION commitlog.own_consumer(consumer_name text) RETURNS commitlog.consumers
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+    me commitlog.consumers;
+BEGIN
+    SELECT * INTO me FROM commitlog.consumers c WHERE c.name = consumer_name;
+    IF NOT FOUND
+        OR NOT pg_has_role(coalesce(nullif(current_setting('role'), 'none'), session_user),
+            'apiary_' || me.name, 'MEMBER')
+    THEN
+        RAISE insufficient_privilege
+        USING MESSAGE = format('the consumer is not in commitlog.consumers, or the role is not apiary_%s',
+            consumer_name);
+    END IF;
+    RETURN me;
+END
+$$;
+
+CREATE FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) RETURNS TABLE(type text, community bigint, seq bigint, ref bigint, letter bigint, committed_at timestamp with time zone, created_at bigint, kind integer, channel_id bigint, channel text, id bytea, pubkey bytea, traceparent text, body bytea, more boolean, dropped bigint, history bigint)
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+#variable_conflict use_column
+DECLARE
+    max_entries CONSTANT integer := 1000;
+    max_bytes CONSTANT integer := 1048576;
+    -- Another replica that moved a cursor after this time is probably working on the next batch.
+    recently CONSTANT timestamptz := now() - interval '2 seconds';
+    me CONSTANT commitlog.consumers := commitlog.own_consumer(consumer_name);
+    wanted bigint;
+    after bigint;
+    upto bigint;
+    head bigint;
+    taken boolean;
+    entries integer;
+    bytes bigint;
+    filled boolean;
+BEGIN
+    FOREACH wanted IN ARRAY coalesce(communities, '{}') LOOP
+        SELECT c.seq, (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = wanted),
+            c.moved_by <> replica AND c.moved_at BETWEEN recently AND clock_timestamp()
+        INTO after, head, taken
+        FROM commitlog.cursors c WHERE c.community_id = wanted AND c.consumer = me.name AND me.wants_envelopes;
+        CONTINUE WHEN taken;
+        upto := CASE WHEN head > after + max_entries THEN after + max_entries ELSE greatest(head, after) END;
+        entries := 0;
+        bytes := 0;
+        filled := false;
+        community := wanted;
+        more := NULL;
+        dropped := NULL;
+        history := NULL;
+        FOR type, seq, ref, letter, committed_at, created_at, kind, channel_id, channel, id, pubkey,
+            traceparent, body
+        IN
+            SELECT q.type, q.seq, q.ref, q.letter, q.committed_at, q.created_at, q.kind, q.channel_id, c.h,
+                q.id, q.pubkey, q.traceparent,
+                -- Once a channel is gone, only the event's tags name it.
+                CASE WHEN with_bodies OR q.type = 'audit' OR (q.channel_id IS NOT NULL AND c.h IS NULL) THEN q.body END
+            FROM (
+                SELECT 'event' AS type, e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at,
+                    e.created_at, e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.body
+                FROM ingest.events e
+                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto
+                    AND (me.wants_imports OR NOT e.imported) AND (kinds IS NULL OR e.kind = ANY (kinds))
+                UNION ALL
+                SELECT 'removed', e.seq, NULL, NULL, e.committed_at, e.created_at, e.kind, e.channel_id, e.id, e.pubkey,
+                    NULL, e.body
+                FROM commitlog.entries e
+                WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto AND e.type = 'removed'
+                    AND (kinds IS NULL OR e.kind = ANY (kinds))
+                UNION ALL (
+                    SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, r.records
+                    FROM commitlog.audit_records r
+                    WHERE me.wants_audit AND r.community_id = wanted
+                        AND (r.after_seq <= upto OR upto = head OR upto IS NULL)
+                    ORDER BY r.id LIMIT max_entries)
+                UNION ALL (
+                    SELECT CASE WHEN d.records IS NULL THEN 'event' ELSE 'audit' END, d.seq, NULL, d.id, d.committed_at,
+                        e.created_at, e.kind, e.channel_id, e.id, e.pubkey, NULL, coalesce(d.records, e.body)
+                    FROM commitlog.dead_letters d
+                    LEFT JOIN LATERAL (
+                        SELECT * FROM ingest.events e
+                        WHERE e.community_id = wanted AND e.seq = d.seq AND d.records IS NULL OFFSET 0) AS e ON true
+                    WHERE d.consumer = me.name AND d.community_id = wanted AND d.requeued
+                    ORDER BY d.id LIMIT max_entries)
+            ) AS q
+            -- With an equality, a plan that was cached for an empty table could scan any index of channels
+            -- for each entry. Only the primary key provides this order.
+            LEFT JOIN LATERAL (
+                SELECT c.h FROM ingest.channels c
+                WHERE c.community_id = wanted AND c.id BETWEEN q.channel_id AND q.channel_id ORDER BY c.id LIMIT 1
+            ) AS c ON true
+            ORDER BY q.seq, q.ref NULLS FIRST, q.letter NULLS FIRST
+        LOOP
+            RETURN NEXT;
+            entries := entries + 1;
+            bytes := bytes + coalesce(octet_length(body), 0);
+            filled := entries >= max_entries OR bytes >= max_bytes;
+            IF filled THEN
+                upto := least(upto, greatest(after, seq));
+                EXIT;
+            END IF;
+        END LOOP;
+        type := 'batch';
+        ref := after;
+        seq := upto;
+        body := NULL;
+        more := filled OR upto < head;
+        dropped := (SELECT g.dropped FROM commitlog.gaps g WHERE g.consumer = me.name AND g.community_id = wanted);
+        history := commitlog.history();
+        IF entries > 0 OR upto > after OR dropped > 0 THEN
+            RETURN NEXT;
+        END IF;
+    END LOOP;
+    IF NOT poll THEN
+        RETURN;
+    END IF;
+    FOR type, community, ref IN
+        WITH RECURSIVE audited (community_id) AS (
+            SELECT min(r.community_id) FROM commitlog.audit_records r WHERE me.wants_audit
+            UNION ALL
+            SELECT (SELECT min(r.community_id) FROM commitlog.audit_records r WHERE r.community_id > a.community_id)
+            FROM audited a WHERE a.community_id IS NOT NULL)
+        SELECT 'pending', c.community_id, NULL::bigint FROM commitlog.cursors c
+        WHERE me.wants_envelopes AND c.consumer = me.name
+            AND c.seq < (SELECT h.seq FROM commitlog.heads h WHERE h.community_id = c.community_id)
+        UNION ALL SELECT 'pending', a.community_id, NULL FROM audited a WHERE a.community_id IS NOT NULL
+        UNION ALL SELECT 'pending', g.community_id, NULL FROM commitlog.gaps g WHERE g.consumer = me.name
+        UNION ALL SELECT DISTINCT 'pending', d.community_id, NULL::bigint FROM commitlog.dead_letters d
+        WHERE d.consumer = me.name AND d.requeued
+        UNION ALL (
+            SELECT 'purge', p.community_id, p.id FROM commitlog.purges p
+            WHERE p.consumer = me.name AND p.available_at <= now()
+                AND NOT EXISTS (SELECT FROM commitlog.cursors c WHERE me.wants_envelopes
+                    AND c.community_id = p.community_id AND c.consumer = me.name AND c.seq < p.last_seq OFFSET 0)
+                AND NOT EXISTS (SELECT FROM commitlog.audit_records r
+                    WHERE me.wants_audit AND p.pubkey IS NULL AND r.community_id = p.community_id OFFSET 0)
+            ORDER BY p.available_at LIMIT 100)
+    LOOP
+        RETURN NEXT;
+    END LOOP;
+END
+$$;
+
+CREATE FUNCTION commitlog.remove_event() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    tag_key bigint;
+BEGIN
+    FOREACH tag_key IN ARRAY coalesce(OLD.tag_keys, '{}') LOOP
+        DELETE FROM ingest.event_tags t
+        WHERE t.key = tag_key AND t.ord = OLD.ord AND t.community_id = OLD.community_id AND t.seq = OLD.seq;
+    END LOOP;
+    IF NOT OLD.imported
+        AND EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = OLD.community_id AND c.seq < OLD.seq)
+        AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = OLD.community_id AND c.deleting_at IS NULL)
+    THEN
+        INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, kind, type,
+            id, pubkey, body)
+        VALUES (OLD.community_id, OLD.seq, OLD.committed_at, OLD.created_at, OLD.channel_id, OLD.kind, 'removed',
+            OLD.id, OLD.pubkey, OLD.body);
+    END IF;
+    RETURN NULL;
+END
 $$;
 
 CREATE FUNCTION commitlog.requeue_dead_letters(consumer_name text) RETURNS bigint
     LANGUAGE sql
     AS $$
-    WITH dead AS (
-        DELETE FROM commitlog.dead_letters WHERE consumer = consumer_name RETURNING batch_id
-    ), requeued AS (
-        INSERT INTO commitlog.deliveries AS d (consumer, batch_id)
-        SELECT DISTINCT consumer_name, batch_id FROM dead
-        ON CONFLICT (consumer, batch_id) DO UPDATE SET items = NULL, attempts = d.attempts + 1
-        RETURNING 1
-    )
+    WITH requeued AS (UPDATE commitlog.dead_letters SET requeued = true WHERE consumer = consumer_name RETURNING 1)
     SELECT count(*) FROM requeued
 $$;
+
+CREATE FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) RETURNS bigint
+    LANGUAGE plpgsql STABLE STRICT
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    RETURN coalesce(
+        (SELECT least(resolve.seq, h.seq) FROM commitlog.heads h
+            WHERE h.community_id = community AND h.history = resolve.history),
+        (SELECT least(resolve.seq, h.last_seq) FROM commitlog.histories h
+            WHERE h.community_id = community AND h.history = resolve.history));
+END
+$$;
+
+CREATE FUNCTION ingest.author_key(pubkey bytea) RETURNS bigint
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN ((('x'::text || encode(substr(pubkey, 1, 8), 'hex'::text)))::bit(64))::bigint;
 
 CREATE FUNCTION ingest.backup_running() RETURNS boolean
     LANGUAGE sql
@@ -100,83 +467,40 @@ CREATE FUNCTION ingest.begin_backup() RETURNS void
     LANGUAGE sql
     AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;
 
-CREATE FUNCTION ingest.drop_empty_partition(before timestamp with time zone) RETURNS boolean
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET lock_timeout TO '200ms'
-    AS $_$
-DECLARE
-    events regclass;
-    tags regclass;
-BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('ingest.ensure_event_partitions'));
-    SELECT c.oid, t INTO events, tags
-    FROM pg_inherits i JOIN pg_class c ON c.oid = i.inhrelid, to_regclass('ingest.event_tags' || right(c.relname, 9)) t
-    WHERE i.inhparent = 'ingest.events'::regclass AND c.relname ~ '^events_y\d{4}m\d\d$'
-        AND c.relname < to_char(before AT TIME ZONE 'UTC', '"events_y"YYYY"m"MM')
-        AND pg_relation_size(c.oid) + pg_relation_size(t) = 0
-    ORDER BY c.relname LIMIT 1;
-    IF NOT FOUND OR ingest.backup_running() THEN
-        RETURN false;
-    END IF;
-    EXECUTE format('LOCK ONLY ingest.events, ONLY ingest.event_tags, %s, %s', events, tags);
-    IF pg_relation_size(events) + pg_relation_size(tags) > 0 THEN
-        RETURN false;
-    END IF;
-    EXECUTE format('DROP TABLE %s, %s', events, tags);
-    RETURN true;
-EXCEPTION WHEN lock_not_available THEN
-    RETURN false; -- waiting longer would stall all queries
-END
-$_$;
-
-CREATE FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) RETURNS integer
-    LANGUAGE plpgsql SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$
-DECLARE
-    month_start timestamptz := date_trunc('month', from_time AT TIME ZONE 'UTC') AT TIME ZONE 'UTC';
-    next_start  timestamptz;
-    parent      text;
-    child       text;
-    created     integer := 0;
-BEGIN
-    IF months < 1 OR months > 120 THEN
-        RAISE EXCEPTION 'months must be between 1 and 120, not %', months;
-    END IF;
-    PERFORM pg_advisory_xact_lock(hashtext('ingest.ensure_event_partitions'));
-    FOR i IN 1..months LOOP
-        next_start := (month_start AT TIME ZONE 'UTC' + interval '1 month') AT TIME ZONE 'UTC';
-        FOREACH parent IN ARRAY ARRAY['events', 'event_tags'] LOOP
-            child := parent || to_char(month_start AT TIME ZONE 'UTC', '"_y"YYYY"m"MM');
-            IF to_regclass('ingest.' || quote_ident(child)) IS NULL THEN
-                BEGIN
-                    EXECUTE format('CREATE TABLE ingest.%I PARTITION OF ingest.%I FOR VALUES FROM (%s) TO (%s)',
-                        child, parent, extract(epoch FROM month_start)::bigint, extract(epoch FROM next_start)::bigint);
-                    created := created + 1;
-                EXCEPTION WHEN check_violation THEN
-                    NULL;
-                END;
-            END IF;
-        END LOOP;
-        month_start := next_start;
-    END LOOP;
-    RETURN created;
-END
-$$;
-
-CREATE FUNCTION ingest.has_tag(community bigint, created bigint, event bytea, tag text, key bytea) RETURNS boolean
+CREATE FUNCTION ingest.index_key(community bigint, name text, value bytea) RETURNS bigint
     LANGUAGE plpgsql STABLE STRICT
+    SET enable_seqscan TO 'off'
     AS $$
 BEGIN
-    RETURN EXISTS (SELECT FROM ingest.event_tags t WHERE t.community_id = community AND t.name = tag
-        AND t.value = key AND t.created_at = created AND t.id = event);
+    RETURN (SELECT ingest.author_key(sha256(c.index_salt || convert_to(index_key.name, 'UTF8') || value))
+        FROM ingest.communities c WHERE c.id = community);
 END
 $$;
+
+CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN ((created_at << 30) | (((~ ingest.author_key(id)) >> 34) & (1073741823)::bigint));
 
 CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ('\x02'::bytea || id);
+
+CREATE FUNCTION ingest.unpack(body bytea) RETURNS text
+    LANGUAGE plpgsql IMMUTABLE STRICT
+    AS $$
+DECLARE
+    json bytea := '';
+    marker integer;
+BEGIN
+    LOOP
+        marker := position('\x00'::bytea IN body);
+        EXIT WHEN marker = 0;
+        json := json || substr(body, 1, marker - 1) || convert_to(encode(substr(body, marker + 1, 32), 'hex'), 'UTF8');
+        body := substr(body, marker + 33);
+    END LOOP;
+    RETURN convert_from(json || body, 'UTF8');
+END
+$$;
 
 CREATE FUNCTION media.blob_changed() RETURNS trigger
     LANGUAGE plpgsql
@@ -258,13 +582,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
+    LANGUAGE sql
+    AS $$
+    SELECT pg_advisory_xact_lock(x'74657874'::integer, hashint8(community))
+$$;
+
 CREATE FUNCTION search.record_deletion() RETURNS trigger
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
 BEGIN
-    INSERT INTO search.deletions (community_id, created_at, id)
-    SELECT c.id, OLD.created_at, OLD.id FROM ingest.communities c
+    INSERT INTO search.deletions (community_id, ord, seq, id)
+    SELECT c.id, OLD.ord, OLD.seq, OLD.id FROM ingest.communities c
     WHERE c.id = OLD.community_id AND c.deleting_at IS NULL;
     RETURN NULL;
 END
@@ -275,12 +605,30 @@ CREATE FUNCTION search.request_rebuild(community bigint) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$
     INSERT INTO search.rebuilds (community_id) VALUES (community)
-    ON CONFLICT (community_id) DO UPDATE SET created_at = DEFAULT, id = DEFAULT, scanned = DEFAULT
+    ON CONFLICT (community_id) DO UPDATE SET ord = DEFAULT, scanned = DEFAULT
 $$;
 
 CREATE FUNCTION search.terms(words text, community_id bigint, channel_id bigint, author integer) RETURNS tsvector
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     RETURN array_to_tsvector(array_remove(string_to_array((((((words || ' !t'::text) || (community_id)::text) || COALESCE((' !c'::text || (channel_id)::text), ''::text)) || ' !a'::text) || (author)::text), ' '::text), ''::text));
+
+CREATE FUNCTION search.write_documents(community bigint, ids bytea[], edit_ids bytea[], texts text[], overwrite boolean) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    PERFORM search.lock_documents(community);
+    INSERT INTO search.documents AS d (community_id, ord, seq, channel_id, kind, author, edit_id, words)
+    SELECT community, e.ord, e.seq, e.channel_id, e.kind, e.author_key >> 32, q.edit_id, q.words
+    FROM unnest(ids, edit_ids, texts) AS q (id, edit_id, words)
+    CROSS JOIN LATERAL (
+        SELECT e.ord, e.seq, e.channel_id, e.kind, e.author_key FROM ingest.events e
+        WHERE e.community_id = community AND e.id = q.id OFFSET 0
+    ) AS e
+    WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = community AND c.deleting_at IS NULL)
+    ON CONFLICT (community_id, ord, seq) DO UPDATE SET edit_id = excluded.edit_id, words = excluded.words
+    WHERE overwrite AND (d.edit_id, d.words) IS DISTINCT FROM (excluded.edit_id, excluded.words);
+END
+$$;
 
 CREATE TABLE workflow.runs (
     id uuid NOT NULL,
@@ -323,7 +671,8 @@ BEGIN
                 OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
             AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key)
             AND NOT (writing AND (ch.archived_at IS NOT NULL
-                OR EXISTS (SELECT FROM ingest.effective_timeouts WHERE community_id = community AND pubkey = user_key))));
+                OR EXISTS (SELECT FROM ingest.effective_timeouts
+                    WHERE community_id = community AND pubkey = user_key))));
 END
 $$;
 
@@ -342,6 +691,17 @@ CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.
         ELSE 0
     END = 1;
 $$;
+
+CREATE TABLE audit.blocks (
+    community_id bigint NOT NULL,
+    first_seq bigint NOT NULL,
+    size bigint NOT NULL,
+    pruned_before bigint,
+    actions text[] COLLATE pg_catalog."C",
+    entries bytea NOT NULL,
+    CONSTRAINT blocks_check CHECK ((size > first_seq))
+);
+ALTER TABLE ONLY audit.blocks ALTER COLUMN entries SET COMPRESSION lz4;
 
 CREATE TABLE audit.checkpoints (
     community_id bigint NOT NULL,
@@ -373,6 +733,7 @@ CREATE TABLE ingest.communities (
     retention_due_at timestamp with time zone,
     retention_started_at timestamp with time zone,
     outgoing_webhooks boolean DEFAULT false NOT NULL,
+    index_salt bytea DEFAULT uuid_send(gen_random_uuid()) NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -390,37 +751,28 @@ UNION ALL
  SELECT (0)::bigint AS id,
     'apiary/relay'::text AS log_name;
 
-CREATE TABLE audit.entries (
-    community_id bigint NOT NULL,
-    seq bigint NOT NULL,
-    "time" timestamp with time zone NOT NULL,
-    action text NOT NULL COLLATE pg_catalog."C",
-    actor bytea,
-    object_type text NOT NULL,
-    object_id text NOT NULL,
-    channel text NOT NULL,
-    event_id bytea,
-    details json,
-    nonce text NOT NULL,
-    prev bytea NOT NULL,
-    hash bytea NOT NULL,
-    idempotency_key text NOT NULL COLLATE pg_catalog."C"
-);
-
 CREATE TABLE audit.logs (
     community_id bigint NOT NULL,
     key_salt bytea NOT NULL
 );
 
-CREATE TABLE commitlog.batches (
-    id bigint NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
-    audit bytea
-)
-WITH (autovacuum_vacuum_scale_factor='0.01', autovacuum_vacuum_threshold='5000');
+CREATE TABLE audit.recent_keys (
+    community_id bigint NOT NULL,
+    key text NOT NULL COLLATE pg_catalog."C",
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
 
-ALTER TABLE commitlog.batches ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
-    SEQUENCE NAME commitlog.batches_id_seq
+CREATE TABLE commitlog.audit_records (
+    community_id bigint NOT NULL,
+    id bigint NOT NULL,
+    after_seq bigint NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    records bytea NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
+
+ALTER TABLE commitlog.audit_records ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME commitlog.audit_records_id_seq
     START WITH 1
     INCREMENT BY 1
     NO MINVALUE
@@ -428,39 +780,73 @@ ALTER TABLE commitlog.batches ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
     CACHE 1
 );
 
-CREATE TABLE commitlog.consumers (
-    name text NOT NULL,
-    wants_envelopes boolean DEFAULT false NOT NULL,
-    wants_audit boolean DEFAULT false NOT NULL,
-    dropped_batches bigint DEFAULT 0 NOT NULL,
-    wants_imports boolean DEFAULT false NOT NULL
-);
+CREATE TABLE commitlog.cursors (
+    community_id bigint NOT NULL,
+    consumer text NOT NULL,
+    seq bigint DEFAULT 0 NOT NULL,
+    moved_by bigint DEFAULT 0 NOT NULL,
+    moved_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL
+)
+WITH (fillfactor='10');
 
 CREATE TABLE commitlog.dead_letters (
-    batch_id bigint NOT NULL,
     consumer text NOT NULL,
-    item integer NOT NULL,
+    community_id bigint NOT NULL,
+    id bigint NOT NULL,
+    seq bigint NOT NULL,
+    records bytea,
+    committed_at timestamp with time zone NOT NULL,
+    failed_at timestamp with time zone DEFAULT now() NOT NULL,
     error text NOT NULL,
-    failed_at timestamp with time zone DEFAULT now() NOT NULL
+    requeued boolean DEFAULT false NOT NULL
 );
 
-CREATE TABLE commitlog.deliveries (
-    consumer text NOT NULL,
-    batch_id bigint NOT NULL,
-    available_at timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
-    attempts integer DEFAULT 0 NOT NULL,
-    items integer[]
+ALTER TABLE commitlog.dead_letters ALTER COLUMN id ADD GENERATED ALWAYS AS IDENTITY (
+    SEQUENCE NAME commitlog.dead_letters_id_seq
+    START WITH 1
+    INCREMENT BY 1
+    NO MINVALUE
+    NO MAXVALUE
+    CACHE 1
+);
+
+CREATE TABLE commitlog.entries (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    committed_at timestamp with time zone NOT NULL,
+    created_at bigint NOT NULL,
+    channel_id bigint,
+    due_at bigint,
+    kind integer NOT NULL,
+    type text NOT NULL,
+    id bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    body bytea,
+    CONSTRAINT entries_check CHECK (((body IS NULL) = (type = 'reminder'::text))),
+    CONSTRAINT entries_type_check CHECK ((type = ANY (ARRAY['removed'::text, 'summary'::text, 'reminder'::text])))
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
 
-CREATE TABLE commitlog.messages (
-    batch_id bigint NOT NULL,
-    partition integer NOT NULL,
-    envelopes bytea NOT NULL
+CREATE TABLE commitlog.gaps (
+    consumer text NOT NULL,
+    community_id bigint NOT NULL,
+    dropped bigint NOT NULL
+);
+
+CREATE TABLE commitlog.heads (
+    community_id bigint NOT NULL,
+    history bigint DEFAULT 0 NOT NULL,
+    seq bigint DEFAULT 0 NOT NULL,
+    version bigint DEFAULT 0 NOT NULL
 )
-WITH (autovacuum_vacuum_scale_factor='0.01', autovacuum_vacuum_threshold='5000');
-ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET STORAGE MAIN;
-ALTER TABLE ONLY commitlog.messages ALTER COLUMN envelopes SET COMPRESSION lz4;
+WITH (fillfactor='10');
+
+CREATE TABLE commitlog.histories (
+    community_id bigint NOT NULL,
+    history bigint NOT NULL,
+    last_seq bigint NOT NULL,
+    ended_at timestamp with time zone DEFAULT now() NOT NULL
+);
 
 CREATE TABLE commitlog.purges (
     consumer text NOT NULL,
@@ -468,7 +854,7 @@ CREATE TABLE commitlog.purges (
     community_id bigint NOT NULL,
     pubkey bytea,
     until bigint NOT NULL,
-    last_batch_id bigint NOT NULL,
+    last_seq bigint NOT NULL,
     available_at timestamp with time zone DEFAULT now() NOT NULL,
     CONSTRAINT purges_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
@@ -505,7 +891,6 @@ CREATE TABLE ingest.agents (
     pubkey bytea NOT NULL,
     owner bytea NOT NULL,
     until timestamp with time zone,
-    attested_at timestamp with time zone DEFAULT now() NOT NULL,
     provisional boolean DEFAULT false NOT NULL,
     CONSTRAINT agents_check CHECK (((octet_length(owner) = 32) AND (owner <> pubkey))),
     CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
@@ -781,56 +1166,44 @@ UNION ALL
           WHERE ((t_1.community_id = a.community_id) AND (t_1.pubkey = a.owner) AND (t_1.expires_at > now()))
          OFFSET 0) t);
 
-CREATE TABLE ingest.event_ids (
-    community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    created_at bigint NOT NULL
-);
-
-CREATE TABLE ingest.event_tags (
-    community_id bigint NOT NULL,
-    name text NOT NULL COLLATE pg_catalog."C",
-    value bytea NOT NULL,
-    created_at bigint NOT NULL,
-    id bytea NOT NULL,
-    kind integer NOT NULL
-)
-PARTITION BY RANGE (created_at);
-
-CREATE TABLE ingest.event_tags_default (
-    community_id bigint NOT NULL,
-    name text NOT NULL COLLATE pg_catalog."C",
-    value bytea NOT NULL,
-    created_at bigint NOT NULL,
-    id bytea NOT NULL,
-    kind integer NOT NULL
-);
-
 CREATE TABLE ingest.events (
     community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    kind integer NOT NULL,
+    seq bigint NOT NULL,
+    ord bigint NOT NULL,
+    author_key bigint NOT NULL,
     created_at bigint NOT NULL,
+    committed_at timestamp with time zone NOT NULL,
     channel_id bigint,
     expires_at bigint,
-    commit_xid xid8 DEFAULT pg_current_xact_id() NOT NULL,
-    raw bytea NOT NULL,
-    in_thread boolean DEFAULT false NOT NULL
-)
-PARTITION BY RANGE (created_at);
+    kind integer NOT NULL,
+    size integer NOT NULL,
+    in_thread boolean NOT NULL,
+    imported boolean NOT NULL,
+    id bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    tag_keys bigint[],
+    audience bytea[],
+    traceparent text,
+    body bytea NOT NULL
+);
 
-CREATE TABLE ingest.events_default (
+CREATE VIEW ingest.event_json AS
+ SELECT events.community_id,
+    events.seq,
+    events.id,
+    events.pubkey,
+    events.kind,
+    events.created_at,
+    events.channel_id,
+    ingest.unpack(events.body) AS json
+   FROM ingest.events;
+
+CREATE TABLE ingest.event_tags (
+    key bigint NOT NULL,
+    ord bigint NOT NULL,
     community_id bigint NOT NULL,
-    id bytea NOT NULL,
-    pubkey bytea NOT NULL,
-    kind integer NOT NULL,
-    created_at bigint NOT NULL,
-    channel_id bigint,
-    expires_at bigint,
-    commit_xid xid8 DEFAULT pg_current_xact_id() NOT NULL,
-    raw bytea NOT NULL,
-    in_thread boolean DEFAULT false NOT NULL
+    seq bigint NOT NULL,
+    kind integer NOT NULL
 );
 
 CREATE TABLE ingest.http_tokens (
@@ -846,7 +1219,6 @@ CREATE TABLE ingest.invites (
     code_hash bytea NOT NULL,
     role text NOT NULL,
     created_by bytea NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL,
     expires_at timestamp with time zone NOT NULL,
     max_uses integer,
     uses integer DEFAULT 0 NOT NULL,
@@ -855,24 +1227,6 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
     CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
-);
-
-CREATE TABLE ingest.journal (
-    epoch bigint NOT NULL,
-    sequence bigint NOT NULL,
-    batch_id bigint NOT NULL,
-    partition integer NOT NULL,
-    published_at timestamp with time zone DEFAULT now() NOT NULL
-)
-WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
-
-CREATE TABLE ingest.journal_state (
-    id integer NOT NULL,
-    epoch bigint DEFAULT 0 NOT NULL,
-    epoch_started_at timestamp with time zone DEFAULT now() NOT NULL,
-    horizon_epoch bigint DEFAULT 0 NOT NULL,
-    horizon_sequence bigint DEFAULT 0 NOT NULL,
-    CONSTRAINT journal_state_id_check CHECK ((id = 1))
 );
 
 CREATE TABLE ingest.moderation_actions (
@@ -911,12 +1265,6 @@ CREATE TABLE ingest.operator_tokens (
     CONSTRAINT operator_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 
-CREATE TABLE ingest.outbox (
-    batch_id bigint NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
-)
-WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
-
 CREATE TABLE ingest.reactions (
     community_id bigint NOT NULL,
     target_id bytea NOT NULL,
@@ -937,7 +1285,6 @@ CREATE TABLE ingest.reminders (
     community_id bigint NOT NULL,
     due_at bigint NOT NULL,
     id bytea NOT NULL,
-    created_at bigint NOT NULL,
     CONSTRAINT reminders_id_check CHECK ((octet_length(id) = 32))
 );
 
@@ -1138,13 +1485,6 @@ CREATE VIEW media.repository_members AS
      JOIN ingest.channel_members m ON (((m.community_id = r.community_id) AND (m.channel_id = r.channel_id))))
   WHERE (r.orphaned_at IS NULL);
 
-CREATE TABLE public.apiary_migrations (
-    id integer NOT NULL,
-    version_id bigint NOT NULL,
-    is_applied boolean NOT NULL,
-    tstamp timestamp without time zone DEFAULT now() NOT NULL
-);
-
 ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS IDENTITY (
     SEQUENCE NAME public.apiary_migrations_id_seq
     START WITH 1
@@ -1157,7 +1497,8 @@ ALTER TABLE public.apiary_migrations ALTER COLUMN id ADD GENERATED BY DEFAULT AS
 CREATE TABLE search.deletions (
     "position" bigint NOT NULL,
     community_id bigint NOT NULL,
-    created_at bigint NOT NULL,
+    ord bigint NOT NULL,
+    seq bigint NOT NULL,
     id bytea NOT NULL
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='5000');
@@ -1173,11 +1514,11 @@ ALTER TABLE search.deletions ALTER COLUMN "position" ADD GENERATED ALWAYS AS IDE
 
 CREATE TABLE search.documents (
     community_id bigint NOT NULL,
-    created_at bigint NOT NULL,
+    ord bigint NOT NULL,
+    seq bigint NOT NULL,
     channel_id bigint,
     kind integer NOT NULL,
     author integer NOT NULL,
-    id bytea NOT NULL,
     edit_id bytea,
     words text NOT NULL COLLATE pg_catalog."C"
 );
@@ -1185,8 +1526,7 @@ ALTER TABLE ONLY search.documents ALTER COLUMN words SET STATISTICS 0;
 
 CREATE TABLE search.rebuilds (
     community_id bigint NOT NULL,
-    created_at bigint DEFAULT '9223372036854775807'::bigint NOT NULL,
-    id bytea DEFAULT '\x'::bytea NOT NULL,
+    ord bigint DEFAULT '9223372036854775807'::bigint NOT NULL,
     scanned bigint DEFAULT 0 NOT NULL
 );
 
@@ -1210,7 +1550,7 @@ CREATE VIEW workflow.channel_members AS
     m.pubkey,
     m.role,
     m.added_at,
-    ( SELECT e.raw
+    ( SELECT e.body
            FROM (ingest.addresses a
              JOIN ingest.events e ON (((e.community_id = a.community_id) AND (e.created_at = a.created_at) AND (e.id = a.id))))
           WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey))) AS profile
@@ -1258,7 +1598,7 @@ CREATE VIEW workflow.live_definitions AS
    FROM (workflow.definitions d
      JOIN ingest.channels ch ON (((ch.community_id = d.community_id) AND (ch.id = d.channel_id))))
   WHERE (EXISTS ( SELECT
-           FROM ingest.event_ids e
+           FROM ingest.events e
           WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
          OFFSET 0));
 
@@ -1366,44 +1706,48 @@ CREATE TABLE workflow.skips (
 CREATE TABLE workflow.versions (
     definition uuid NOT NULL,
     version bytea NOT NULL,
-    source text NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
+    source text NOT NULL
 );
-
-ALTER TABLE ONLY ingest.event_tags ATTACH PARTITION ingest.event_tags_default DEFAULT;
-
-ALTER TABLE ONLY ingest.events ATTACH PARTITION ingest.events_default DEFAULT;
 
 ALTER TABLE ONLY workflow.river_job ALTER COLUMN id SET DEFAULT nextval('workflow.river_job_id_seq'::regclass);
 
 ALTER TABLE ONLY workflow.river_notification ALTER COLUMN id SET DEFAULT nextval('workflow.river_notification_id_seq'::regclass);
 
+ALTER TABLE ONLY audit.blocks
+    ADD CONSTRAINT blocks_pkey PRIMARY KEY (community_id, first_seq);
+
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_pkey PRIMARY KEY (community_id, first_hash);
-
-ALTER TABLE ONLY audit.entries
-    ADD CONSTRAINT entries_idempotency_key UNIQUE (idempotency_key, community_id);
-
-ALTER TABLE ONLY audit.entries
-    ADD CONSTRAINT entries_pkey PRIMARY KEY (community_id, seq);
 
 ALTER TABLE ONLY audit.logs
     ADD CONSTRAINT logs_pkey PRIMARY KEY (community_id);
 
-ALTER TABLE ONLY commitlog.batches
-    ADD CONSTRAINT batches_pkey PRIMARY KEY (id);
+ALTER TABLE ONLY audit.recent_keys
+    ADD CONSTRAINT recent_keys_pkey PRIMARY KEY (community_id, key);
+
+ALTER TABLE ONLY commitlog.audit_records
+    ADD CONSTRAINT audit_records_pkey PRIMARY KEY (community_id, id);
 
 ALTER TABLE ONLY commitlog.consumers
     ADD CONSTRAINT consumers_pkey PRIMARY KEY (name);
 
+ALTER TABLE ONLY commitlog.cursors
+    ADD CONSTRAINT cursors_pkey PRIMARY KEY (community_id, consumer);
+
 ALTER TABLE ONLY commitlog.dead_letters
-    ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (batch_id, consumer, item);
+    ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (consumer, community_id, id);
 
-ALTER TABLE ONLY commitlog.deliveries
-    ADD CONSTRAINT deliveries_pkey PRIMARY KEY (consumer, batch_id);
+ALTER TABLE ONLY commitlog.entries
+    ADD CONSTRAINT entries_pkey PRIMARY KEY (community_id, seq);
 
-ALTER TABLE ONLY commitlog.messages
-    ADD CONSTRAINT messages_pkey PRIMARY KEY (batch_id, partition);
+ALTER TABLE ONLY commitlog.gaps
+    ADD CONSTRAINT gaps_pkey PRIMARY KEY (consumer, community_id);
+
+ALTER TABLE ONLY commitlog.heads
+    ADD CONSTRAINT heads_pkey PRIMARY KEY (community_id);
+
+ALTER TABLE ONLY commitlog.histories
+    ADD CONSTRAINT histories_pkey PRIMARY KEY (community_id, history);
 
 ALTER TABLE ONLY commitlog.purges
     ADD CONSTRAINT purges_pkey PRIMARY KEY (consumer, id);
@@ -1483,8 +1827,8 @@ ALTER TABLE ONLY ingest.decided_reports
 ALTER TABLE ONLY ingest.deleted_channels
     ADD CONSTRAINT deleted_channels_pkey PRIMARY KEY (community_id, channel_id);
 
-ALTER TABLE ONLY ingest.event_ids
-    ADD CONSTRAINT event_ids_pkey PRIMARY KEY (community_id, id);
+ALTER TABLE ONLY ingest.events
+    ADD CONSTRAINT events_pkey PRIMARY KEY (community_id, seq);
 
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
@@ -1492,20 +1836,11 @@ ALTER TABLE ONLY ingest.http_tokens
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
 
-ALTER TABLE ONLY ingest.journal
-    ADD CONSTRAINT journal_pkey PRIMARY KEY (epoch, sequence);
-
-ALTER TABLE ONLY ingest.journal_state
-    ADD CONSTRAINT journal_state_pkey PRIMARY KEY (id);
-
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_pkey PRIMARY KEY (community_id, id);
 
 ALTER TABLE ONLY ingest.operator_tokens
     ADD CONSTRAINT operator_tokens_pkey PRIMARY KEY (event_id);
-
-ALTER TABLE ONLY ingest.outbox
-    ADD CONSTRAINT outbox_pkey PRIMARY KEY (batch_id);
 
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
@@ -1606,9 +1941,13 @@ ALTER TABLE ONLY workflow.skips
 ALTER TABLE ONLY workflow.versions
     ADD CONSTRAINT versions_pkey PRIMARY KEY (definition, version);
 
+CREATE INDEX blocks_actions ON audit.blocks USING btree (community_id, first_seq) WHERE (actions IS NOT NULL);
+
+CREATE INDEX blocks_pruned ON audit.blocks USING btree (community_id, first_seq) WHERE (pruned_before IS NOT NULL);
+
 CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, created_at);
 
-CREATE INDEX entries_action ON audit.entries USING btree (action, community_id, seq) WHERE (action <> 'event.created'::text);
+CREATE INDEX recent_keys_time ON audit.recent_keys USING btree (created_at);
 
 CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
 
@@ -1632,7 +1971,7 @@ CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (commu
 
 CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey);
 
-CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by);
+CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by) WHERE (type IS NOT NULL);
 
 CREATE INDEX channels_members_due ON ingest.channels USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
 
@@ -1656,43 +1995,25 @@ CREATE INDEX community_members_owner ON ingest.community_members USING btree (pu
 
 CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (deleted_at);
 
-CREATE INDEX event_tags_action ON ONLY ingest.event_tags USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
+CREATE INDEX event_tags_action ON ingest.event_tags USING btree (key, ord) WHERE (kind = ANY (ARRAY[40007, 46010]));
 
-CREATE UNIQUE INDEX event_tags_value ON ONLY ingest.event_tags USING btree (community_id, name, value, created_at DESC, id);
+CREATE INDEX event_tags_key ON ingest.event_tags USING btree (key, ord);
 
-CREATE UNIQUE INDEX event_tags_default_community_id_name_value_created_at_id_idx ON ingest.event_tags_default USING btree (community_id, name, value, created_at DESC, id);
+CREATE INDEX events_author ON ingest.events USING btree (community_id, author_key, ord) WHERE (author_key IS NOT NULL);
 
-CREATE INDEX event_tags_default_community_id_value_created_at_id_idx ON ingest.event_tags_default USING btree (community_id, value, created_at DESC, id) WHERE ((name = 'p'::text) AND (kind = ANY (ARRAY[40007, 46010])));
+CREATE INDEX events_channel ON ingest.events USING btree (community_id, channel_id, in_thread, ord) WHERE (channel_id IS NOT NULL);
 
-CREATE INDEX events_author ON ONLY ingest.events USING btree (community_id, pubkey, created_at DESC, id) WHERE (pubkey IS NOT NULL);
+CREATE INDEX events_expiry ON ingest.events USING btree (expires_at) WHERE (expires_at IS NOT NULL);
 
-CREATE INDEX events_channel ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
+CREATE UNIQUE INDEX events_id ON ingest.events USING btree (community_id, id) WHERE (id IS NOT NULL);
 
-CREATE INDEX events_default_community_id_channel_id_created_at_id_idx ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE (channel_id IS NOT NULL);
+CREATE INDEX events_kind ON ingest.events USING btree (community_id, kind, ord) WHERE ((kind IS NOT NULL) AND (ord IS NOT NULL));
 
-CREATE INDEX events_timeline ON ONLY ingest.events USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
-
-CREATE INDEX events_default_community_id_channel_id_created_at_id_idx1 ON ingest.events_default USING btree (community_id, channel_id, created_at DESC, id) WHERE ((channel_id IS NOT NULL) AND (NOT in_thread));
-
-CREATE UNIQUE INDEX events_time ON ONLY ingest.events USING btree (community_id, created_at DESC, id);
-
-CREATE UNIQUE INDEX events_default_community_id_created_at_id_idx ON ingest.events_default USING btree (community_id, created_at DESC, id);
-
-CREATE INDEX events_kind ON ONLY ingest.events USING btree (community_id, kind, created_at DESC, id) WHERE (kind IS NOT NULL);
-
-CREATE INDEX events_default_community_id_kind_created_at_id_idx ON ingest.events_default USING btree (community_id, kind, created_at DESC, id) WHERE (kind IS NOT NULL);
-
-CREATE INDEX events_default_community_id_pubkey_created_at_id_idx ON ingest.events_default USING btree (community_id, pubkey, created_at DESC, id) WHERE (pubkey IS NOT NULL);
-
-CREATE INDEX events_expiry ON ONLY ingest.events USING btree (expires_at) WHERE (expires_at IS NOT NULL);
-
-CREATE INDEX events_default_expires_at_idx ON ingest.events_default USING btree (expires_at) WHERE (expires_at IS NOT NULL);
+CREATE INDEX events_time ON ingest.events USING btree (community_id, ord) WHERE (ord IS NOT NULL);
 
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
-
-CREATE INDEX journal_batch ON ingest.journal USING btree (batch_id);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
@@ -1722,7 +2043,7 @@ CREATE INDEX uploads_pubkey ON media.uploads USING btree (pubkey, community_id, 
 
 CREATE INDEX documents_edit ON search.documents USING btree (edit_id) WHERE (edit_id IS NOT NULL);
 
-CREATE UNIQUE INDEX documents_time ON search.documents USING btree (community_id, created_at, id DESC);
+CREATE UNIQUE INDEX documents_time ON search.documents USING btree (community_id, ord, seq);
 
 CREATE INDEX documents_words ON search.documents USING gin (search.terms(words, community_id, channel_id, author));
 ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
@@ -1761,23 +2082,11 @@ CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (sta
 
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
-ALTER INDEX ingest.event_tags_value ATTACH PARTITION ingest.event_tags_default_community_id_name_value_created_at_id_idx;
-
-ALTER INDEX ingest.event_tags_action ATTACH PARTITION ingest.event_tags_default_community_id_value_created_at_id_idx;
-
-ALTER INDEX ingest.events_channel ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx;
-
-ALTER INDEX ingest.events_timeline ATTACH PARTITION ingest.events_default_community_id_channel_id_created_at_id_idx1;
-
-ALTER INDEX ingest.events_time ATTACH PARTITION ingest.events_default_community_id_created_at_id_idx;
-
-ALTER INDEX ingest.events_kind ATTACH PARTITION ingest.events_default_community_id_kind_created_at_id_idx;
-
-ALTER INDEX ingest.events_author ATTACH PARTITION ingest.events_default_community_id_pubkey_created_at_id_idx;
-
-ALTER INDEX ingest.events_expiry ATTACH PARTITION ingest.events_default_expires_at_idx;
+CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
 
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
+
+CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 
@@ -1787,6 +2096,27 @@ CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW WHEN
 
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id);
+
+ALTER TABLE ONLY audit.recent_keys
+    ADD CONSTRAINT recent_keys_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.cursors
+    ADD CONSTRAINT cursors_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.cursors
+    ADD CONSTRAINT cursors_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.dead_letters
+    ADD CONSTRAINT dead_letters_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.gaps
+    ADD CONSTRAINT gaps_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.heads
+    ADD CONSTRAINT heads_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.histories
+    ADD CONSTRAINT histories_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY commitlog.purges
     ADD CONSTRAINT purges_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
@@ -1884,25 +2214,7 @@ ALTER TABLE ONLY workflow.skips
 ALTER TABLE ONLY workflow.versions
     ADD CONSTRAINT versions_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
 
-CREATE POLICY all_rows ON commitlog.consumers TO apiary_ingest USING (true);
-
-CREATE POLICY all_rows ON commitlog.dead_letters TO apiary_ingest USING (true);
-
-CREATE POLICY all_rows ON commitlog.deliveries TO apiary_ingest USING (true);
-
 CREATE POLICY all_rows ON commitlog.purges TO apiary_ingest USING (true);
-
-ALTER TABLE commitlog.consumers ENABLE ROW LEVEL SECURITY;
-
-ALTER TABLE commitlog.dead_letters ENABLE ROW LEVEL SECURITY;
-
-ALTER TABLE commitlog.deliveries ENABLE ROW LEVEL SECURITY;
-
-CREATE POLICY own_rows ON commitlog.consumers USING ((CURRENT_USER = ('apiary_'::text || name)));
-
-CREATE POLICY own_rows ON commitlog.dead_letters USING ((CURRENT_USER = ('apiary_'::text || consumer)));
-
-CREATE POLICY own_rows ON commitlog.deliveries USING ((CURRENT_USER = ('apiary_'::text || consumer)));
 
 CREATE POLICY own_rows ON commitlog.purges USING ((CURRENT_USER = ('apiary_'::text || consumer)));
 
@@ -1928,30 +2240,59 @@ GRANT USAGE ON SCHEMA search TO apiary_search;
 GRANT USAGE ON SCHEMA workflow TO apiary_workflow;
 GRANT USAGE ON SCHEMA workflow TO apiary_ingest;
 
+REVOKE ALL ON FUNCTION audit.append(community bigint, previous_note text, first_hash bigint, first_seq bigint, size bigint, note text, hashes bytea, pruned_before bigint, actions text[], entries bytea, keys text[]) FROM PUBLIC;
+GRANT ALL ON FUNCTION audit.append(community bigint, previous_note text, first_hash bigint, first_seq bigint, size bigint, note text, hashes bytea, pruned_before bigint, actions text[], entries bytea, keys text[]) TO apiary_audit;
+
 REVOKE ALL ON FUNCTION audit.prune(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION audit.prune(community bigint) TO apiary_audit;
 
 REVOKE ALL ON FUNCTION audit.purge(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION audit.purge(community bigint) TO apiary_audit;
 
-REVOKE ALL ON FUNCTION commitlog.append_audit(records bytea) FROM PUBLIC;
-GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_ingest;
-GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_workflow;
-GRANT ALL ON FUNCTION commitlog.append_audit(records bytea) TO apiary_media;
+REVOKE ALL ON FUNCTION commitlog.advance(move jsonb) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_search;
+GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_audit;
+GRANT ALL ON FUNCTION commitlog.advance(move jsonb) TO apiary_workflow;
+
+REVOKE ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.append(current_history bigint, imported boolean, communities bigint[], lengths integer[], versions bigint[], cached_history bigint, valid_until bigint, logs integer[], offsets integer[], ords bigint[], author_keys bigint[], created bigint[], channels bigint[], expires bigint[], kinds integer[], sizes integer[], in_threads boolean[], ids bytea[], pubkeys bytea[], traceparents text[], bodies bytea[], tags_from integer[], tags_to integer[], tags bigint[], audience_from integer[], audience_to integer[], audiences bytea[], OUT after_histories bigint[], OUT after_seqs bigint[], OUT appended_at timestamp with time zone) TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) TO apiary_ingest;
+GRANT ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) TO apiary_workflow;
+GRANT ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) TO apiary_media;
+
+REVOKE ALL ON FUNCTION commitlog.create_log() FROM PUBLIC;
+
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_audit;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_workflow;
+GRANT SELECT ON TABLE public.apiary_migrations TO apiary_media;
+
+REVOKE ALL ON FUNCTION commitlog.history() FROM PUBLIC;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.consumers TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION commitlog.own_consumer(consumer_name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) TO apiary_search;
+GRANT ALL ON FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) TO apiary_audit;
+GRANT ALL ON FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) TO apiary_workflow;
+GRANT ALL ON FUNCTION commitlog.read(consumer_name text, replica bigint, communities bigint[], kinds integer[], with_bodies boolean, poll boolean) TO apiary_media;
+
+REVOKE ALL ON FUNCTION commitlog.remove_event() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION commitlog.requeue_dead_letters(consumer_name text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) TO apiary_search;
+
 REVOKE ALL ON FUNCTION ingest.backup_running() FROM PUBLIC;
-GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_ingest;
 GRANT ALL ON FUNCTION ingest.backup_running() TO apiary_media;
 
 REVOKE ALL ON FUNCTION ingest.begin_backup() FROM PUBLIC;
-
-REVOKE ALL ON FUNCTION ingest.drop_empty_partition(before timestamp with time zone) FROM PUBLIC;
-GRANT ALL ON FUNCTION ingest.drop_empty_partition(before timestamp with time zone) TO apiary_ingest;
-
-REVOKE ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) FROM PUBLIC;
-GRANT ALL ON FUNCTION ingest.ensure_event_partitions(from_time timestamp with time zone, months integer) TO apiary_ingest;
 
 REVOKE ALL ON FUNCTION media.blob_changed() FROM PUBLIC;
 
@@ -1969,10 +2310,16 @@ REVOKE ALL ON FUNCTION media.pack_changed() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION search.lock_documents(community bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION search.lock_documents(community bigint) TO apiary_search;
+
 REVOKE ALL ON FUNCTION search.record_deletion() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION search.request_rebuild(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION search.request_rebuild(community bigint) TO apiary_search;
+
+REVOKE ALL ON FUNCTION search.write_documents(community bigint, ids bytea[], edit_ids bytea[], texts text[], overwrite boolean) FROM PUBLIC;
+GRANT ALL ON FUNCTION search.write_documents(community bigint, ids bytea[], edit_ids bytea[], texts text[], overwrite boolean) TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.runs TO apiary_workflow;
 GRANT SELECT,INSERT ON TABLE workflow.runs TO apiary_ingest;
@@ -1980,6 +2327,8 @@ GRANT SELECT,INSERT ON TABLE workflow.runs TO apiary_ingest;
 REVOKE ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_ingest;
+
+GRANT SELECT,INSERT ON TABLE audit.blocks TO apiary_audit;
 
 GRANT SELECT ON TABLE audit.checkpoints TO apiary_audit;
 
@@ -1999,41 +2348,27 @@ GRANT SELECT ON TABLE ingest.communities TO apiary_media;
 
 GRANT SELECT ON TABLE audit.communities TO apiary_audit;
 
-GRANT SELECT,INSERT ON TABLE audit.entries TO apiary_audit;
-
 GRANT SELECT,INSERT ON TABLE audit.logs TO apiary_audit;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.batches TO apiary_ingest;
-GRANT SELECT ON TABLE commitlog.batches TO apiary_search;
-GRANT SELECT ON TABLE commitlog.batches TO apiary_audit;
-GRANT SELECT ON TABLE commitlog.batches TO apiary_workflow;
+GRANT SELECT,INSERT,DELETE ON TABLE audit.recent_keys TO apiary_audit;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.consumers TO apiary_ingest;
-GRANT SELECT ON TABLE commitlog.consumers TO apiary_search;
-GRANT SELECT ON TABLE commitlog.consumers TO apiary_audit;
-GRANT SELECT ON TABLE commitlog.consumers TO apiary_workflow;
-GRANT SELECT ON TABLE commitlog.consumers TO apiary_media;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.audit_records TO apiary_ingest;
+GRANT INSERT ON TABLE commitlog.audit_records TO apiary_audit;
 
-GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_search;
-GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_audit;
-GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_workflow;
-GRANT UPDATE(dropped_batches) ON TABLE commitlog.consumers TO apiary_media;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.cursors TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.dead_letters TO apiary_ingest;
-GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_search;
-GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_audit;
-GRANT SELECT,INSERT ON TABLE commitlog.dead_letters TO apiary_workflow;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_ingest;
-GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_search;
-GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_audit;
-GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_workflow;
-GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.deliveries TO apiary_media;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.entries TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.entries TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.messages TO apiary_ingest;
-GRANT SELECT ON TABLE commitlog.messages TO apiary_search;
-GRANT SELECT ON TABLE commitlog.messages TO apiary_audit;
-GRANT SELECT ON TABLE commitlog.messages TO apiary_workflow;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.gaps TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.heads TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.heads TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.histories TO apiary_ingest;
+GRANT SELECT ON TABLE commitlog.histories TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_ingest;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_search;
@@ -2042,7 +2377,6 @@ GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_workflow;
 GRANT SELECT,DELETE,UPDATE ON TABLE commitlog.purges TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.address_tombstones TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.address_tombstones TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.addresses TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.addresses TO apiary_search;
@@ -2117,34 +2451,22 @@ GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_timeouts TO apiary_media;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_ids TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.event_ids TO apiary_search;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.events TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.events TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.events TO apiary_search;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
-
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.journal TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.journal TO apiary_search;
-
-GRANT SELECT,UPDATE ON TABLE ingest.journal_state TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.journal_state TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.outbox TO apiary_ingest;
-
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.reactions TO apiary_search;
 
 GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
 
@@ -2162,7 +2484,6 @@ GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
-GRANT SELECT ON TABLE ingest.tombstones TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
@@ -2183,10 +2504,10 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.garbage TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.key_usage TO apiary_media;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_uploads TO apiary_media;
+GRANT SELECT ON TABLE media.live_uploads TO apiary_media;
 GRANT SELECT ON TABLE media.live_uploads TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.live_blobs TO apiary_media;
+GRANT SELECT ON TABLE media.live_blobs TO apiary_media;
 GRANT SELECT ON TABLE media.live_blobs TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE media.packs TO apiary_media;
@@ -2195,12 +2516,6 @@ GRANT SELECT,DELETE,UPDATE ON TABLE media.repositories TO apiary_media;
 GRANT SELECT,INSERT,UPDATE ON TABLE media.repositories TO apiary_ingest;
 
 GRANT SELECT ON TABLE media.repository_members TO apiary_media;
-
-GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
-GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;
-GRANT SELECT ON TABLE public.apiary_migrations TO apiary_audit;
-GRANT SELECT ON TABLE public.apiary_migrations TO apiary_workflow;
-GRANT SELECT ON TABLE public.apiary_migrations TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.deletions TO apiary_search;
 

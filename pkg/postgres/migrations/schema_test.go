@@ -71,6 +71,6 @@ func TestMigrations_AreEmbedded(t *testing.T) {
 	require.Len(t, hash, 16)
 	latest, err := migrations.Latest()
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, latest, int64(3))
-	require.NoError(t, fstest.TestFS(migrations.FS(), "00001_roles.sql"))
+	require.GreaterOrEqual(t, latest, int64(113))
+	require.NoError(t, fstest.TestFS(migrations.FS(), "00101_roles.sql"))
 }

@@ -17,8 +17,7 @@ type Session interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// Scan is a table or index scan in a query plan. Partitions and their indexes are reported under
-// the name of their parent.
+// Scan is a table or index scan in a query plan.
 type Scan struct {
 	// Node is the EXPLAIN node type. Table and Index name the scanned relations.
 	Node, Table, Index string
@@ -65,7 +64,7 @@ func Scans(tb testing.TB, session Session, statement string) []Scan {
 		tb.Fatalf("read plan: %v", err)
 	}
 	var scans []Scan
-	out[0].Plan.collect(partitionParents(tb, session), false, &scans)
+	out[0].Plan.collect(false, &scans)
 	return scans
 }
 
@@ -94,22 +93,6 @@ func sample(tb testing.TB, name string) string {
 	return "'" + value + "'::" + name
 }
 
-// partitionParents maps each partition and partition index to the name of its parent.
-func partitionParents(tb testing.TB, session Session) map[string]string {
-	tb.Helper()
-	var text []byte
-	err := session.QueryRow(tb.Context(), `SELECT coalesce(json_object_agg(c.relname, p.relname), '{}') FROM pg_inherits i
-		JOIN pg_class c ON c.oid = i.inhrelid JOIN pg_class p ON p.oid = i.inhparent`).Scan(&text)
-	parents := map[string]string{}
-	if err == nil {
-		err = json.Unmarshal(text, &parents)
-	}
-	if err != nil {
-		tb.Fatalf("list partitions: %v", err)
-	}
-	return parents
-}
-
 // scanNode is a node of EXPLAIN's output.
 type scanNode struct {
 	Type     string     `json:"Node Type"`
@@ -124,13 +107,7 @@ type scanNode struct {
 var blockingNodes = []string{"Sort", "Incremental Sort", "Aggregate", "WindowAgg", "Hash", "SetOp", "ModifyTable"}
 
 // collect appends the scans in the subtree. limited is set if a LIMIT applies to n.
-func (n *scanNode) collect(parents map[string]string, limited bool, scans *[]Scan) {
-	parentName := func(name string) string {
-		if parent, ok := parents[name]; ok {
-			return parent
-		}
-		return name
-	}
+func (n *scanNode) collect(limited bool, scans *[]Scan) {
 	switch {
 	case n.Type == "Limit":
 		limited = true
@@ -140,10 +117,10 @@ func (n *scanNode) collect(parents map[string]string, limited bool, scans *[]Sca
 	case n.Relation != "" || n.Index != "":
 		node := strings.Replace(n.Type, "Index Only Scan", "Index Scan", 1) // the choice depends on vacuum state
 		*scans = append(*scans, Scan{
-			Node: node, Table: parentName(n.Relation), Index: parentName(n.Index), Unbounded: n.Cond == "" && !limited,
+			Node: node, Table: n.Relation, Index: n.Index, Unbounded: n.Cond == "" && !limited,
 		})
 	}
 	for i := range n.Plans {
-		n.Plans[i].collect(parents, limited, scans)
+		n.Plans[i].collect(limited, scans)
 	}
 }

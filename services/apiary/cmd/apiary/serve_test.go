@@ -251,11 +251,12 @@ SELECT schema_to_xml('public', true, false, '')::text || (SELECT json_agg(c) FRO
 		).Scan(&dump))
 		return dump
 	}
-	before := execAndDump(`ALTER TABLE apiary_migrations RENAME TO goose_db_version`)
+	before := execAndDump(`UPDATE apiary_migrations SET version_id = version_id % 100`)
 
 	_, stderr, code := apiary(t, dir, "serve", "--data=data", "--listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0")
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "use a new database or data directory")
+	require.Contains(t, stderr, "apiary export HOST FILE")
 	require.Equal(t, before, execAndDump(`SELECT`))
 }
 

@@ -17,7 +17,7 @@ import (
 // oldestSchema is the oldest schema whose rows can be loaded unchanged. Columns are matched by
 // name, so migrations that add tables or columns with defaults do not affect it. Raise it with a
 // migration that rewrites rows, or drops or renames an archived column.
-const oldestSchema = 40
+const oldestSchema = 113
 
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.

@@ -1,14 +1,39 @@
--- Cursor consumers. See package commitlog.
+-- The consumers of the logs, which read them through commitlog.read. See package commitlog.
+--
+-- Where rows are short-lived, autovacuum runs after a fixed number of deletions.
 
 -- +goose Up
-ALTER TABLE commitlog.consumers DROP dropped_batches, DISABLE ROW LEVEL SECURITY;
-DROP POLICY own_rows ON commitlog.consumers;
-DROP POLICY all_rows ON commitlog.consumers;
-REVOKE ALL ON commitlog.consumers FROM apiary_search, apiary_audit, apiary_workflow, apiary_media;
 
--- The replica that last moved the cursor, and when. The others leave a busy community to it.
-ALTER TABLE commitlog.cursors ADD moved_by bigint NOT NULL DEFAULT 0,
-    ADD moved_at timestamptz NOT NULL DEFAULT '-infinity';
+-- Consumers, named after their services. A service registers in its migration, so it also receives
+-- what was committed before its first start. Every consumer receives purges.
+CREATE TABLE commitlog.consumers (
+    name            text    PRIMARY KEY,
+    wants_envelopes boolean NOT NULL DEFAULT false, -- events
+    wants_audit     boolean NOT NULL DEFAULT false, -- audit records
+    wants_imports   boolean NOT NULL DEFAULT false  -- imported events too
+);
+
+-- The last seq that each consumer of events has processed.
+CREATE TABLE commitlog.cursors (
+    community_id bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
+    consumer     text   NOT NULL REFERENCES commitlog.consumers (name) ON DELETE CASCADE,
+    seq          bigint NOT NULL DEFAULT 0,
+    -- The replica that last moved the cursor, and when. The others leave a busy community to it.
+    moved_by     bigint NOT NULL DEFAULT 0,
+    moved_at     timestamptz NOT NULL DEFAULT '-infinity',
+    PRIMARY KEY (community_id, consumer)
+) WITH (fillfactor = 10);
+
+-- Audit records that the audit service has not stored yet. They take no position in the log, so
+-- that a service other than ingest never holds a head row. after_seq orders them among the events.
+CREATE TABLE commitlog.audit_records (
+    community_id bigint      NOT NULL, -- 0 for relay-wide actions
+    id           bigint      GENERATED ALWAYS AS IDENTITY,
+    after_seq    bigint      NOT NULL,
+    created_at   timestamptz NOT NULL DEFAULT now(),
+    records      bytea       NOT NULL, -- an encoded AuditBatch, all of community_id
+    PRIMARY KEY (community_id, id)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
 
 -- What a consumer could not process. An event is referred to by seq, so that deleting the event also
 -- deletes its content. Audit records exist nowhere else, and are copied.
@@ -33,11 +58,68 @@ CREATE TABLE commitlog.gaps (
     PRIMARY KEY (consumer, community_id)
 );
 
+-- Deletions that a consumer has not acknowledged. They never expire.
+CREATE TABLE commitlog.purges (
+    consumer     text        NOT NULL REFERENCES commitlog.consumers (name) ON DELETE CASCADE,
+    id           bigint      GENERATED ALWAYS AS IDENTITY,
+    community_id bigint      NOT NULL,
+    pubkey       bytea       CHECK (octet_length(pubkey) = 32), -- NULL for the whole community
+    until        bigint      NOT NULL, -- created_at of the NIP-62 request, or 0
+    last_seq     bigint      NOT NULL, -- the purge waits until the consumer's cursor has reached it
+    available_at timestamptz NOT NULL DEFAULT now(), -- end of the lease or retry delay
+    PRIMARY KEY (consumer, id)
+);
+CREATE INDEX purges_community ON commitlog.purges (community_id) WHERE pubkey IS NULL;
+
+-- A service cannot see or acknowledge another service's purges.
+ALTER TABLE commitlog.purges ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own_rows ON commitlog.purges USING (current_user = 'apiary_' || consumer);
+CREATE POLICY all_rows ON commitlog.purges TO apiary_ingest USING (true);
+
 -- +goose StatementBegin
--- The same value as postgres.HistoryID.
-CREATE FUNCTION commitlog.history() RETURNS bigint LANGUAGE sql STABLE
-RETURN hashtextextended(pg_relation_filepath('public.apiary_migrations'),
-    (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint);
+-- Queues audit records on behalf of services that may not write to the log's tables.
+CREATE FUNCTION commitlog.append_audit(community bigint, records bytea) RETURNS void
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
+BEGIN
+    INSERT INTO commitlog.audit_records (community_id, after_seq, records)
+    VALUES (community, coalesce((SELECT h.seq FROM commitlog.heads h WHERE h.community_id = community), 0), records);
+END
+$$;
+
+-- Gives a new community its head and its cursors.
+CREATE FUNCTION commitlog.create_log() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    INSERT INTO commitlog.heads (community_id) VALUES (NEW.id);
+    INSERT INTO commitlog.cursors (community_id, consumer)
+    SELECT NEW.id, c.name FROM commitlog.consumers c WHERE c.wants_envelopes;
+    RETURN NULL;
+END
+$$;
+
+-- Deletes an event's tags, and keeps the event for the consumers that have not reached it.
+CREATE FUNCTION commitlog.remove_event() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan
+SET enable_seqscan = off AS $$
+DECLARE
+    tag_key bigint;
+BEGIN
+    FOREACH tag_key IN ARRAY coalesce(OLD.tag_keys, '{}') LOOP
+        DELETE FROM ingest.event_tags t
+        WHERE t.key = tag_key AND t.ord = OLD.ord AND t.community_id = OLD.community_id AND t.seq = OLD.seq;
+    END LOOP;
+    IF NOT OLD.imported
+        AND EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = OLD.community_id AND c.seq < OLD.seq)
+        AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = OLD.community_id AND c.deleting_at IS NULL)
+    THEN
+        INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, kind, type,
+            id, pubkey, body)
+        VALUES (OLD.community_id, OLD.seq, OLD.committed_at, OLD.created_at, OLD.channel_id, OLD.kind, 'removed',
+            OLD.id, OLD.pubkey, OLD.body);
+    END IF;
+    RETURN NULL;
+END
+$$;
 
 -- Returns a consumer if the session acts as its role. current_user would be the owner of the calling function.
 CREATE FUNCTION commitlog.own_consumer(consumer_name text) RETURNS commitlog.consumers LANGUAGE plpgsql STABLE AS $$
@@ -46,10 +128,12 @@ DECLARE
 BEGIN
     SELECT * INTO me FROM commitlog.consumers c WHERE c.name = consumer_name;
     IF NOT FOUND
-        OR NOT pg_has_role(coalesce(nullif(current_setting('role'), 'none'), session_user), 'apiary_' || me.name, 'MEMBER')
+        OR NOT pg_has_role(coalesce(nullif(current_setting('role'), 'none'), session_user),
+            'apiary_' || me.name, 'MEMBER')
     THEN
         RAISE insufficient_privilege
-        USING MESSAGE = format('the consumer is not in commitlog.consumers, or the role is not apiary_%s', consumer_name);
+        USING MESSAGE = format('the consumer is not in commitlog.consumers, or the role is not apiary_%s',
+            consumer_name);
     END IF;
     RETURN me;
 END
@@ -108,14 +192,16 @@ BEGIN
         more := NULL;
         dropped := NULL;
         history := NULL;
-        FOR type, seq, ref, letter, committed_at, created_at, kind, channel_id, channel, id, pubkey, traceparent, body IN
-            SELECT q.type, q.seq, q.ref, q.letter, q.committed_at, q.created_at, q.kind, q.channel_id, c.h, q.id, q.pubkey,
-                q.traceparent,
+        FOR type, seq, ref, letter, committed_at, created_at, kind, channel_id, channel, id, pubkey,
+            traceparent, body
+        IN
+            SELECT q.type, q.seq, q.ref, q.letter, q.committed_at, q.created_at, q.kind, q.channel_id, c.h,
+                q.id, q.pubkey, q.traceparent,
                 -- Once a channel is gone, only the event's tags name it.
                 CASE WHEN with_bodies OR q.type = 'audit' OR (q.channel_id IS NOT NULL AND c.h IS NULL) THEN q.body END
             FROM (
-                SELECT 'event' AS type, e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at, e.created_at,
-                    e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.body
+                SELECT 'event' AS type, e.seq, NULL::bigint AS ref, NULL::bigint AS letter, e.committed_at,
+                    e.created_at, e.kind, e.channel_id, e.id, e.pubkey, e.traceparent, e.body
                 FROM ingest.events e
                 WHERE e.community_id = wanted AND e.seq > after AND e.seq <= upto
                     AND (me.wants_imports OR NOT e.imported) AND (kinds IS NULL OR e.kind = ANY (kinds))
@@ -128,7 +214,8 @@ BEGIN
                 UNION ALL (
                     SELECT 'audit', r.after_seq, r.id, NULL, r.created_at, NULL, NULL, NULL, NULL, NULL, NULL, r.records
                     FROM commitlog.audit_records r
-                    WHERE me.wants_audit AND r.community_id = wanted AND (r.after_seq <= upto OR upto = head OR upto IS NULL)
+                    WHERE me.wants_audit AND r.community_id = wanted
+                        AND (r.after_seq <= upto OR upto = head OR upto IS NULL)
                     ORDER BY r.id LIMIT max_entries)
                 UNION ALL (
                     SELECT CASE WHEN d.records IS NULL THEN 'event' ELSE 'audit' END, d.seq, NULL, d.id, d.committed_at,
@@ -228,7 +315,8 @@ BEGIN
     END IF;
     IF valid AND move ? 'letters' THEN
         WITH letters AS (
-            DELETE FROM commitlog.dead_letters d WHERE d.consumer = me.name AND d.community_id = community AND d.requeued
+            DELETE FROM commitlog.dead_letters d
+            WHERE d.consumer = me.name AND d.community_id = community AND d.requeued
                 AND d.id = ANY (ARRAY(SELECT jsonb_array_elements_text(move -> 'letters')::bigint))
             RETURNING d.seq, d.records IS NULL AS is_event)
         SELECT count(*), array_agg(l.seq) FILTER (WHERE l.is_event) INTO deleted, retried FROM letters l;
@@ -240,7 +328,8 @@ BEGIN
         valid := FOUND;
     END IF;
     IF valid IS NOT TRUE THEN
-        RAISE SQLSTATE 'AP001' USING MESSAGE = 'the batch is out of date, probably because another replica processed it';
+        RAISE SQLSTATE 'AP001'
+        USING MESSAGE = 'the batch is out of date, probably because another replica processed it';
     END IF;
     IF move ? 'dead' THEN
         INSERT INTO commitlog.dead_letters (consumer, community_id, seq, records, committed_at, error)
@@ -260,117 +349,10 @@ CREATE FUNCTION commitlog.requeue_dead_letters(consumer_name text) RETURNS bigin
 $$;
 -- +goose StatementEnd
 
-GRANT SELECT, INSERT, UPDATE, DELETE ON commitlog.dead_letters, commitlog.gaps TO apiary_ingest;
-REVOKE ALL ON FUNCTION commitlog.history, commitlog.own_consumer, commitlog.read, commitlog.advance,
-    commitlog.requeue_dead_letters FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION commitlog.read TO apiary_search, apiary_audit, apiary_workflow, apiary_media;
-GRANT EXECUTE ON FUNCTION commitlog.advance TO apiary_search, apiary_audit, apiary_workflow;
+-- A restore copies the head and the cursors.
+CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION commitlog.create_log();
+CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 
--- Audit logs store a block for each append.
-DROP FUNCTION audit.prune, audit.purge;
-DROP TABLE audit.entries;
-
--- The entries from first_seq up to size, exclusive. Every event adds an entry and reads are rare, so
--- filters decode a bounded number of blocks instead of having indexes.
-CREATE TABLE audit.blocks (
-    community_id  bigint NOT NULL,
-    first_seq     bigint NOT NULL,
-    size          bigint NOT NULL CHECK (size > first_seq),
-    pruned_before bigint,             -- the "before" of its last log.pruned entry
-    actions       text[] COLLATE "C", -- its actions other than event.created, sorted; NULL if none
-    entries       bytea  NOT NULL,    -- an encoded apiary.audit.v1.Block
-    PRIMARY KEY (community_id, first_seq)
-);
-CREATE INDEX blocks_actions ON audit.blocks (community_id, first_seq) WHERE actions IS NOT NULL;
-CREATE INDEX blocks_pruned ON audit.blocks (community_id, first_seq) WHERE pruned_before IS NOT NULL;
-
--- The idempotency keys of recent records that did not come from the commit log.
-CREATE TABLE audit.recent_keys (
-    community_id bigint      NOT NULL REFERENCES audit.logs ON DELETE CASCADE,
-    key          text        COLLATE "C" NOT NULL,
-    created_at   timestamptz NOT NULL DEFAULT now(),
-    PRIMARY KEY (community_id, key)
-);
-CREATE INDEX recent_keys_time ON audit.recent_keys (created_at);
-
--- +goose StatementBegin
-DO $$
-BEGIN
-    ALTER TABLE audit.blocks ALTER entries SET COMPRESSION lz4;
-EXCEPTION WHEN feature_not_supported THEN
-    NULL; -- this server was built without LZ4, and uses its slower default
-END
-$$;
-
--- Extends a log whose latest checkpoint is previous_note, which is empty for an empty log. Otherwise,
--- it changes nothing and returns false. Concurrent appends violate a primary key.
-CREATE FUNCTION audit.append(
-    community bigint, previous_note text, first_hash bigint, first_seq bigint, size bigint, note text, hashes bytea,
-    pruned_before bigint, actions text[], entries bytea, keys text[]) RETURNS boolean
-LANGUAGE plpgsql SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
-BEGIN
-    IF NOT EXISTS (SELECT FROM audit.communities c WHERE c.id = community)
-        OR previous_note <> coalesce((SELECT c.note FROM audit.checkpoints c
-            WHERE c.community_id = community ORDER BY c.first_hash DESC LIMIT 1), '')
-        OR EXISTS (SELECT FROM audit.blocks b WHERE b.community_id = community AND b.first_seq >= append.first_seq)
-    THEN
-        RETURN false;
-    END IF;
-    INSERT INTO audit.checkpoints (community_id, first_hash, size, note, hashes)
-    VALUES (community, first_hash, size, note, hashes);
-    INSERT INTO audit.blocks VALUES (community, first_seq, size, pruned_before, actions, entries);
-    IF keys IS NOT NULL THEN
-        INSERT INTO audit.recent_keys (community_id, key) SELECT community, unnest(keys);
-    END IF;
-    RETURN true;
-END
-$$;
-
--- Deletes some of the blocks that the latest log.pruned entry covers entirely, and returns whether it
--- deleted any. Blocks appended in the last 30 days are always kept.
-CREATE FUNCTION audit.prune(community bigint) RETURNS boolean
-LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-    WITH deleted AS (
-        DELETE FROM audit.blocks WHERE community_id = community
-            AND first_seq < (SELECT min(first_seq) + 10000 FROM audit.blocks WHERE community_id = community)
-            AND size <= (SELECT pruned_before FROM audit.blocks
-                WHERE community_id = community AND pruned_before IS NOT NULL ORDER BY first_seq DESC LIMIT 1)
-            AND size <= (SELECT size FROM audit.checkpoints
-                WHERE community_id = community AND created_at < now() - interval '720 hours'
-                ORDER BY created_at DESC LIMIT 1)
-        RETURNING 1
-    )
-    SELECT count(*) > 0 FROM deleted
-$$;
-
--- Deletes a batch of a deleted community's rows, and returns whether none are left.
-CREATE FUNCTION audit.purge(community bigint) RETURNS boolean
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    IF EXISTS (SELECT FROM audit.communities WHERE id = community) THEN
-        RAISE insufficient_privilege USING MESSAGE = 'the community has not been deleted';
-    END IF;
-    -- Waits for appends in flight, which lock this row through the foreign key.
-    PERFORM FROM audit.logs WHERE community_id = community FOR UPDATE;
-    DELETE FROM audit.blocks WHERE community_id = community
-        AND first_seq < (SELECT min(first_seq) + 10000 FROM audit.blocks WHERE community_id = community);
-    IF FOUND THEN
-        RETURN false;
-    END IF;
-    DELETE FROM audit.checkpoints WHERE community_id = community
-        AND first_hash < (SELECT min(first_hash) + 50000 FROM audit.checkpoints WHERE community_id = community);
-    IF FOUND THEN
-        RETURN false;
-    END IF;
-    DELETE FROM audit.logs WHERE community_id = community;
-    RETURN true;
-END
-$$;
--- +goose StatementEnd
-
-GRANT SELECT, INSERT ON audit.blocks TO apiary_audit;
-GRANT SELECT, INSERT, DELETE ON audit.recent_keys TO apiary_audit;
--- The service queues a copy of some records for the relay-wide log.
-GRANT INSERT ON commitlog.audit_records TO apiary_audit;
-REVOKE ALL ON FUNCTION audit.append, audit.prune, audit.purge FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION audit.append, audit.prune, audit.purge TO apiary_audit;
+REVOKE ALL ON FUNCTION commitlog.append_audit, commitlog.create_log, commitlog.remove_event, commitlog.own_consumer,
+    commitlog.read, commitlog.advance, commitlog.requeue_dead_letters FROM PUBLIC;

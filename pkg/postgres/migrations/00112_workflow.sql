@@ -21,18 +21,29 @@ CREATE TABLE workflow.definitions (
     secret_hash  bytea,                -- SHA-256 of the incoming webhook secret
     signing_key  bytea,                -- HMAC key for outgoing webhooks
     next_fire_at timestamptz,          -- NULL unless enabled and scheduled
-    created_at   timestamptz NOT NULL DEFAULT now()
+    created_at   timestamptz NOT NULL DEFAULT now(),
+    -- A suspended workflow was disabled by a channel admin. Saving it again does not change that.
+    suspended    boolean     NOT NULL DEFAULT false
 );
 CREATE INDEX definitions_id ON workflow.definitions (id, community_id);
 CREATE INDEX definitions_channel ON workflow.definitions (community_id, channel_id);
 CREATE INDEX definitions_due ON workflow.definitions (next_fire_at) WHERE next_fire_at IS NOT NULL;
 
 CREATE TABLE workflow.versions (
-    definition uuid        NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
-    version    bytea       NOT NULL,
-    source     text        NOT NULL,
-    created_at timestamptz NOT NULL DEFAULT now(),
+    definition uuid  NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
+    version    bytea NOT NULL,
+    source     text  NOT NULL,
     PRIMARY KEY (definition, version)
+);
+
+-- Values for outgoing webhooks. No API returns them, and each is sent only to its origin (ADR 73).
+CREATE TABLE workflow.secrets (
+    definition uuid        NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
+    name       text        NOT NULL,
+    origin     text        NOT NULL, -- such as https://api.example.com
+    value      bytea       NOT NULL,
+    updated_at timestamptz NOT NULL DEFAULT now(),
+    PRIMARY KEY (definition, name)
 );
 
 -- id is derived from the trigger, so a redelivered trigger cannot start a second run. The documents
@@ -91,14 +102,15 @@ CREATE TABLE workflow.skips (
     PRIMARY KEY (definition, reason)
 );
 
+-- +goose StatementBegin
 -- Returns a user's role in a channel: '' for a non-member who can read it, and NULL for a user who
 -- cannot. With writing set, archived channels and timeouts also give NULL.
--- +goose StatementBegin
 CREATE FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean)
 RETURNS text LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     RETURN (
-        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' THEN '' END)
+        SELECT coalesce(m.role, CASE WHEN ch.visibility = 'open' AND NOT EXISTS (SELECT FROM ingest.community_members
+            WHERE community_id = community AND pubkey = user_key AND role = 'guest') THEN '' END)
         FROM ingest.channels ch
         JOIN ingest.communities c ON c.id = ch.community_id AND c.archived_at IS NULL
         LEFT JOIN ingest.channel_members m
@@ -108,7 +120,8 @@ BEGIN
                 OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
             AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key)
             AND NOT (writing AND (ch.archived_at IS NOT NULL
-                OR EXISTS (SELECT FROM ingest.effective_timeouts WHERE community_id = community AND pubkey = user_key))));
+                OR EXISTS (SELECT FROM ingest.effective_timeouts
+                    WHERE community_id = community AND pubkey = user_key))));
 END
 $$;
 -- +goose StatementEnd
@@ -120,15 +133,17 @@ RETURN EXISTS (SELECT FROM workflow.runs WHERE definition = definition_key AND c
 -- A workflow exists for as long as its event and its channel do. Every way of deleting either one
 -- therefore stops the workflow in the same transaction.
 CREATE VIEW workflow.live_definitions AS
-SELECT d.*, ch.h, coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role
+SELECT d.key, d.community_id, d.id, d.channel_id, d.owner, d.version, d.trigger_type, d.enabled, d.needs_admin,
+    d.secret_hash, d.signing_key, d.next_fire_at, d.created_at,
+    ch.h, coalesce(workflow.channel_role(d.community_id, d.channel_id, d.owner, true), '') AS owner_role, d.suspended
 FROM workflow.definitions d
 JOIN ingest.channels ch ON ch.community_id = d.community_id AND ch.id = d.channel_id
-WHERE EXISTS (SELECT FROM ingest.event_ids e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
+WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = d.community_id AND e.id = d.version OFFSET 0);
 
--- profile is the member's kind 0 event, or NULL.
+-- profile is the body of the member's kind 0 event, or NULL.
 CREATE VIEW workflow.channel_members AS
 SELECT m.community_id, m.channel_id, m.pubkey, m.role, m.added_at, (
-    SELECT e.raw FROM ingest.addresses a
+    SELECT e.body FROM ingest.addresses a
     JOIN ingest.events e ON e.community_id = a.community_id AND e.created_at = a.created_at AND e.id = a.id
     WHERE a.community_id = m.community_id AND a.kind = 0 AND a.pubkey = m.pubkey
 ) AS profile
@@ -136,18 +151,14 @@ FROM ingest.channel_members m;
 
 CREATE VIEW workflow.replies AS SELECT community_id, id, root_id, parent_id FROM ingest.replies;
 
+CREATE VIEW workflow.communities AS SELECT id, outgoing_webhooks FROM ingest.communities;
+
 INSERT INTO commitlog.consumers (name, wants_envelopes) VALUES ('workflow', true);
 
+-- These include River's tables.
 GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA workflow TO apiary_workflow;
-REVOKE INSERT, UPDATE, DELETE ON workflow.live_definitions, workflow.channel_members, workflow.replies
-    FROM apiary_workflow;
+REVOKE INSERT, UPDATE, DELETE ON workflow.live_definitions, workflow.channel_members, workflow.replies,
+    workflow.communities FROM apiary_workflow;
 GRANT USAGE ON ALL SEQUENCES IN SCHEMA workflow TO apiary_workflow;
 REVOKE ALL ON FUNCTION workflow.channel_role FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.channel_role TO apiary_workflow;
-
--- +goose Down
-DELETE FROM commitlog.deliveries WHERE consumer = 'workflow';
-DELETE FROM commitlog.consumers WHERE name = 'workflow';
-DROP VIEW workflow.live_definitions, workflow.channel_members, workflow.replies;
-DROP FUNCTION workflow.channel_role, workflow.backlog_full;
-DROP TABLE workflow.skips, workflow.approvals, workflow.runs, workflow.versions, workflow.definitions;

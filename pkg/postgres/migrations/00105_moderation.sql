@@ -1,4 +1,4 @@
--- Moderation (NIP-56, NIP-86) and access control. Ingest writes these tables and search reads them.
+-- Moderation (NIP-56, NIP-86) and access control. Ingest writes these tables.
 
 -- +goose Up
 
@@ -98,24 +98,11 @@ CREATE TABLE ingest.moderation_actions (
     PRIMARY KEY (community_id, id)
 );
 
--- Used NIP-98 tokens, kept to prevent replay. Operator tokens belong to no community.
-CREATE TABLE ingest.http_tokens (
-    community_id bigint      NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
-    event_id     bytea       NOT NULL CHECK (octet_length(event_id) = 32),
-    expires_at   timestamptz NOT NULL,
-    PRIMARY KEY (community_id, event_id)
-);
-CREATE INDEX http_tokens_expiry ON ingest.http_tokens (expires_at);
-CREATE TABLE ingest.operator_tokens (
-    event_id   bytea       PRIMARY KEY CHECK (octet_length(event_id) = 32),
-    expires_at timestamptz NOT NULL
-);
-CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens (expires_at);
-
 -- These views include the memberships, bans and timeouts that agents inherit from their owners. A
 -- key can appear twice. OFFSET 0 forces the planner to look up the agent first and then its owner,
--- regardless of statistics.
+-- regardless of statistics. The tests of package access cover them.
 
+-- A guest's agents inherit no membership.
 CREATE VIEW ingest.effective_members AS
 SELECT m.community_id, m.pubkey FROM ingest.community_members m
 UNION ALL
@@ -123,7 +110,7 @@ SELECT a.community_id, a.pubkey FROM ingest.agents a
 WHERE (a.until IS NULL OR a.until > now())
     AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = a.community_id AND c.agents = 'admit' OFFSET 0)
     AND EXISTS (SELECT FROM ingest.community_members m
-        WHERE m.community_id = a.community_id AND m.pubkey = a.owner OFFSET 0);
+        WHERE m.community_id = a.community_id AND m.pubkey = a.owner AND m.role <> 'guest' OFFSET 0);
 
 CREATE VIEW ingest.effective_bans AS
 SELECT b.community_id, b.pubkey FROM ingest.banned_pubkeys b
@@ -131,7 +118,8 @@ WHERE b.expires_at IS NULL OR b.expires_at > now()
 UNION ALL
 SELECT a.community_id, a.pubkey FROM ingest.agents a
 WHERE EXISTS (SELECT FROM ingest.banned_pubkeys b
-    WHERE b.community_id = a.community_id AND b.pubkey = a.owner AND (b.expires_at IS NULL OR b.expires_at > now()) OFFSET 0);
+    WHERE b.community_id = a.community_id AND b.pubkey = a.owner
+        AND (b.expires_at IS NULL OR b.expires_at > now()) OFFSET 0);
 
 CREATE VIEW ingest.effective_timeouts AS
 SELECT t.community_id, t.pubkey, t.expires_at FROM ingest.timeouts t
@@ -145,15 +133,8 @@ CROSS JOIN LATERAL (
 
 GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.banned_pubkeys, ingest.timeouts,
     ingest.banned_events, ingest.decided_reports, ingest.report_decisions, ingest.allowed_kinds,
-    ingest.blocked_networks, ingest.http_tokens, ingest.operator_tokens TO apiary_ingest;
+    ingest.blocked_networks TO apiary_ingest;
 GRANT SELECT, INSERT, DELETE ON ingest.moderation_actions, ingest.archived_identities
     TO apiary_ingest;
 GRANT SELECT ON ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts
     TO apiary_ingest;
-
--- +goose Down
-DROP VIEW ingest.effective_members, ingest.effective_bans, ingest.effective_timeouts;
-DROP TABLE ingest.banned_pubkeys, ingest.timeouts, ingest.banned_events, ingest.decided_reports,
-    ingest.report_decisions, ingest.allowed_kinds, ingest.blocked_networks,
-    ingest.moderation_actions, ingest.http_tokens, ingest.operator_tokens,
-    ingest.archived_identities;

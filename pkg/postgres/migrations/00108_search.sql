@@ -1,7 +1,14 @@
--- The full-text index refers to events by their position in the log.
+-- The full-text index (NIP-50), which search builds from the log. It stores the output of package
+-- fulltext, and refers to events by their position.
 
 -- +goose Up
-DROP TABLE search.documents, search.deletions, search.rebuilds;
+
+-- The GIN keys of a document. The terms that start with "!" narrow a scan to a community, channel
+-- or author.
+CREATE FUNCTION search.terms(words text, community_id bigint, channel_id bigint, author integer)
+RETURNS tsvector LANGUAGE sql IMMUTABLE PARALLEL SAFE
+RETURN array_to_tsvector(array_remove(string_to_array(words || ' !t' || community_id::text
+    || coalesce(' !c' || channel_id::text, '') || ' !a' || author::text, ' '), ''));
 
 CREATE TABLE search.documents (
     community_id bigint  NOT NULL,
@@ -39,7 +46,7 @@ CREATE TABLE search.rebuilds (
 
 -- +goose StatementBegin
 -- A deleted community is skipped, because its documents are purged in bulk.
-CREATE OR REPLACE FUNCTION search.record_deletion() RETURNS trigger
+CREATE FUNCTION search.record_deletion() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
     INSERT INTO search.deletions (community_id, ord, seq, id)
@@ -51,7 +58,7 @@ $$;
 
 -- Starts or restarts the rebuild of a community's index. Call it after adding events that the
 -- search consumer will not read, as a restore does.
-CREATE OR REPLACE FUNCTION search.request_rebuild(community bigint) RETURNS void
+CREATE FUNCTION search.request_rebuild(community bigint) RETURNS void
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     INSERT INTO search.rebuilds (community_id) VALUES (community)
     ON CONFLICT (community_id) DO UPDATE SET ord = DEFAULT, scanned = DEFAULT
@@ -65,7 +72,8 @@ $$;
 
 -- Writes the documents of those events in ids that still exist. It changes existing documents only
 -- if overwrite is set. It is a function because the insert needs a snapshot from after the lock.
-CREATE FUNCTION search.write_documents(community bigint, ids bytea[], edit_ids bytea[], texts text[], overwrite boolean)
+CREATE FUNCTION search.write_documents(
+    community bigint, ids bytea[], edit_ids bytea[], texts text[], overwrite boolean)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     PERFORM search.lock_documents(community);
@@ -83,6 +91,14 @@ END
 $$;
 -- +goose StatementEnd
 
-REVOKE ALL ON FUNCTION search.lock_documents, search.write_documents FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION search.lock_documents, search.write_documents TO apiary_search;
+-- The kinds are the searchable ones and edits.
+CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW
+WHEN (OLD.kind IN (0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003))
+EXECUTE FUNCTION search.record_deletion();
+
+INSERT INTO commitlog.consumers (name, wants_envelopes, wants_imports) VALUES ('search', true, true);
+
 GRANT SELECT, INSERT, UPDATE, DELETE ON search.documents, search.deletions, search.rebuilds TO apiary_search;
+REVOKE ALL ON FUNCTION search.record_deletion, search.request_rebuild, search.lock_documents, search.write_documents
+    FROM PUBLIC;
+GRANT EXECUTE ON FUNCTION search.request_rebuild, search.lock_documents, search.write_documents TO apiary_search;

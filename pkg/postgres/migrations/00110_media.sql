@@ -1,10 +1,11 @@
--- Blob metadata. The bytes are in the object store, and every stored object is named by exactly one
--- row of media.blobs or media.garbage.
+-- Metadata of blobs and Git repositories. The bytes are in the object store, and every stored object
+-- is named by exactly one row of media.blobs, media.packs or media.garbage.
 --
 -- A transaction locks the row in media.communities before it changes that community's other rows.
 -- Triggers maintain the usage counters and queue unreferenced objects for deletion.
 
 -- +goose Up
+
 CREATE TABLE media.communities (
     id          bigint PRIMARY KEY,
     downloads   text   NOT NULL DEFAULT 'auto' CHECK (downloads IN ('auto', 'members', 'public')),
@@ -65,6 +66,45 @@ CREATE TABLE media.garbage (
 );
 CREATE INDEX garbage_due ON media.garbage (due_at);
 
+-- Hosted Git repositories. Ingest creates a repository from its announcement (kind 30617) and
+-- publishes its state (kind 30618). Media changes its refs and packs. A repository outlives its
+-- announcement, which a former member can still replace or erase.
+CREATE TABLE media.repositories (
+    community_id bigint NOT NULL,
+    name         text   COLLATE "C" NOT NULL,
+    owner        bytea  NOT NULL CHECK (octet_length(owner) = 32),
+    -- Not the h value, which anyone could reuse after the channel is deleted.
+    channel_id   bigint NOT NULL,
+    announcement bytea  NOT NULL, -- ID of the event that set channel_id and rules
+    rules        jsonb  NOT NULL,
+    head         text   NOT NULL DEFAULT 'refs/heads/main',
+    refs         jsonb  NOT NULL DEFAULT '{}', -- object IDs by ref name
+    pusher       bytea  NOT NULL,
+    state_key    bytea,       -- the relay key that signed the state; NULL if the state is out of date
+    repack_at    timestamptz, -- when to repack, or when the lease of a running repack expires
+    orphaned_at  timestamptz, -- set only by an authorized deletion request
+    former_owners   bytea[] NOT NULL DEFAULT '{}', -- their clone URLs remain valid
+    repack_attempts integer NOT NULL DEFAULT 0,    -- since the last successful repack
+    -- A full ref name from the announcement, or empty. It becomes the head whenever the branch exists.
+    default_branch  text    NOT NULL DEFAULT '',
+    PRIMARY KEY (community_id, name)
+);
+CREATE INDEX repositories_owner ON media.repositories (owner, community_id);
+CREATE INDEX repositories_state ON media.repositories (state_key);
+CREATE INDEX repositories_repack ON media.repositories (repack_at) WHERE repack_at IS NOT NULL;
+
+-- Each object holds a self-contained pack of pack_size bytes, followed by its index.
+CREATE TABLE media.packs (
+    community_id bigint NOT NULL,
+    repository   text   COLLATE "C" NOT NULL,
+    object_key   text   NOT NULL,
+    size         bigint NOT NULL,
+    sha256       bytea  NOT NULL,
+    pack_size    bigint NOT NULL,
+    PRIMARY KEY (community_id, repository, object_key),
+    FOREIGN KEY (community_id, repository) REFERENCES media.repositories ON DELETE CASCADE
+);
+
 -- These views hide a vanished user's uploads (NIP-62) without waiting for the purge.
 CREATE VIEW media.live_uploads AS
 SELECT u.* FROM media.uploads u
@@ -75,6 +115,25 @@ CREATE VIEW media.live_blobs AS
 SELECT b.* FROM media.blobs b
 WHERE EXISTS (SELECT FROM media.live_uploads u
     WHERE u.community_id = b.community_id AND u.sha256 = b.sha256 OFFSET 0);
+
+-- signed_at is the time of a blob's latest upload, in Unix seconds.
+CREATE VIEW media.blob_ages AS
+SELECT b.community_id, b.sha256, b.size,
+    (SELECT max(greatest(u.signed_at, extract(epoch FROM u.uploaded_at)::bigint)) FROM media.uploads u
+        WHERE u.community_id = b.community_id AND u.sha256 = b.sha256) AS signed_at
+FROM media.blobs b;
+
+-- A user's role in a repository. Deleting the repository or its channel ends all access in the same
+-- transaction.
+CREATE VIEW media.repository_members AS
+SELECT r.community_id, r.name, m.pubkey, ch.h, ch.archived_at IS NOT NULL AS archived,
+    CASE WHEN m.pubkey IN (r.owner, (SELECT a.owner FROM ingest.agents a
+        WHERE a.community_id = r.community_id AND a.pubkey = r.owner AND NOT a.provisional))
+    THEN 'owner' ELSE m.role END AS role
+FROM media.repositories r
+JOIN ingest.channels ch ON ch.community_id = r.community_id AND ch.id = r.channel_id
+JOIN ingest.channel_members m ON m.community_id = r.community_id AND m.channel_id = r.channel_id
+WHERE r.orphaned_at IS NULL;
 
 -- +goose StatementBegin
 CREATE FUNCTION media.blob_changed() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -110,6 +169,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION media.pack_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    IF TG_OP = 'INSERT' THEN
+        UPDATE media.communities SET bytes = bytes + NEW.size WHERE id = NEW.community_id;
+    ELSE
+        UPDATE media.communities SET bytes = bytes - OLD.size WHERE id = OLD.community_id;
+        -- The delay lets a fetch that has read the row download the pack.
+        INSERT INTO media.garbage VALUES (OLD.object_key, now() + interval '1 hour');
+    END IF;
+    RETURN NULL;
+END
+$$;
+
 -- Locks a community's row, creating it if necessary.
 CREATE FUNCTION media.lock_community(community bigint) RETURNS void LANGUAGE sql AS $$
     INSERT INTO media.communities AS c VALUES (community) ON CONFLICT (id) DO UPDATE SET blobs = c.blobs WHERE false
@@ -122,20 +194,35 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
     INSERT INTO media.blocked VALUES (community, hash) ON CONFLICT DO NOTHING;
     DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash;
 $$;
+
+-- Deletes a blob unless it was uploaded again after last_upload, and returns whether it did.
+CREATE FUNCTION media.expire_blob(community bigint, hash bytea, last_upload bigint) RETURNS boolean
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    PERFORM media.lock_community(community);
+    DELETE FROM media.uploads WHERE community_id = community AND sha256 = hash
+        AND last_upload >= (SELECT a.signed_at FROM media.blob_ages a
+            WHERE a.community_id = community AND a.sha256 = hash);
+    RETURN FOUND;
+END
+$$;
 -- +goose StatementEnd
 
-CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs
-    FOR EACH ROW EXECUTE FUNCTION media.blob_changed();
-CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads
-    FOR EACH ROW EXECUTE FUNCTION media.upload_changed();
+-- A restore copies the usage counters. Updating one row per file in a single transaction would take
+-- quadratic time.
+CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.blob_changed();
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.upload_changed();
+CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW
+WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION media.pack_changed();
 
 INSERT INTO commitlog.consumers (name) VALUES ('media');
 
+GRANT SELECT, INSERT, UPDATE, DELETE ON media.communities, media.blobs, media.uploads, media.key_usage, media.blocked,
+    media.garbage TO apiary_media;
+GRANT SELECT, UPDATE, DELETE ON media.repositories TO apiary_media;
+GRANT SELECT, INSERT, DELETE ON media.packs TO apiary_media;
+GRANT SELECT ON media.live_uploads, media.live_blobs, media.repository_members TO apiary_media;
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA media FROM PUBLIC;
-GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA media TO apiary_media;
 GRANT EXECUTE ON FUNCTION media.lock_community, media.block_blob TO apiary_media;
-
--- +goose Down
-DELETE FROM commitlog.consumers WHERE name = 'media';
-DROP TABLE media.garbage, media.blocked, media.key_usage, media.uploads, media.blobs, media.communities CASCADE;
-DROP FUNCTION media.blob_changed, media.upload_changed, media.block_blob, media.lock_community;

@@ -3,12 +3,14 @@
 -- shared by all databases of a Postgres cluster and may already exist.
 
 -- +goose Up
+
 -- +goose StatementBegin
 DO $$
 DECLARE
     role_name text;
 BEGIN
-    FOREACH role_name IN ARRAY ARRAY['apiary_ingest', 'apiary_search', 'apiary_audit', 'apiary_workflow', 'apiary_media']
+    FOREACH role_name IN ARRAY
+        ARRAY['apiary_ingest', 'apiary_search', 'apiary_audit', 'apiary_workflow', 'apiary_media']
     LOOP
         IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = role_name) THEN
             BEGIN
@@ -32,6 +34,8 @@ CREATE SCHEMA search;
 CREATE SCHEMA audit;
 CREATE SCHEMA workflow;
 CREATE SCHEMA media;
+-- Belongs to no service. It holds the ends of the logs and the state of their consumers.
+CREATE SCHEMA commitlog;
 
 GRANT USAGE ON SCHEMA ingest TO apiary_ingest;
 GRANT USAGE ON SCHEMA search TO apiary_search;
@@ -42,13 +46,3 @@ GRANT USAGE ON SCHEMA media TO apiary_media;
 -- Every service may check the schema version.
 GRANT SELECT ON public.apiary_migrations
     TO apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
-
--- +goose Down
--- Keep the roles because another database may use them.
-REVOKE ALL ON public.apiary_migrations
-    FROM apiary_ingest, apiary_search, apiary_audit, apiary_workflow, apiary_media;
-DROP SCHEMA media;
-DROP SCHEMA workflow;
-DROP SCHEMA audit;
-DROP SCHEMA search;
-DROP SCHEMA ingest;

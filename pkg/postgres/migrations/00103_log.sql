@@ -1,18 +1,8 @@
--- One ordered log per community. See package eventlog and ADR 77.
+-- One ordered log per community, which ingest writes. See package eventlog and ADR 77.
+--
+-- The tables that grow with every event have no foreign keys, because each would cost a row lock.
 
 -- +goose Up
-DROP FUNCTION ingest.ensure_event_partitions, ingest.drop_empty_partition, ingest.has_tag,
-    commitlog.append_audit, commitlog.requeue_dead_letters;
-DROP TABLE ingest.outbox, ingest.journal, ingest.journal_state, commitlog.batches, commitlog.messages,
-    commitlog.deliveries, commitlog.dead_letters, ingest.event_tags;
-ALTER TABLE ingest.reminders DROP created_at;
-ALTER TABLE commitlog.purges RENAME last_batch_id TO last_seq;
-CREATE SCHEMA replaced;
-ALTER TABLE ingest.events SET SCHEMA replaced;
-ALTER TABLE ingest.event_ids SET SCHEMA replaced;
-
--- The secret from which ingest.index_key derives its keys.
-ALTER TABLE ingest.communities ADD index_salt bytea NOT NULL DEFAULT uuid_send(gen_random_uuid());
 
 -- Stored events, in commit order. Package eventlog describes the encodings. To read an event as it
 -- was sent, use the view ingest.event_json.
@@ -101,25 +91,6 @@ CREATE TABLE commitlog.entries (
     PRIMARY KEY (community_id, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
 
--- The last seq that each consumer of events has processed.
-CREATE TABLE commitlog.cursors (
-    community_id bigint NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
-    consumer     text   NOT NULL REFERENCES commitlog.consumers (name) ON DELETE CASCADE,
-    seq          bigint NOT NULL DEFAULT 0,
-    PRIMARY KEY (community_id, consumer)
-) WITH (fillfactor = 10);
-
--- Audit records that the audit service has not stored yet. They take no position in the log, so
--- that a service other than ingest never holds a head row. after_seq orders them among the events.
-CREATE TABLE commitlog.audit_records (
-    community_id bigint      NOT NULL, -- 0 for relay-wide actions
-    id           bigint      GENERATED ALWAYS AS IDENTITY,
-    after_seq    bigint      NOT NULL,
-    created_at   timestamptz NOT NULL DEFAULT now(),
-    records      bytea       NOT NULL, -- an encoded AuditBatch, all of community_id
-    PRIMARY KEY (community_id, id)
-) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
-
 -- The first eight bytes of a value, as a signed big-endian number.
 CREATE FUNCTION ingest.author_key(pubkey bytea) RETURNS bigint LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
 RETURN ('x' || encode(substr(pubkey, 1, 8), 'hex'))::bit(64)::bigint;
@@ -127,6 +98,15 @@ RETURN ('x' || encode(substr(pubkey, 1, 8), 'hex'))::bit(64)::bigint;
 -- The sort key of an event. Descending order is (created_at DESC, id), up to the ID's first 30 bits.
 CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
 RETURN (created_at << 30) | ((~ingest.author_key(id) >> 34) & 1073741823);
+
+-- The postgres.TagKey of an event ID or a public key.
+CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
+LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE RETURN '\x02'::bytea || id;
+
+-- The same value as postgres.HistoryID.
+CREATE FUNCTION commitlog.history() RETURNS bigint LANGUAGE sql STABLE
+RETURN hashtextextended(pg_relation_filepath('public.apiary_migrations'),
+    (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint);
 
 -- +goose StatementBegin
 -- The key of a tag with a single-letter name. value is a postgres.TagKey.
@@ -180,7 +160,8 @@ BEGIN
         -- duplicate violates events_id.
         refused := ARRAY(
             SELECT q.log FROM unnest(logs, ids) AS q (log, id)
-            WHERE EXISTS (SELECT FROM ingest.events e WHERE e.community_id = communities[q.log] AND e.id = q.id OFFSET 0)
+            WHERE EXISTS (SELECT FROM ingest.events e
+                    WHERE e.community_id = communities[q.log] AND e.id = q.id OFFSET 0)
                 OR EXISTS (SELECT FROM ingest.tombstones t
                     WHERE t.community_id = communities[q.log] AND t.id = q.id OFFSET 0)
                 OR EXISTS (SELECT FROM ingest.banned_events b
@@ -239,85 +220,11 @@ BEGIN
             WHERE h.community_id = community AND h.history = resolve.history));
 END
 $$;
-
--- Queues audit records on behalf of services that may not write to the log's tables.
-CREATE FUNCTION commitlog.append_audit(community bigint, records bytea) RETURNS void
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $$
-BEGIN
-    INSERT INTO commitlog.audit_records (community_id, after_seq, records)
-    VALUES (community, coalesce((SELECT h.seq FROM commitlog.heads h WHERE h.community_id = community), 0), records);
-END
-$$;
-
-CREATE FUNCTION commitlog.create_log() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-    INSERT INTO commitlog.heads (community_id) VALUES (NEW.id);
-    INSERT INTO commitlog.cursors (community_id, consumer)
-    SELECT NEW.id, c.name FROM commitlog.consumers c WHERE c.wants_envelopes;
-    RETURN NULL;
-END
-$$;
-
--- Deletes an event's tags, and keeps the event for the consumers that have not reached it.
-CREATE FUNCTION commitlog.remove_event() RETURNS trigger
-LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan
-SET enable_seqscan = off AS $$
-DECLARE
-    tag_key bigint;
-BEGIN
-    FOREACH tag_key IN ARRAY coalesce(OLD.tag_keys, '{}') LOOP
-        DELETE FROM ingest.event_tags t
-        WHERE t.key = tag_key AND t.ord = OLD.ord AND t.community_id = OLD.community_id AND t.seq = OLD.seq;
-    END LOOP;
-    IF NOT OLD.imported
-        AND EXISTS (SELECT FROM commitlog.cursors c WHERE c.community_id = OLD.community_id AND c.seq < OLD.seq)
-        AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = OLD.community_id AND c.deleting_at IS NULL)
-    THEN
-        INSERT INTO commitlog.entries (community_id, seq, committed_at, created_at, channel_id, kind, type, id, pubkey, body)
-        VALUES (OLD.community_id, OLD.seq, OLD.committed_at, OLD.created_at, OLD.channel_id, OLD.kind, 'removed', OLD.id,
-            OLD.pubkey, OLD.body);
-    END IF;
-    RETURN NULL;
-END
-$$;
 -- +goose StatementEnd
-
--- A restore copies the head and the cursors.
-CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW
-WHEN (current_setting('apiary.restoring', true) IS DISTINCT FROM 'on') EXECUTE FUNCTION commitlog.create_log();
-CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 
 -- Shows operators each event as it was sent.
 CREATE VIEW ingest.event_json AS
 SELECT community_id, seq, id, pubkey, kind, created_at, channel_id, ingest.unpack(body) AS json FROM ingest.events;
 
--- +goose StatementBegin
-DO $$
-DECLARE
-    v record;
-BEGIN
-    FOR v IN SELECT oid::regclass AS name, pg_get_viewdef(oid) AS text FROM pg_class
-        WHERE relkind = 'v' AND pg_get_viewdef(oid) LIKE '%replaced.%'
-    LOOP
-        EXECUTE format('CREATE OR REPLACE VIEW %s AS %s', v.name,
-            replace(regexp_replace(v.text, 'replaced\.event(s|_ids)', 'ingest.events', 'g'), 'e.raw', 'e.body'));
-    END LOOP;
-    FOR v IN SELECT pg_get_triggerdef(oid) AS text FROM pg_trigger WHERE tgrelid = 'replaced.events'::regclass LOOP
-        EXECUTE replace(v.text, 'replaced.events', 'ingest.events');
-    END LOOP;
-END
-$$;
--- +goose StatementEnd
-DROP TABLE replaced.events, replaced.event_ids;
-DROP SCHEMA replaced;
-
-GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.events, ingest.event_tags, commitlog.heads, commitlog.histories,
-    commitlog.entries, commitlog.cursors, commitlog.audit_records TO apiary_ingest;
-GRANT SELECT ON ingest.events, ingest.event_tags, commitlog.heads, commitlog.histories, commitlog.entries
-    TO apiary_search;
-REVOKE ALL ON FUNCTION commitlog.append, commitlog.append_audit, commitlog.resolve, commitlog.create_log,
-    commitlog.remove_event FROM PUBLIC;
-GRANT EXECUTE ON FUNCTION commitlog.append TO apiary_ingest;
-GRANT EXECUTE ON FUNCTION commitlog.resolve TO apiary_search;
-GRANT EXECUTE ON FUNCTION commitlog.append_audit TO apiary_ingest, apiary_workflow, apiary_media;
+GRANT SELECT, INSERT, UPDATE, DELETE ON ingest.events, ingest.event_tags TO apiary_ingest;
+REVOKE ALL ON FUNCTION commitlog.history, commitlog.append, commitlog.resolve FROM PUBLIC;
