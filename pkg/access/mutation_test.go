@@ -15,7 +15,12 @@ import (
 // cannot change a result.
 var shortcuts = map[string][]string{
 	"NotVanished": {"NOT (SELECT has_vanished FROM reader)"},
-	"InAudience":  {"e.kind = ANY ('{30175,30178}'::int[])"}, // only shared kinds have the public mark
+	"InAudience": {
+		// Of the kinds that are not public, only shared ones can have a NULL audience.
+		"e.kind = ANY ('{30175,30178}'::int[])",
+		// The audience of every other kind is empty or NULL.
+		"e.kind = ANY ('{4,1059,21059,24200,30174,30622,44100,44101,44200}'::int[])",
+	},
 }
 
 // TestSQL_NeedsEveryClause disables each clause in turn, and requires the model to notice. If it

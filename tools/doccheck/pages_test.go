@@ -49,6 +49,12 @@ func TestFailureModes_MatchChaosScenarios(t *testing.T) {
 		require.Regexp(t, "^(Scenarios|---|`)", cell, "failure-modes.md: a row has no scenario")
 		cited = append(cited, captures("`([a-z-]+)`", cell)...)
 	}
+	// The page may also cite scenarios of the high-availability suite, which have no files.
+	for _, name := range captures(`\{"([a-z-]+)", \(\*run\)`, readFile(t, "tools/chaos/internal/ha/scenarios.go")) {
+		if slices.Contains(cited, name) && !slices.Contains(scenarios, name) {
+			scenarios = append(scenarios, name)
+		}
+	}
 	slices.Sort(cited)
 	require.ElementsMatch(t, scenarios, slices.Compact(cited), "scenario files (A) and failure-modes.md (B)")
 	require.Subset(t, captures(`^\| (\w+)`, text),

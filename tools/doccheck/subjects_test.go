@@ -29,6 +29,9 @@ var subjectNames = map[string]string{
 	"BucketPresence": subject.BucketPresence,
 	"PresenceKey":    "<community>.<pubkey>.<gateway>",
 
+	"DeparturePrefix": subject.DeparturePrefix + "<epoch>.<revision>",
+	"DepartureKey":    strings.TrimSuffix(subject.DepartureKey(1, 2), "1.2") + "<epoch>.<revision>",
+
 	"AllStatusRequests": subject.AllStatusRequests,
 	"AllStatusReplies":  subject.AllStatusReplies,
 	"StatusRequest":     subject.StatusRequest("*"),
