@@ -13,7 +13,6 @@ const (
 	KeyRef       = "ref"
 	KeyReason    = "reason"
 	KeyPeer      = "peer"
-	KeyPartition = "partition"
 	KeyKind      = "kind"
 	KeyEventID   = "event_id"
 	KeyConn      = "conn"

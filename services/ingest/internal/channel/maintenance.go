@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Every replica runs these jobs. Each job rechecks its condition under the channel lock, so only
+// Every replica runs these jobs. Each job rechecks its condition under the community lock, so only
 // one replica acts.
 
 const (
