@@ -1,7 +1,7 @@
 // Package placement chooses the replicas that serve a community, by rendezvous hashing.
 //
-// Gateways agree on the choice without coordination. Any replica can serve any community, so gateways
-// that see different sets of replicas lose only efficiency.
+// Gateways agree on the choice without coordination. Any replica can serve any community, so
+// gateways that see different sets of replicas lose only efficiency.
 package placement
 
 import (

@@ -221,7 +221,8 @@ func TestSubscribe_MovedSubscriptionDoesNotQueueBehindNewOnes(t *testing.T) {
 	require.Less(t, slices.Index(c.search.readPositions()[before:], movedAt), 3)
 }
 
-// A subscription moves between nodes while NATS loses and reorders batches and the database restarts.
+// A subscription moves between nodes while NATS loses and reorders batches and the database
+// restarts.
 func TestDelivery_ExactlyOnceUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)

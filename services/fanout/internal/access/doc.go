@@ -5,8 +5,8 @@
 // attestations can expire without a version change, so a verdict may also have an expiry time. It
 // then applies only to events authorized before that time. All times come from the database clock.
 //
-// A verdict is also bound to the channel's surrogate key. A group ID can be reused after its channel
-// is deleted, and the readers of one channel must not receive the events of the other.
+// A verdict is also bound to the channel's surrogate key. A group ID can be reused after its
+// channel is deleted, and the readers of one channel must not receive the events of the other.
 //
 // A missing or stale verdict grants nothing: the caller must refresh it with Topic.Check before
 // delivering. Per-event restrictions, such as gift wrap recipients, are handled by kind.AudienceOf.

@@ -19,8 +19,8 @@ type Versions struct {
 	Time int64
 }
 
-// Covers reports whether both versions in v are at least those in w, for the same channel and within
-// the same history. It ignores Time.
+// Covers reports whether both versions in v are at least those in w, for the same channel and
+// within the same history. It ignores Time.
 func (v Versions) Covers(w Versions) bool {
 	return v.Community >= w.Community && v.Channel >= w.Channel && v.ChannelID == w.ChannelID &&
 		(v.History == w.History || w.History == 0)
@@ -50,8 +50,8 @@ func (g *Grant) Fresh(v Versions) bool {
 	return g.known && g.versions.Covers(v) && v.beforeExpiry(g.validUntil)
 }
 
-// Allows reports whether the key can read an event committed at versions v. The grant must be fresh or
-// have just been checked for v. A check does not make it fresh if the channel was deleted or the
+// Allows reports whether the key can read an event committed at versions v. The grant must be fresh
+// or have just been checked for v. A check does not make it fresh if the channel was deleted or the
 // database history has changed.
 func (g *Grant) Allows(v Versions) bool { return g.allowed && g.versions.ChannelID == v.ChannelID }
 

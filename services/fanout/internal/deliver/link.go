@@ -200,8 +200,8 @@ func (l *Link) Deliver(d *Delivery, handles []*Handle) (delivered int, ok bool) 
 	return len(ids), true
 }
 
-// Watermark queues a community's position and up to MaxCaughtUp handles that have just reached it. It
-// omits unregistered handles. A full queue skips a watermark without handles, which a later one
+// Watermark queues a community's position and up to MaxCaughtUp handles that have just reached it.
+// It omits unregistered handles. A full queue skips a watermark without handles, which a later one
 // replaces.
 func (l *Link) Watermark(community int64, position *commonv1.Position, caughtUp ...*Handle) {
 	l.mu.Lock()

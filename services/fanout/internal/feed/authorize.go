@@ -14,8 +14,8 @@ import (
 // sweep checks all members of a channel when a stored event shows new ACL versions, so that a
 // revocation ends their subscriptions even if no event matches.
 //
-// It returns false if a member may have gained access only after e. The event could have been deleted
-// in between, which only the log can tell.
+// It returns false if a member may have gained access only after e. The event could have been
+// deleted in between, which only the log can tell.
 func (f *feed) sweep(ctx context.Context, t *topic, e *event) bool {
 	if e.span == nil || t.access.Channel == "" {
 		return true
@@ -90,8 +90,8 @@ func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*mem
 	return allowed
 }
 
-// authorizeOnce returns the matched members that may receive e according to t, a new topic that serves
-// only this event.
+// authorizeOnce returns the matched members that may receive e according to t, a new topic that
+// serves only this event.
 func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, matched []*member) []*member {
 	members := make([]*member, len(matched))
 	for i, m := range matched {
@@ -101,8 +101,8 @@ func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, mat
 	return slices.DeleteFunc(members, func(m *member) bool { return !e.permits(m.grants) })
 }
 
-// permits reports whether one key both has access and is in e's audience. Otherwise a banned recipient
-// could read its private events by adding an unrelated key.
+// permits reports whether one key both has access and is in e's audience. Otherwise a banned
+// recipient could read its private events by adding an unrelated key.
 func (e *event) permits(grants []*access.Grant) bool {
 	for _, g := range grants {
 		hidden := g.IsGuest() && e.header.GetChannel() == "" && !rules.GuestReads(e.Kind, g.Key() == e.subject, g.IsPeer())
@@ -113,8 +113,8 @@ func (e *event) permits(grants []*access.Grant) bool {
 	return false
 }
 
-// refresh makes the grants of members valid for e. If search keeps failing, it drops the subscriptions
-// that still have a stale one.
+// refresh makes the grants of members valid for e. If search keeps failing, it drops the
+// subscriptions that still have a stale one.
 func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members []*member) {
 	var stale map[*access.Grant][]*subscription
 	for _, m := range members {

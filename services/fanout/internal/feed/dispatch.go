@@ -32,8 +32,8 @@ type event struct {
 	subject nostr.PubKey
 }
 
-// dispatch sends an envelope of r to the subscriptions that want it. r is nil for an ephemeral event.
-// If it returns false, it has sent nothing, and the event must be read from the log again.
+// dispatch sends an envelope of r to the subscriptions that want it. r is nil for an ephemeral
+// event. If it returns false, it has sent nothing, and the event must be read from the log again.
 func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *span) bool {
 	f.set.Metrics.envelopes.Add(ctx, 1)
 	h := envelope.GetHeader()

@@ -68,7 +68,8 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-// step handles the inbox and then reads at most one page of the log. It reports whether it read one.
+// step handles the inbox and then reads at most one page of the log. It reports whether it read
+// one.
 func (f *feed) step(ctx context.Context) bool {
 	in := f.takeInbox()
 	for _, c := range in.commands {

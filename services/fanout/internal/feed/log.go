@@ -119,8 +119,9 @@ func (f *feed) repair(ctx context.Context) {
 	f.dropAll(ctx, fault.Overloaded, "reading the log failed")
 }
 
-// nextToCatchUp returns the subscription whose position the next read starts at, or nil. Moved and new
-// subscriptions alternate, so that clients cannot delay a failover. Within each class they take turns.
+// nextToCatchUp returns the subscription whose position the next read starts at, or nil. Moved and
+// new subscriptions alternate, so that clients cannot delay a failover. Within each class they take
+// turns.
 func (f *feed) nextToCatchUp() *subscription {
 	var next *subscription
 	for s := range f.catchingUp {
@@ -142,8 +143,8 @@ func (f *feed) nextToCatchUp() *subscription {
 	return next
 }
 
-// catchUp moves s forward by one page, and with it every subscription whose position is on that page.
-// It does not retry, because the subscriptions that are caught up would have to wait.
+// catchUp moves s forward by one page, and with it every subscription whose position is on that
+// page. It does not retry, because the subscriptions that are caught up would have to wait.
 func (f *feed) catchUp(ctx context.Context, s *subscription) {
 	f.set.Metrics.catchUps.Add(ctx, 1)
 	f.movedFirst = !s.moved
@@ -170,8 +171,8 @@ func (f *feed) requeue(s *subscription) {
 	s.waitingSince = time.Now()
 }
 
-// admitCaughtUp lets the subscriptions that have reached the feed share its position, and tells their
-// gateways.
+// admitCaughtUp lets the subscriptions that have reached the feed share its position, and tells
+// their gateways.
 func (f *feed) admitCaughtUp() {
 	var admitted map[*peer][]*deliver.Handle
 	for s := range f.catchingUp {

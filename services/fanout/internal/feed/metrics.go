@@ -56,10 +56,10 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 	}
 	x := &Metrics{
 		envelopes:    counter("apiary_fanout_envelopes", "", "Events received from NATS or read from the log."),
-		matched:      counter("apiary_fanout_matched", "", "Matches between an event and a subscription, before access checks."),
+		matched:      counter("apiary_fanout_matched", "", "Matches of an event to a subscription, before access checks."),
 		delivered:    counter("apiary_fanout_delivered", "", "Events queued for delivery, counted once per subscription."),
 		messages:     counter("apiary_fanout_messages", "", "Events queued for delivery, counted once per gateway."),
-		repairs:      counter("apiary_fanout_repair_reads", "", "Log pages read to start a feed or to fill a gap in NATS."),
+		repairs:      counter("apiary_fanout_repair_reads", "", "Log pages read to start a feed or to fill a gap."),
 		catchUps:     counter("apiary_fanout_catch_up_reads", "", "Log pages read for subscriptions that are behind."),
 		accessChecks: counter("apiary_fanout_access_checks", "", "Access checks sent to the search service."),
 		dropped:      counter("apiary_fanout_dropped", "", "Dropped events and subscriptions, by reason."),

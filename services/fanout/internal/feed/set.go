@@ -172,7 +172,8 @@ func (s *Set) Run(ctx context.Context) {
 	}
 }
 
-// pollHeads finds the entries whose NATS messages were lost with no later message to reveal the gap.
+// pollHeads finds the entries whose NATS messages were lost with no later message to reveal the
+// gap.
 func (s *Set) pollHeads(ctx context.Context) {
 	tick := time.NewTicker(s.cfg.PollInterval)
 	defer tick.Stop()

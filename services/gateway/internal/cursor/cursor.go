@@ -1,5 +1,5 @@
-// Package cursor encrypts the log positions that clients use to resume subscriptions. Positions count
-// hidden events too, so clients must not be able to read or forge them.
+// Package cursor encrypts the log positions that clients use to resume subscriptions. Positions
+// count hidden events too, so clients must not be able to read or forge them.
 package cursor
 
 import (
@@ -86,7 +86,8 @@ type Codec struct {
 	scope  [sha256.Size]byte
 }
 
-// contents is the plaintext of a cursor. Its size is fixed, so that a cursor's length reveals nothing.
+// contents is the plaintext of a cursor. Its size is fixed, so that a cursor's length reveals
+// nothing.
 type contents struct{ SealedAt, History, Seq int64 }
 
 // Seal returns a cursor for position. Every call returns a different one.

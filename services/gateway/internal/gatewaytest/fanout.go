@@ -184,8 +184,8 @@ func (l *Link) sendBusState(down bool) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Bus{Bus: &fanoutv1.Bus{Unavailable: down}}})
 }
 
-// SendWatermark reports that the community of s has advanced to sequence, and that the given handles
-// have caught up.
+// SendWatermark reports that the community of s has advanced to sequence, and that the given
+// handles have caught up.
 func (l *Link) SendWatermark(s *fanoutv1.Subscribe, sequence uint64, caughtUp ...uint64) {
 	l.Send(&fanoutv1.Item{Item: &fanoutv1.Item_Watermark{Watermark: &fanoutv1.Watermark{
 		Community: s.GetCommunity(), Position: Position(sequence), CaughtUp: caughtUp,

@@ -1,24 +1,25 @@
 // Package live registers subscriptions with fan-out nodes and delivers their events. When a node
-// fails, is overloaded or is no longer the preferred one, it moves the subscription to another node,
-// which continues from the last position.
+// fails, is overloaded or is no longer the preferred one, it moves the subscription to another
+// node, which continues from the last position.
 //
 // Each stored event is delivered once and in commit order, or the Target is told that it was lost.
 // Ephemeral events that are published during a move are missed.
 //
-// A Registration is one subscription. A link is a gRPC stream to one node. A registration is bound to
-// at most one link at a time, under a new handle each time. Deliveries for an earlier handle are
+// A Registration is one subscription. A link is a gRPC stream to one node. A registration is bound
+// to at most one link at a time, under a new handle each time. Deliveries for an earlier handle are
 // ignored, so a move needs no deduplication.
 //
 //	deferred ──▶ unbound ──Subscribe──▶ catching up ──Watermark──▶ caught up
 //	                ▲                        │                         │
 //	                └────────────────────────┴─────────────────────────┘ move
 //
-// A registration that is catching up has the position of its last delivery. Those that are caught up
-// share one position per link and community, so an idle subscription advances too. One that stays
-// behind for Config.ResumeTimeout is lost.
+// A registration that is catching up has the position of its last delivery. Those that are caught
+// up share one position per link and community, so an idle subscription advances too. One that
+// stays behind for Config.ResumeTimeout is lost.
 //
 // # Concurrency
 //
-// Live.mu guards placement and positions, and is held during calls to a Target. Each link has a sender
-// and a receiver goroutine, and Run handles timeouts. Lock order: Live.mu, the Target's locks, inbox.mu.
+// Live.mu guards placement and positions, and is held during calls to a Target. Each link has a
+// sender and a receiver goroutine, and Run handles timeouts. Lock order: Live.mu, the Target's
+// locks, inbox.mu.
 package live

@@ -68,8 +68,8 @@ func (lv *Live) serve(ctx context.Context, n rpc.Peer, left <-chan struct{}) {
 	})
 }
 
-// runLink opens a stream, runs it until it fails, and moves its registrations. If the previous stream
-// timed out, the new one gets none until its first message arrives.
+// runLink opens a stream, runs it until it fails, and moves its registrations. If the previous
+// stream timed out, the new one gets none until its first message arrives.
 func (lv *Live) runLink(ctx context.Context, n rpc.Peer, left <-chan struct{}, timedOut bool) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -165,7 +165,8 @@ func (lv *Live) checkHeartbeats(now time.Time) {
 	}
 }
 
-// endIfDrained closes the link to a departing node once it has no registrations. It requires Live.mu.
+// endIfDrained closes the link to a departing node once it has no registrations. It requires
+// Live.mu.
 func (l *link) endIfDrained() {
 	if l.leaving && len(l.registrations) == 0 {
 		l.cancel(errDrained)

@@ -89,8 +89,8 @@ func (lv *Live) RegisterLater(r *Registration) {
 	lv.inbox.deferred[r.spec.Community] = append(lv.inbox.deferred[r.spec.Community], r)
 }
 
-// Expedite ends the delay of a community's deferred registrations. Call it before a write, which they
-// would otherwise have to read from the log.
+// Expedite ends the delay of a community's deferred registrations. Call it before a write, which
+// they would otherwise have to read from the log.
 func (lv *Live) Expedite(community int64) {
 	lv.inbox.mu.Lock()
 	due := lv.inbox.deferred[community]
@@ -126,8 +126,8 @@ func (lv *Live) registerAll(due []*Registration) {
 	}
 }
 
-// Unregister ends r asynchronously, so the Target may still receive calls shortly afterward. It never
-// blocks, and may be called before Register and from a Target.
+// Unregister ends r asynchronously, so the Target may still receive calls shortly afterward. It
+// never blocks, and may be called before Register and from a Target.
 func (lv *Live) Unregister(r *Registration) {
 	if r.ended.Swap(true) || !r.active.Load() {
 		return

@@ -14,8 +14,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
 
-// busDownGrace is how long registrations stay on a node that has lost NATS. If NATS itself is down, all
-// nodes report that within this time and nothing moves.
+// busDownGrace is how long registrations stay on a node that has lost NATS. If NATS itself is down,
+// all nodes report that within this time and nothing moves.
 const busDownGrace = 300 * time.Millisecond
 
 // receive handles one message from a node.

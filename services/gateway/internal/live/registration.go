@@ -18,9 +18,9 @@ type Target interface {
 	Attached()
 	// Deliver receives events.
 	Deliver(batch *hub.Batch)
-	// Lost ends the registration. The reason is fault.Invalid if the node rejected it, and fault.Blocked
-	// or fault.Restricted if the principal lost access to a channel or the community. Any other reason
-	// means that events may have been missed.
+	// Lost ends the registration. The reason is fault.Invalid if the node rejected it, and
+	// fault.Blocked or fault.Restricted if the principal lost access to a channel or the community.
+	// Any other reason means that events may have been missed.
 	Lost(reason fault.Reason)
 }
 
@@ -104,7 +104,8 @@ func (r *Registration) current() *position {
 
 // The following methods require Live.mu.
 
-// assign binds an unbound r to the preferred node other than avoid. If there is none, r keeps waiting.
+// assign binds an unbound r to the preferred node other than avoid. If there is none, r keeps
+// waiting.
 func (lv *Live) assign(r *Registration, avoid *link) {
 	l := lv.preferredLink(r, avoid)
 	if l == nil {

@@ -14,8 +14,8 @@ import (
 const (
 	// sampleInterval is the time between samples of the communities' load.
 	sampleInterval = time.Second
-	// shrinkSamples is the number of consecutive low samples before a community shrinks to fewer nodes.
-	// The hysteresis avoids needless moves.
+	// shrinkSamples is the number of consecutive low samples before a community shrinks to fewer
+	// nodes. The hysteresis avoids needless moves.
 	shrinkSamples = 30
 	// maxMoves limits the planned moves per tick, because deliveries wait for them.
 	maxMoves = 8192
@@ -30,8 +30,9 @@ type Spread struct {
 	Deliveries int
 }
 
-// community tracks this gateway's load on one community. Gateways need not agree on its width, because
-// any node can serve it. Live.mu guards it, and is required by the methods of Live in this file.
+// community tracks this gateway's load on one community. Gateways need not agree on its width,
+// because any node can serve it. Live.mu guards it, and is required by the methods of Live in this
+// file.
 type community struct {
 	registrations map[*Registration]struct{}
 	ranked        []*link // the candidates in order of preference; nil until needed
@@ -111,8 +112,8 @@ func (lv *Live) sampleLoad(ctx context.Context, now time.Time) {
 	}
 }
 
-// preferredLink returns the preferred link for r other than avoid, or nil. A community's connections
-// are divided among the first nodes of its ranking.
+// preferredLink returns the preferred link for r other than avoid, or nil. A community's
+// connections are divided among the first nodes of its ranking.
 func (lv *Live) preferredLink(r *Registration, avoid *link) *link {
 	c := r.community
 	if c.ranked == nil {

@@ -45,8 +45,9 @@ func (p *Plan) HasHistory() bool { return p.stored || len(p.presenceFilters) > 0
 // of its topics.
 func (p *Plan) Cost() int64 { return int64(topicCost*len(p.Topics) + p.liveValues) }
 
-// ExpectsLiveEvents reports whether a subscription must be registered before its EOSE, given the result
-// of its query. That is the case if it asked only for live events, or if an ephemeral event can match.
+// ExpectsLiveEvents reports whether a subscription must be registered before its EOSE, given the
+// result of its query. That is the case if it asked only for live events, or if an ephemeral event
+// can match.
 func (p *Plan) ExpectsLiveEvents(r Result) bool {
 	if !p.stored {
 		return true
@@ -75,7 +76,8 @@ func (e *Executor) Plan(principal *commonv1.Principal, filters []nostr.Filter) (
 	return e.plan(principal, filters, e.cfg.MaxChannels)
 }
 
-// PlanSubscription is like Plan for a REQ. It allows more channels if no filter asks for stored events.
+// PlanSubscription is like Plan for a REQ. It allows more channels if no filter asks for stored
+// events.
 func (e *Executor) PlanSubscription(principal *commonv1.Principal, filters []nostr.Filter) (*Plan, error) {
 	maxChannels := e.cfg.MaxLiveChannels
 	if slices.ContainsFunc(filters, func(f nostr.Filter) bool { return f.Limit == nil || *f.Limit > 0 }) {

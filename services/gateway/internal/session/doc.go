@@ -21,7 +21,8 @@
 //	history ──▶ attaching ──EOSE──▶ live
 //	   └────────────EOSE─────────────▲
 //
-// A subscription can close in any phase. It registers with fanout after its history, at the position
-// where the query ended. One that is likely to be a lookup gets its EOSE first and registers a moment
-// later, if it is still open. A resumed one gets its EOSE before the events that it missed.
+// A subscription can close in any phase. It registers with fanout after its history, at the
+// position where the query ended. One that is likely to be a lookup gets its EOSE first and
+// registers a moment later, if it is still open. A resumed one gets its EOSE before the events that
+// it missed.
 package session

@@ -106,8 +106,8 @@ func (s *Session) unsubscribeAll() {
 // errEnded is the cancellation cause of a job whose subscription has ended.
 var errEnded = fault.New(fault.Canceled, "")
 
-// serveReq sends a subscription's stored events and registers it for the later ones. The query returns
-// the position at which it ended, so no event falls between the two and none is in both.
+// serveReq sends a subscription's stored events and registers it for the later ones. The query
+// returns the position at which it ended, so no event falls between the two and none is in both.
 func (s *Session) serveReq(sub *subscription, p *commonv1.Principal) error {
 	// Closing the connection ends the subscription, which cancels ctx. Deriving directly from s.ctx
 	// would allocate a child map that lives as long as the connection.

@@ -57,8 +57,8 @@ func (sub *subscription) finishJob() {
 	sub.cancel = nil
 }
 
-// newRegistration prepares live delivery after the events of result. It returns nil if the subscription
-// has ended.
+// newRegistration prepares live delivery after the events of result. It returns nil if the
+// subscription has ended.
 func (sub *subscription) newRegistration(
 	plan *query.Plan, p *commonv1.Principal, result query.Result,
 ) *live.Registration {
@@ -89,8 +89,8 @@ func (sub *subscription) Attached() {
 	sub.sendEOSE()
 }
 
-// Deliver implements live.Target. It never blocks: if the send queue is full, the subscription ends as
-// lagged.
+// Deliver implements live.Target. It never blocks: if the send queue is full, the subscription ends
+// as lagged.
 func (sub *subscription) Deliver(batch *hub.Batch) {
 	defer sub.s.recoverPanic()
 	if !sub.enqueue(batch) {

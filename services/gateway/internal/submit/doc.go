@@ -6,9 +6,9 @@
 // replica is reachable, or with fault.Timeout. When a stream fails, its in-flight events are
 // retried once. That is safe because ingest deduplicates by event ID.
 //
-// A community commits serially, so all gateways prefer the same replica for it, where its events share
-// batches. While the set of streams is stable, one connection's events therefore arrive in order.
-// Retried events are sent before newer ones.
+// A community commits serially, so all gateways prefer the same replica for it, where its events
+// share batches. While the set of streams is stable, one connection's events therefore arrive in
+// order. Retried events are sent before newer ones.
 //
 // Each stream has a sender and a receiver goroutine, and one more goroutine enforces deadlines.
 // Submitter.mu is acquired before stream.mu.
