@@ -1,9 +1,8 @@
 // Package channel implements NIP-29 groups and direct-message conversations: their commands, their
 // relay-signed state events and their background jobs.
 //
-// Unless noted otherwise, a function that takes a txn.Tx requires the exclusive lock on the channel
-// or its community. Channels work without a relay key; their state is signed once a key is
-// configured.
+// A function that takes a txn.Tx requires the community lock. Channels work without a relay key;
+// their state is signed once a key is configured.
 package channel
 
 import (
