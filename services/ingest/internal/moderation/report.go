@@ -272,7 +272,8 @@ func readReportTarget(ctx context.Context, tx *txn.Tx, report nostr.ID) (target 
 		return target, true, nil //nolint:nilerr // the report references no event
 	}
 	target.event = &id
-	var author, reported []byte
+	var author []byte
+	var reported eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlReportedEvent, tx.Community, id[:]).Scan(&author, &reported); {
 	case errors.Is(err, pgx.ErrNoRows): // fall back to the p tag
 	case err != nil:
