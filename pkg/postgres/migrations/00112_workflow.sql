@@ -30,9 +30,10 @@ CREATE INDEX definitions_channel ON workflow.definitions (community_id, channel_
 CREATE INDEX definitions_due ON workflow.definitions (next_fire_at) WHERE next_fire_at IS NOT NULL;
 
 CREATE TABLE workflow.versions (
-    definition uuid  NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
-    version    bytea NOT NULL,
-    source     text  NOT NULL,
+    definition uuid        NOT NULL REFERENCES workflow.definitions ON DELETE CASCADE,
+    version    bytea       NOT NULL,
+    source     text        NOT NULL,
+    created_at timestamptz NOT NULL DEFAULT now(),
     PRIMARY KEY (definition, version)
 );
 

@@ -1706,7 +1706,8 @@ CREATE TABLE workflow.skips (
 CREATE TABLE workflow.versions (
     definition uuid NOT NULL,
     version bytea NOT NULL,
-    source text NOT NULL
+    source text NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
 ALTER TABLE ONLY workflow.river_job ALTER COLUMN id SET DEFAULT nextval('workflow.river_job_id_seq'::regclass);
