@@ -183,8 +183,11 @@ func TestTrace_FollowsEventThroughServices(t *testing.T) {
 	t.Parallel()
 	c := e2e.New(t, e2e.Gateways(2), e2e.Traced())
 	alice := e2e.Dial(t, c.Gateway(0), user(t, "alice"))
-	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(byAuthor(user(t, "alice")))
-	event := alice.MustPublish(nostrtest.Content("traced"))
+	mustCommand(t, alice, nostr.KindCreateGroup, nostrtest.Channel("news"), nostrtest.Tag("name", "News"))
+	messages := inChannel("news")
+	messages.Kinds = []nostr.Kind{nostr.KindChat} // workflow reads only the kinds that can trigger a run
+	s := e2e.Dial(t, c.Gateway(1), user(t, "bob")).Subscribe(messages)
+	event := alice.MustPublish(nostrtest.Kind(nostr.KindChat), nostrtest.Channel("news"))
 	require.Equal(t, event.ID, s.Next().ID)
 	c.AwaitTrace(t, "gateway.event", "ingest.publish", "fanout.match", "audit.consume", "workflow.consume")
 }

@@ -285,14 +285,14 @@ func testFileInRecreatedChannel(f *fileFixture) {
 	f.requireReaders(d, "alice")
 }
 
-// A public community accepts events from senders other than their authors.
+// A public community accepts events from senders other than their authors, but not in a channel.
 func testFileInReplayedMessage(f *fileFixture) {
 	d, _ := f.share()
 	captured := chatIn(f.alice, "secret", nostrtest.Content(d.URL))
 	f.command(f.alice, nostr.KindDeleteGroup, "secret")
 	f.command(f.mallory, nostr.KindCreateGroup, "secret")
 	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_PUBLIC)
-	require.Equal(f, e2e.Verdict{OK: true}, f.dial("mallory").Publish(captured))
+	require.Contains(f, f.dial("mallory").Publish(captured).Message, "does not match authenticated identity")
 	f.requireReaders(d, "alice")
 }
 
