@@ -70,7 +70,7 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 	khatru := flags.String("khatru", ".bin/peers/khatru", "khatru binary")
 	only := flags.String("only", "base,new,khatru,strfry", "comma-separated relays to measure")
 	runs := flags.Int("runs", 5, "runs per relay that measure speed; 0 leaves only the counts and bytes")
-	events := flags.Int("events", 20_000, "events per run, at least 5000")
+	events := flags.Int("events", 20_000, "events per run, at least 6400")
 	large := flags.Int("large", 500_000, "events in the single run that measures storage; 0 skips it")
 	core := flags.Int("cpu", 0, "CPU that a relay and its database share; -1 disables pinning")
 	if err := flags.Parse(args); err != nil {
