@@ -4,7 +4,7 @@
 # comment after a rule is what "make bench NAME=help" prints.
 
 ##@ Measure (NAME=help lists the names)
-.PHONY: bench chaos loadgen peers
+.PHONY: bench chaos loadgen khatru peers
 
 bench: bench/$(or $(NAME),help) ## Run a benchmark (NAME, ARGS)
 chaos: chaos/$(or $(NAME),delivery) ## Inject faults under load and verify the guarantees (NAME, ARGS)
@@ -26,7 +26,7 @@ BENCHTIME ?= 1x
 # Prints the output of go test -v with its RESULT line last.
 result_last = awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
 
-bench/compare: postgres build peers #: Write and query costs against another commit and other relays (BASE)
+bench/compare: postgres build khatru #: Write and query costs against another commit and other relays (BASE)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git archive $(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)) | tar -x -C "$$dir" && \
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
@@ -132,10 +132,12 @@ loadgen/costs: $(LOADGEN) #: The cost of connections, events, deliveries and que
 bin/loadgen: go
 	@go build -o $@ ./tools/loadgen
 
+khatru: go
+	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru
+
 CENTRIFUGO := v6.9.1
-peers: go
-	@mkdir -p .bin/peers
-	@[ -e .bin/peers/khatru ] || echo "building khatru, rely and Centrifugo (once; several minutes)"
-	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru ./rely
+peers: khatru
+	@[ -e .bin/peers/rely ] || echo "building rely and Centrifugo (once; several minutes)"
+	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./rely
 	@[ -e .bin/peers/.centrifugo-$(CENTRIFUGO) ] || { GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers \
 		go install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO) && touch .bin/peers/.centrifugo-$(CENTRIFUGO); }

@@ -63,7 +63,7 @@ func (s *Service) jobs() []job {
 			step: untilEmpty(vanishPage, s.store.SweepVanished),
 		},
 		{name: "deleted-communities", interval: 5 * time.Second, wake: s.deleted.fired, step: s.purgeCommunity},
-		{name: "member-lists", interval: time.Second, step: sequence(
+		{name: "member-lists", interval: 2 * time.Second, step: sequence(
 			whileFull(channelPage, s.channels.SignMemberLists),
 			whileFull(channelPage, s.members.SignMemberLists),
 		)},

@@ -108,6 +108,11 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 	workers := river.NewWorkers()
 	river.AddWorker(workers, &advanceWorker{engine: e})
+	// With notifications, polling finds only the jobs that were snoozed or retried.
+	pollInterval := time.Second
+	if pollOnly {
+		pollInterval = 250 * time.Millisecond
+	}
 	return river.NewClient(riverpgxv5.New(e.db), &river.Config{
 		ID:       uuid.NewString(),
 		Schema:   "workflow",
@@ -118,9 +123,9 @@ func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 			// One community can occupy at most half of a replica's workers.
 			river.QueueDefault: {
 				MaxWorkers:    2 * e.cfg.MaxConcurrentRuns,
-				FetchCooldown: 2 * time.Millisecond, FetchPollInterval: 250 * time.Millisecond,
+				FetchCooldown: 2 * time.Millisecond, FetchPollInterval: pollInterval,
 			},
-			maintenanceQueue: {MaxWorkers: 2},
+			maintenanceQueue: {MaxWorkers: 2, FetchPollInterval: 4 * pollInterval},
 		},
 		PeriodicJobs: []*river.PeriodicJob{
 			periodic[tickArgs](e, workers, tickInterval, e.tick),
