@@ -114,7 +114,8 @@ ARRAY(
                 (SELECT e.committed_at FROM ingest.events e
                     WHERE e.community_id = k.community_id AND e.seq > k.seq ORDER BY e.seq LIMIT 1),
                 (SELECT e.committed_at FROM commitlog.entries e
-                    WHERE e.community_id = k.community_id AND e.seq > k.seq AND e.type = 'removed' ORDER BY e.seq LIMIT 1)))
+                    WHERE e.community_id = k.community_id AND e.seq > k.seq AND e.type = 'removed'
+                    ORDER BY e.seq LIMIT 1)))
             FROM commitlog.cursors k JOIN commitlog.heads h USING (community_id)
             WHERE c.wants_envelopes AND k.consumer = c.name AND k.seq < h.seq),
             (SELECT min(created_at) FROM commitlog.audit_records WHERE c.wants_audit))),

@@ -24,10 +24,10 @@ func TestPack_IsReversible(t *testing.T) {
 	piece := rapid.OneOf(rapid.StringMatching(`[0-9a-f]{60,70}`), rapid.StringMatching(`[0-9a-f]{128}`),
 		rapid.StringMatching(`0{64}`), rapid.StringMatching(`[ -~é]{0,8}`))
 	rapid.Check(t, func(t *rapid.T) {
-		json := strings.Join(rapid.SliceOf(piece).Draw(t, "pieces"), "")
-		got, err := eventlog.Unpack(eventlog.Pack([]byte(json)))
+		text := strings.Join(rapid.SliceOf(piece).Draw(t, "pieces"), "")
+		got, err := eventlog.Unpack(eventlog.Pack([]byte(text)))
 		require.NoError(t, err)
-		require.Equal(t, json, string(got))
+		require.Equal(t, text, string(got))
 	})
 }
 

@@ -79,7 +79,8 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 	article := f.Candidate("bob", nostrtest.Kind(30023), tag("d", secret))
 	report := f.Candidate("carol", nostrtest.Kind(nostr.KindReport), bob)
 	f.MustAccept(first, second, article, report)
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	require.True(t, f.Submit(f.Command(f.Community, "owner", nostr.KindOpenConversation, bob)).Accepted())
 	setup := f.next()

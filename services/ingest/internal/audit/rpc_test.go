@@ -86,7 +86,8 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	token, err := apiTokens.CreateToken(t.Context(), newToken)
 	require.NoError(t, err)
 	tokenID := token.GetToken().GetId()
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.community_hosts (host) VALUES ('retired.example')`)
 	require.NoError(t, err)

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
-
-import lru "github.com/hashicorp/golang-lru/v2"
 
 // Capacities of a Cache. A full one takes about 13 MiB.
 const (

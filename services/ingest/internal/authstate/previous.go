@@ -14,7 +14,8 @@ const sqlReferenced = `
 SELECT q.n
 FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::bytea[]) WITH ORDINALITY AS q (community_id, h, low, high, n)
 CROSS JOIN LATERAL (
-    SELECT c.id FROM ingest.channels c WHERE c.community_id = q.community_id AND c.h = q.h AND c.previous_required OFFSET 0
+    SELECT c.id FROM ingest.channels c
+    WHERE c.community_id = q.community_id AND c.h = q.h AND c.previous_required OFFSET 0
 ) AS c
 WHERE EXISTS (
     SELECT FROM (

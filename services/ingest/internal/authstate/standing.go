@@ -40,12 +40,14 @@ SELECT q.n, ` + communityColumns + `,
     coalesce(` + access.VanishedUntil("c.id", "q.pubkey") + `, -1) AS vanished_until,
     ` + access.OwnerOf("c.id", "q.pubkey") + ` AS owner,
     coalesce((SELECT (extract(epoch FROM a.until) * 1000000)::bigint FROM ingest.agents a
-        WHERE a.community_id = c.id AND a.pubkey = q.pubkey AND nullif(a.until, 'infinity') > now()), 0) AS attested_until,
+        WHERE a.community_id = c.id AND a.pubkey = q.pubkey AND nullif(a.until, 'infinity') > now()), 0)
+        AS attested_until,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.acl_version, 0) AS channel_acl_version,
     coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.restricted, false) AS restricted,
     ch.archived_at IS NOT NULL AS channel_archived, coalesce(ch.previous_required, false) AS previous_required,
     ch.id IS NOT NULL AND ` + access.InChannel("c.id", "ch.id", "q.pubkey") + ` AS in_channel
-FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::integer[]) WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
+FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::integer[])
+    WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN LATERAL (
     SELECT c.id, c.acl_version, c.index_salt, c.access, c.min_pow, c.unknown_kinds, c.archived_at, c.deleting_at
     FROM ingest.communities c WHERE c.id = q.community_id OFFSET 0

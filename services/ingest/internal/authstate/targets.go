@@ -32,7 +32,8 @@ SELECT q.n, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
     coalesce(ingest.index_key(q.community_id, 'p', ingest.tag_key(q.by)) = ANY (e.tag_keys), false) AS named,
     EXISTS (SELECT FROM ingest.agents a
         WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
-            AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys) OFFSET 0) AS owns_named
+            AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys)
+        OFFSET 0) AS owns_named
 FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[])
     WITH ORDINALITY AS q (community_id, id, writer, root, by, n)
 CROSS JOIN LATERAL (

@@ -36,7 +36,9 @@ func newChannelFixture(t *testing.T, opts ...nostrtest.Option) *channelFixture {
 }
 
 // send executes a command in the channel. A serial tag makes each event unique.
-func (h *channelFixture) send(author string, kind nostr.Kind, opts ...nostrtest.Option) (policy.Verdict, events.Published) {
+func (h *channelFixture) send(
+	author string, kind nostr.Kind, opts ...nostrtest.Option,
+) (policy.Verdict, events.Published) {
 	h.T.Helper()
 	h.serial++
 	opts = append(opts, nostrtest.Channel("hall"), nostrtest.Tag("serial", strconv.Itoa(h.serial)))

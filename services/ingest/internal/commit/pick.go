@@ -156,7 +156,8 @@ func (p *picker) conflicts(c *policy.Candidate) bool {
 	if p.ids[c.Key()] || p.deleters[author(c)] || (c.Deletion != nil && p.authors[author(c)]) {
 		return true
 	}
-	if p.reservedCommunities[c.Community] || (c.AffectsCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
+	if p.reservedCommunities[c.Community] ||
+		(c.AffectsCommunity() && p.topics[policy.ChannelKey{Community: c.Community}]) {
 		return true
 	}
 	if (c.InheritsChannel() && p.channelCommands[c.Community]) || (changesChannel(c) && p.inheritors[c.Community]) {

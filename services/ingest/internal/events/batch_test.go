@@ -25,7 +25,8 @@ import (
 
 // databaseTime returns the database's time in Unix microseconds.
 func databaseTime(f *storetest.Fixture) (now int64) {
-	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), `SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`).Scan(&now))
+	const query = `SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint`
+	require.NoError(f.T, f.Admin.QueryRow(f.T.Context(), query).Scan(&now))
 	return now
 }
 

@@ -46,13 +46,14 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 		return func() { f.MustAccept(f.Command(f.Community, "owner", kind, opts...)) }
 	}
 	inChannel := nostrtest.Channel("c")
+	forAnHour := storetest.Expiration(time.Now().Add(time.Hour))
 	for name, change := range map[string]func(){
 		"removed": func() {
 			_, err := f.Communities.RemoveMember(t.Context(), f.Community, bob)
 			require.NoError(t, err)
 		},
 		"banned":               func() { f.Moderate(moderation.BanPubKey(bob)) },
-		"timed-out":            command(nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(time.Now().Add(time.Hour))),
+		"timed-out":            command(nostr.KindTimeout, storetest.P("bob"), forAnHour),
 		"removed-from-channel": command(nostr.KindRemoveUser, inChannel, storetest.P("bob")),
 		"channel-archived":     command(nostr.KindEditMetadata, inChannel, nostrtest.Tag("archived", "true")),
 		"channel-deleted":      command(nostr.KindDeleteGroup, inChannel),
@@ -109,15 +110,15 @@ func TestCommitCached_LeavesOtherEventsToCommit(t *testing.T) {
 	require.True(t, commitCached(f, f.Chat("bob", "c", "second")))
 }
 
-// statementCounter records the statements other than BEGIN and COMMIT.
-type statementCounter struct{ n int }
+// countingTracer records the statements other than BEGIN and COMMIT.
+type countingTracer struct{ n int }
 
-func (c *statementCounter) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
+func (c *countingTracer) TraceQueryStart(ctx context.Context, _ *pgx.Conn, _ pgx.TraceQueryStartData) context.Context {
 	c.n++
 	return ctx
 }
 
-func (c *statementCounter) TraceBatchStart(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchStartData) context.Context {
+func (c *countingTracer) TraceBatchStart(ctx context.Context, _ *pgx.Conn, d pgx.TraceBatchStartData) context.Context {
 	for _, q := range d.Batch.QueuedQueries {
 		if q.SQL != txn.Begin && q.SQL != txn.Commit {
 			c.n++
@@ -126,15 +127,15 @@ func (c *statementCounter) TraceBatchStart(ctx context.Context, _ *pgx.Conn, d p
 	return ctx
 }
 
-func (*statementCounter) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)     {}
-func (*statementCounter) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
-func (*statementCounter) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
+func (*countingTracer) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData)     {}
+func (*countingTracer) TraceBatchQuery(context.Context, *pgx.Conn, pgx.TraceBatchQueryData) {}
+func (*countingTracer) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchEndData)     {}
 
 func TestStore_CountsOfStatements(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("c")
 	other := f.NewCommunity("two.example", communities.AccessOpen)
-	counter := &statementCounter{}
+	counter := &countingTracer{}
 	cfg := f.Events.Pool.Config()
 	cfg.MaxConns = 1
 	cfg.ConnConfig.Tracer = counter

@@ -22,7 +22,9 @@ CROSS JOIN LATERAL (
     SELECT a.id FROM ingest.addresses a
     WHERE a.community_id = q.community_id AND a.kind = q.kind AND a.pubkey = q.pubkey AND a.d = q.d OFFSET 0
 ) AS a
-CROSS JOIN LATERAL (SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0) AS e`
+CROSS JOIN LATERAL (
+    SELECT e.body FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = a.id OFFSET 0
+) AS e`
 
 	// Index: addresses_pkey.
 	sqlPutAddresses = `

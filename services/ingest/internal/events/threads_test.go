@@ -232,7 +232,8 @@ func TestSummary_TracksThreadChanges(t *testing.T) {
 	}
 	direct := f.Chat("bob", "general", "direct", reply(first), nostrtest.CreatedAt(nostrtest.Epoch+5))
 	ev, content := commitSummary(direct)
-	require.Equal(t, f.LogLength(), f.Count(`SELECT seq FROM commitlog.entries WHERE type = 'summary' AND id = $1`, ev.ID[:]))
+	require.Equal(t, f.LogLength(),
+		f.Count(`SELECT seq FROM commitlog.entries WHERE type = 'summary' AND id = $1`, ev.ID[:]))
 	id := first.Event.ID.String()
 	require.Equal(t, nostr.Tags{{"e", id}, {"d", id}, {"h", "general"}}, ev.Tags)
 	bob, carol := nostrtest.PubKey("bob").String(), nostrtest.PubKey("carol").String()

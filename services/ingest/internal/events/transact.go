@@ -52,7 +52,9 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 
 // Modify runs fn on behalf of actor, holding the community lock. It returns the community's resulting
 // ACL version. See Transact.
-func (s *Store) Modify(ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error) (uint64, error) {
+func (s *Store) Modify(
+	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
+) (uint64, error) {
 	if err := s.modifying.Acquire(ctx, community, 1); err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}

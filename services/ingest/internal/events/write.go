@@ -22,7 +22,8 @@ import (
 // Adds an entry at the position that is $2 before the end of its log, which this transaction has
 // just appended to. Index: heads_pkey.
 const sqlInsertEntry = `
-INSERT INTO commitlog.entries (community_id, seq, committed_at, type, channel_id, due_at, kind, created_at, id, pubkey, body)
+INSERT INTO commitlog.entries
+    (community_id, seq, committed_at, type, channel_id, due_at, kind, created_at, id, pubkey, body)
 SELECT community_id, seq - $2, clock_timestamp(), $3, nullif($4::bigint, 0), nullif($5::bigint, 0), $6, $7, $8, $9, $10
 FROM commitlog.heads WHERE community_id = $1`
 

@@ -73,7 +73,8 @@ func TestInvite_Lifecycle(t *testing.T) {
 
 func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 10)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 10)
 	require.NoError(t, err)
 	var joined, usedUp atomic.Int32
 	var all sync.WaitGroup
@@ -155,9 +156,11 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := storetest.New(t).WithKey()
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
-			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
+			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+				policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
-			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"), policy.RoleMember, time.Hour, 0)
+			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"),
+				policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
 			end(f)
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
@@ -170,7 +173,8 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		})
 	}
 	f := storetest.New(t)
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.community_members SET role = 'member'`)
 	require.NoError(t, err)

@@ -35,7 +35,7 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	header, _, err := image.DecodeConfig(rewind(file))
 	pixels := int64(header.Width) * int64(header.Height)
 	if err != nil || pixels == 0 {
-		return nil, nil //nolint:nilerr // the file is stored without a preview
+		return nil, nil // the file is stored without a preview
 	}
 	if pixels > maxViewablePixels {
 		return nil, fmt.Errorf("%w: it has %d pixels, the limit is %d", ErrTooLarge, pixels, maxViewablePixels)
@@ -43,7 +43,7 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	c, err := parseContainer(file, info.Type)
 	info.Width, info.Height = c.orientation.size(header.Width, header.Height)
 	if err != nil || pixels > in.maxPixels || info.Type == typeJPEG && c.pixelBlocks > maxJPEGScans {
-		return nil, nil //nolint:nilerr // the file is stored without a preview
+		return nil, nil // the file is stored without a preview
 	}
 
 	weight := max(pixels, in.maxPixels/maxDecoders)

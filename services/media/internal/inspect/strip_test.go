@@ -92,11 +92,11 @@ func newProperties(association string) string {
 // newTIFF has data at offset 8 with a strip of six bytes. Each entry is a tag, a count and a value.
 func newTIFF(data string, next int, entries ...[3]int) string {
 	entries = append(entries, [3]int{tagStripOffsets, 1, 8}, [3]int{tagStripSizes, 1, 6})
-	file := "MM\x00*" + words(8+len(data)) + data + words(len(entries))[2:]
+	var directory []int
 	for _, e := range entries {
-		file += words(e[0]<<16|4, e[1], e[2])
+		directory = append(directory, e[0]<<16|4, e[1], e[2])
 	}
-	return file + words(next)
+	return "MM\x00*" + words(8+len(data)) + data + words(len(entries))[2:] + words(directory...) + words(next)
 }
 
 func keptFiles() map[string]string {

@@ -231,7 +231,7 @@ SELECT sha256(n::text::bytea), sha256('author1'), 1, 7, NULL::bigint, '{}'::byte
 	middle := nostr.ID{0x80}
 	p, _ := plan.PagedRows(&nostr.Filter{Until: new(int64(7))}, r, plan.Page{After: middle[:]}, planLimit, 1<<20)
 	tree := s.explain(t, p, true)
-	require.EqualValues(t, planLimit+1, tree.rowsRead())
+	require.Equal(t, planLimit+1, int(tree.rowsRead()))
 }
 
 func (c *planCase) plan(t *testing.T) plan.Plan {

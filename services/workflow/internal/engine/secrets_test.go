@@ -115,8 +115,10 @@ func TestSetSecret_RejectsBadInput(t *testing.T) {
 	f := newFixture(t)
 	h := f.open(f.create(onWebhook, postStep), owner)
 	for _, tc := range []struct{ name, origin, value string }{
-		{"a b", "https://a.test", "x"}, {"KEY", "a.test", "x"},
-		{"KEY", "https://a.test/v1", "x"}, {"KEY", "https://a.test", ""},
+		{"a b", "https://a.test", "x"},
+		{"KEY", "a.test", "x"},
+		{"KEY", "https://a.test/v1", "x"},
+		{"KEY", "https://a.test", ""},
 	} {
 		err := h.SetSecret(t.Context(), tc.name, workflow.SecretValue{Origin: tc.origin, Value: tc.value})
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), tc)

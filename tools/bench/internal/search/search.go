@@ -75,7 +75,8 @@ func (c *corpus) index(ctx context.Context, db *pgx.Conn, messages float64) (map
 		return nil, err
 	}
 	var lsn string
-	err := db.QueryRow(ctx, `SELECT pg_current_wal_lsn()::text FROM search.request_rebuild($1)`, c.log.Community).Scan(&lsn)
+	err := db.QueryRow(ctx, `SELECT pg_current_wal_lsn()::text FROM search.request_rebuild($1)`, c.log.Community).
+		Scan(&lsn)
 	if err != nil {
 		return nil, err
 	}

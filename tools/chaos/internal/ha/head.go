@@ -30,7 +30,8 @@ SELECT NOT EXISTS (
     SELECT FROM commitlog.heads
     WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
     FOR NO KEY UPDATE SKIP LOCKED)`
-	sqlChannelsAwaited = `SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'ingest.channels'::regclass AND NOT granted)`
+	sqlChannelsAwaited = `
+SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'ingest.channels'::regclass AND NOT granted)`
 )
 
 // writer is a connection to one community.
