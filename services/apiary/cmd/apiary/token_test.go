@@ -17,6 +17,8 @@ func manageTokens(t *testing.T, dir, url string) {
 		require.Zero(t, code, stderr)
 		return stdout
 	}
+	_, stderr, code := apiary(t, dir, "client", "channel", "create", "general", "--name", "General", "--relay", url)
+	require.Zero(t, code, stderr)
 	require.Regexp(t, `^apiary_\w+\n$`, run("create digest --scope messages:read --channel general --expires 7d"))
 	_, row, _ := strings.Cut(run("list"), "\n")
 	require.Regexp(t, `^\w{16} +digest +messages:read +general +\S+ +never`, row)

@@ -20,12 +20,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/agent"
-	"github.com/apiary-relay/apiary/tools/e2e"
 )
-
-const maxSubscriptions = 32
 
 // script is an ACP agent. For the prompt "use a tool", it asks for permission and responds with the
 // option that was selected. For any other, it responds with "done".
@@ -50,7 +46,7 @@ while read -r prompt; do
 done`
 
 func TestRun(t *testing.T) {
-	c := e2e.AllInOne(t, e2e.Configure(func(c *apiary.Config) { c.Gateway.MaxSubscriptions = maxSubscriptions }))
+	url := startRelay(t)
 	for name, test := range map[string]func(*workspace){
 		"answers an untagged reply":                   testUntaggedReply,
 		"answers an untagged reply in a flat thread":  testFlatThread,
@@ -68,7 +64,7 @@ func TestRun(t *testing.T) {
 		"keeps part of the budget for the owner":      testBudget,
 		"serves the owner when others fill its slots": testTooManyChannels,
 	} {
-		t.Run(name, func(t *testing.T) { test(newWorkspace(t, c)) })
+		t.Run(name, func(t *testing.T) { test(newWorkspace(t, url)) })
 	}
 }
 
@@ -81,10 +77,10 @@ type workspace struct {
 	serial            int
 }
 
-func newWorkspace(t *testing.T, c *e2e.Cluster) *workspace {
+func newWorkspace(t *testing.T, url string) *workspace {
 	t.Helper()
 	connect := func(name string) *sdk.Client {
-		relay := sdk.New(sdk.Config{URL: c.Gateway(0), Key: nostrtest.Key(t.Name() + name)})
+		relay := sdk.New(sdk.Config{URL: url, Key: nostrtest.Key(t.Name() + name)})
 		t.Cleanup(relay.Close)
 		return relay
 	}
