@@ -419,13 +419,16 @@ func testSync(h *historyTest) {
 func testSyncLimits(h *historyTest) {
 	h.create("large.test", "open")
 	h.create("empty.test", "open")
-	h.exec(`INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+	// The relay appends the member list at the same time, so the positions come from the head.
+	h.exec(`WITH head AS (
+			UPDATE commitlog.heads SET seq = seq + 100001
+			WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = 'large.test')
+			RETURNING community_id, seq - 100001 AS previous)
+		INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
 			imported, id, pubkey, body)
-		SELECT community_id, n, ingest.ord(n * 10000, sha256(int4send(n))), ingest.author_key(sha256('')), n * 10000, now(),
-			7, 0, false, true, sha256(int4send(n)), sha256(''), ''
-		FROM ingest.community_hosts, generate_series(1, 100001) AS n WHERE host = 'large.test'`)
-	h.exec(`UPDATE commitlog.heads SET seq = 100001
-		WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = 'large.test')`)
+		SELECT community_id, previous + n, ingest.ord(n * 10000, sha256(int4send(n))), ingest.author_key(sha256('')),
+			n * 10000, now(), 7, 0, false, true, sha256(int4send(n)), sha256(''), ''
+		FROM head, generate_series(1, 100001) AS n`)
 	c, diff := h.connect("large.test", "eve"), negentropy.NewDiff()
 	require.ErrorContains(h, c.Reconcile(h.Context(), nostr.Filter{}, nil, diff), "blocked: too many events")
 	require.ErrorContains(h, c.Reconcile(h.Context(), nostr.Filter{Search: "x"}, nil, diff), "NIP-01")
