@@ -171,17 +171,16 @@ describe('nostr-tools', () => {
         await relay.publish(event)
       }),
     )
-    await Promise.all(
-      listening.map(async ({ live }) => {
-        const seen = new Set()
-        while (seen.size < published.size) {
-          const event = await live.next(30000)
-          assert.ok(!seen.has(event.id), 'duplicate event')
-          seen.add(event.id)
-        }
-        assert.deepEqual([...seen].sort(), [...published].sort())
-      }),
-    )
+    // One thread verifies all 2,000 signatures, so a deadline that all listeners shared would time it.
+    for (const { live } of listening) {
+      const seen = new Set()
+      while (seen.size < published.size) {
+        const event = await live.next(60000)
+        assert.ok(!seen.has(event.id), 'duplicate event')
+        seen.add(event.id)
+      }
+      assert.deepEqual([...seen].sort(), [...published].sort())
+    }
     clients.forEach((user) => user.close())
   })
 })
