@@ -136,7 +136,7 @@ func TestGetPresence_SeesWritesFromOtherReplicas(t *testing.T) {
 	}
 }
 
-// hookBus calls beforeUpdate once, before the next conditional write.
+// hookBus calls beforeUpdate once, before the next conditional write of a record.
 type hookBus struct {
 	Bus
 	beforeUpdate func()
@@ -145,7 +145,9 @@ type hookBus struct {
 func (b *hookBus) UpdateKey(
 	ctx context.Context, bucket, key string, value []byte, revision uint64,
 ) (*bus.Future, error) {
-	if beforeUpdate := b.beforeUpdate; beforeUpdate != nil {
+	isClaim := value == nil // departures are claimed on another goroutine
+	if !isClaim && b.beforeUpdate != nil {
+		beforeUpdate := b.beforeUpdate
 		b.beforeUpdate = nil
 		beforeUpdate()
 	}
