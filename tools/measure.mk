@@ -4,7 +4,7 @@
 # comment after a rule is what "make bench NAME=help" prints.
 
 ##@ Measure (NAME=help lists the names)
-.PHONY: bench chaos loadgen peers
+.PHONY: bench chaos loadgen khatru peers
 
 bench: bench/$(or $(NAME),help) ## Run a benchmark (NAME, ARGS)
 chaos: chaos/$(or $(NAME),delivery) ## Inject faults under load and verify the guarantees (NAME, ARGS)
@@ -26,11 +26,17 @@ BENCHTIME ?= 1x
 # Prints the output of go test -v with its RESULT line last.
 result_last = awk '/^RESULT /{result=$$0; next} /^ok /{ok=1} !/^=== /{print} END{print result; exit !ok}'
 
-bench/compare: postgres build peers #: Write and query costs against another commit and other relays (BASE)
+bench/compare: postgres build khatru #: Write and query costs against another commit and other relays (BASE)
 	@dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
 		git archive $(or $(BASE),$(error BASE is required; example: make bench NAME=compare BASE=main)) | tar -x -C "$$dir" && \
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ ./services/apiary/cmd/apiary
 	@taskset --cpu-list 1 bin/bench compare $(ARGS)
+
+bench/counts: postgres build #: SQL statements and stored bytes of this build, in three minutes
+	@bin/bench compare -only new -runs 0 -large 50000 -cpu -1 $(ARGS)
+
+bench/standby: postgres build nats-server #: One community's writes with a synchronous standby (needs pgbouncer)
+	@bin/bench standby $(ARGS)
 
 bench/fanout: postgres build peers #: Live delivery against khatru, rely and Centrifugo
 	@command -v taskset >/dev/null || { echo "taskset is not on the PATH: install util-linux" >&2; exit 1; }
@@ -42,7 +48,7 @@ bench/hostile: postgres build #: The effect of abusive traffic on other clients 
 bench/search: postgres build #: Full-text and graph queries on one million messages
 	@bin/bench search $(ARGS)
 
-bench/scale: postgres #: Query plans and latency on five million events in 36 partitions
+bench/scale: postgres #: Query plans and latency on five million events
 	@go run ./tools/pgtmp -- go -C services/search/internal/store test -timeout 1h -run AtScale -scale 5000000 | grep -vE '^(PASS|ok)'
 
 bench/media: postgres build nats-server #: Media throughput against nginx, and memory use for a 1 GiB file
@@ -71,7 +77,7 @@ bench/go: postgres #: The Go benchmarks (BENCHTIME; ARGS=-short uses small data 
 chaos/delivery: postgres build nats-server #: The default: kill, freeze and partition each process (SECONDS per scenario, ONLY)
 	@bin/chaos --bin bin --nats-server .bin/nats-server --seconds $(SECONDS) --only '$(ONLY)' $(ARGS)
 
-chaos/ha: postgres build nats-server #: NATS and Postgres failovers and a restore (needs pgbouncer; ONLY)
+chaos/ha: postgres build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
@@ -126,10 +132,12 @@ loadgen/costs: $(LOADGEN) #: The cost of connections, events, deliveries and que
 bin/loadgen: go
 	@go build -o $@ ./tools/loadgen
 
+khatru: go
+	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru
+
 CENTRIFUGO := v6.9.1
-peers: go
-	@mkdir -p .bin/peers
-	@[ -e .bin/peers/khatru ] || echo "building khatru, rely and Centrifugo (once; several minutes)"
-	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./khatru ./rely
+peers: khatru
+	@[ -e .bin/peers/rely ] || echo "building rely and Centrifugo (once; several minutes)"
+	@GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers go -C tools/peers install ./rely
 	@[ -e .bin/peers/.centrifugo-$(CENTRIFUGO) ] || { GOWORK=off GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin/peers \
 		go install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO) && touch .bin/peers/.centrifugo-$(CENTRIFUGO); }

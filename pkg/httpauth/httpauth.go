@@ -14,6 +14,7 @@ package httpauth
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -269,11 +270,12 @@ func (req *Request) verifyToken(r *http.Request) error {
 }
 
 // Attestation returns the NIP-OA attestation in the verified token or in r's X-Auth-Tag header. It
-// returns nil if there is no valid one.
+// returns nil if there is no valid one. One from the header is provisional.
 func Attestation(r *http.Request, token *nostr.Event) *auth.Attestation {
 	attestation, err := auth.AttestationOf(token)
 	if tags := r.Header.Values(attestationHeader); len(tags) == 1 && token.Tags.Count(auth.AttestationTag) == 0 {
 		attestation, err = auth.DecodeAttestation(tags[0], token.PubKey)
+		attestation.Provisional = true
 	}
 	if err == nil && attestation.Covers(token.CreatedAt) {
 		return &attestation
@@ -321,6 +323,7 @@ func (a *Authenticator) consume(ctx context.Context, req *Request) error {
 	expires := time.Unix(req.Token.CreatedAt, 0).Add(auth.HTTPWindow + clockMargin)
 	_, err := a.tokens.ConsumeToken(ctx, &ingestv1.ConsumeTokenRequest{
 		Community: int64(req.Community), EventId: req.Token.ID[:], ExpiresAt: timestamppb.New(expires),
+		RequestId: rand.Text(), // the connection retries a call whose response was lost
 	})
 	switch fault.ReasonOf(err) {
 	case fault.Accepted, fault.Canceled:

@@ -16,6 +16,7 @@ const (
 	KindGenericRepost            Kind = 16    // NIP-18 repost of another kind
 	KindPublicChatMetadata       Kind = 41    // NIP-28 public chat metadata
 	KindVanish                   Kind = 62    // NIP-62 request to vanish
+	KindAppData                  Kind = 78    // NIP-78 application data that is not replaceable
 	KindGiftWrap                 Kind = 1059  // NIP-59 gift wrap, signed with a one-time key
 	KindFileMetadata             Kind = 1063  // NIP-94 file metadata
 	KindGitPatch                 Kind = 1617  // NIP-34 patch
@@ -47,6 +48,7 @@ const (
 	KindRelaySetProfile          Kind = 9033  // set the community's icon and display settings
 	KindIdentityArchiveRequest   Kind = 9035  // NIP-IA request to archive an identity
 	KindIdentityUnarchiveRequest Kind = 9036  // NIP-IA request to unarchive an identity
+	KindRevokeAgent              Kind = 9037  // revoke the key of one of the author's agents
 	KindBan                      Kind = 9040  // ban a key from the community
 	KindUnban                    Kind = 9041  // lift a ban
 	KindTimeout                  Kind = 9042  // time out a user

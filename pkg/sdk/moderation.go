@@ -7,6 +7,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// ChangeRole builds a command that changes a member's role in the community to "admin", "member" or
+// "guest". Only owners can grant or revoke "admin".
+func ChangeRole(user nostr.PubKey, role string) *nostr.Event {
+	return newCommand(nostr.KindRelayChangeRole, "p", user.String(), "role", role)
+}
+
 // Ban builds a command that bans a user from the community. A zero duration is permanent.
 func Ban(user nostr.PubKey, duration time.Duration, reason string) *nostr.Event {
 	return newCommand(nostr.KindBan, "p", user.String(), "expiration", expiration(duration), "reason", reason)
@@ -15,6 +21,18 @@ func Ban(user nostr.PubKey, duration time.Duration, reason string) *nostr.Event 
 // Unban builds a command that lifts a ban without restoring membership.
 func Unban(user nostr.PubKey, reason string) *nostr.Event {
 	return newCommand(nostr.KindUnban, "p", user.String(), "reason", reason)
+}
+
+// RevokeAgent builds a command that permanently voids the user's attestations of an agent in this
+// community. If the agent has signed one of them, the relay also bans its key.
+func RevokeAgent(agent nostr.PubKey) *nostr.Event {
+	return newCommand(nostr.KindRevokeAgent, "p", agent.String())
+}
+
+// AllowWebhooks builds a command that allows or forbids outgoing webhooks in the community's
+// workflows. It requires a moderator.
+func AllowWebhooks(allow bool) *nostr.Event {
+	return newCommand(nostr.KindRelaySetProfile, "outgoing_webhooks", strconv.FormatBool(allow))
 }
 
 // Timeout builds a command that prevents a user from posting for up to 365 days.

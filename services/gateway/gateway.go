@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -161,14 +162,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
+		Queries: querymux.NewClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
-		Cursors: &cursor.Issuer{
-			Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest), Partitions: cfg.Partitions, TTL: cfg.CursorTTL,
-		},
-		Live: s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
+		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
+		Live:    s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {
@@ -204,7 +204,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
-		PathPrefix: cfg.PathPrefix, Limiter: limiter,
+		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),

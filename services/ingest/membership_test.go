@@ -23,7 +23,7 @@ func withKey(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("rela
 func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
-	h.awaitStreams()
+	h.awaitBucket()
 	community := h.createCommunity(one, "team.example", closed)
 	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
 	_, err := two.directory.PutMember(t.Context(),
@@ -66,7 +66,7 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[nostr.Kind]int{
-		nostr.KindRelayMembers: 5, nostr.KindRelayMemberAdded: 4, nostr.KindRelayMemberRemoved: 1, nostr.KindRelayRole: 3,
+		nostr.KindRelayMembers: 5, nostr.KindRelayMemberAdded: 4, nostr.KindRelayMemberRemoved: 1, nostr.KindRelayRole: 4,
 	}, count)
 	require.Equal(t, 3, last.Tags.Count("member"), "owner, carol and dave")
 }

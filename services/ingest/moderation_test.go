@@ -41,7 +41,7 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	require.EqualValues(t, 2, banned.GetAclVersion())
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob"), "bob")))
-	h.awaitStreams()
+	h.awaitBucket()
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(20001)), "bob")))
 	_, err = moderate(t, r, &ingestv1.ModerateRequest{
@@ -224,6 +224,26 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 	elsewhere.Community = 999
 	_, err = one.moderator.ConsumeToken(t.Context(), elsewhere)
 	require.Equal(t, codes.NotFound, status.Code(err), err)
+}
+
+// A gateway repeats a call whose response was lost.
+func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	const operator = 0
+	for _, community := range []int64{h.createCommunity(r, "one.example", open), operator} {
+		consume := func(requestID string) error {
+			_, err := r.moderator.ConsumeToken(t.Context(), &ingestv1.ConsumeTokenRequest{
+				Community: community, EventId: make([]byte, 32), RequestId: requestID,
+				ExpiresAt: timestamppb.New(time.Now().Add(time.Minute)),
+			})
+			return err
+		}
+		require.NoError(t, consume("first"))
+		require.NoError(t, consume("first"))
+		require.Equal(t, codes.PermissionDenied, status.Code(consume("second")))
+		require.Equal(t, codes.PermissionDenied, status.Code(consume("")))
+	}
 }
 
 // The user has more events than one transaction deletes.

@@ -3,6 +3,8 @@ package search
 import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -23,13 +25,14 @@ func Describe(cfg *Config) boot.Descriptor {
 				searchv1.DirectoryService_ListCommunities_FullMethodName,
 			},
 			"fanout": {
-				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.JournalService_ReadJournal_FullMethodName,
+				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.LogService_ServiceDesc.ServiceName,
 			},
 			"audit": {searchv1.SearchService_CheckAccess_FullMethodName},
 			serviceauth.Operator: {
 				searchv1.DirectoryService_ServiceDesc.ServiceName, searchv1.IndexService_ServiceDesc.ServiceName,
 			},
 		},
+		NATS:  bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
@@ -39,6 +42,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			}
 			return New(*cfg, Deps{
 				DB: database.Pool(env), Replica: replica, Bus: env.Bus, Log: env.Log, Meter: env.Meter,
+				Draining: env.Draining,
 			})
 		},
 	}

@@ -38,7 +38,7 @@ func TestResolveName(t *testing.T) {
 		t.Helper()
 		e := nostrtest.Event(t, name, nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(content))
 		db.Insert(t, community, e)
-		require.NoError(t, s.store.Index(t.Context(), community, e))
+		require.NoError(t, s.store.Index(t.Context(), community, "", e))
 	}
 	profile(community, "alice", `{"about":"not bob@acme.example","nip05":"Alice@ACME.example"}`)
 	profile(community, "bob", `{"name":"Bob","nip05":"bob@acme.example"}`)
@@ -96,6 +96,23 @@ func TestResolveName(t *testing.T) {
 	}
 }
 
+// A profile stays in the table and in the index until a background job erases it.
+func TestResolveName_IgnoresVanishedProfiles(t *testing.T) {
+	s, db := newService(t, DefaultConfig())
+	community := db.Community(t, "closed", nostrtest.PubKey("alice"))
+	profile := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindMetadata),
+		nostrtest.Content(`{"nip05":"alice@acme.example"}`))
+	db.Insert(t, community, profile)
+	require.NoError(t, s.store.Index(t.Context(), community, "", profile))
+	request := &searchv1.ResolveNameRequest{Community: int64(community), Host: "acme.example", Name: "alice"}
+	_, err := s.ResolveName(t.Context(), request)
+	require.NoError(t, err)
+
+	db.Vanish(t, community, profile.PubKey, profile.CreatedAt)
+	_, err = s.ResolveName(t.Context(), request)
+	require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+}
+
 // A member keeps their name despite many non-member profiles that use it. An expired ban has no
 // effect.
 func TestResolveName_IgnoresNonMembers(t *testing.T) {
@@ -117,7 +134,7 @@ func TestResolveName_IgnoresNonMembers(t *testing.T) {
 		events = append(events, e)
 	}
 	db.Insert(t, community, events...)
-	require.NoError(t, s.store.Index(t.Context(), community, events...))
+	require.NoError(t, s.store.Index(t.Context(), community, "", events...))
 	resp, err := c.ResolveName(t.Context(),
 		&searchv1.ResolveNameRequest{Community: int64(community), Name: "bob", Host: "acme.example"})
 	require.NoError(t, err)

@@ -50,10 +50,10 @@ func newProxiedService(t *testing.T, cfg Config) (*Service, *faultproxy.Proxy) {
 }
 
 // callEach makes one query, count, host lookup and access check, and returns the errors by call.
-func callEach(t *testing.T, c searchv1.SearchServiceClient) map[string]error {
+func callEach(t *testing.T, c client) map[string]error {
 	t.Helper()
 	errs := map[string]error{}
-	_, errs[callQuery] = collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
+	_, errs[callQuery] = c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{}))
 	_, errs[callCount] = c.Count(t.Context(), countFor(1, principal(), nostr.Filter{}))
 	_, errs[callResolve] = c.ResolveCommunity(t.Context(), &searchv1.ResolveCommunityRequest{Host: "relay.example"})
 	_, errs[callAccess] = c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{Community: 1})
@@ -132,7 +132,7 @@ func TestQuery_StatementTimeout(t *testing.T) {
 	require.NoError(t, err)
 	_, err = lock.Exec(t.Context(), `LOCK TABLE ingest.events IN ACCESS EXCLUSIVE MODE`)
 	require.NoError(t, err)
-	_, err = collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+	_, err = c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{}))
 	require.Equal(t, fault.Timeout, fault.ReasonOf(err))
 	require.Equal(t, "query timed out", fault.Message(err))
 	_, err = c.Count(t.Context(), countFor(community, principal(), nostr.Filter{}, nostr.Filter{}))
@@ -143,7 +143,7 @@ func TestQuery_StatementTimeout(t *testing.T) {
 	require.Equal(t, int64(1), pool.Stat().NewConnsCount(), "a timeout must not close the connection")
 }
 
-// A query can deadlock with ingest creating a partition. The client must not see the error.
+// A query can deadlock with a migration. The client must not see the error.
 func TestQuery_RetriesDeadlock(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	c := serve(t, s)
@@ -156,7 +156,7 @@ func TestQuery_RetriesDeadlock(t *testing.T) {
 	require.NoError(t, err)
 	done := make(chan error, 1)
 	go func() {
-		_, err := collect(c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{})))
+		_, err := c.Query(t.Context(), queryFor(community, principal(), nostr.Filter{}))
 		done <- err
 	}()
 	require.Eventually(t, func() bool { // wait for the query to block on the lock
@@ -226,7 +226,7 @@ func TestService_ReservesConnections(t *testing.T) {
 	done := make(chan error, slow)
 	for range slow {
 		go func() {
-			_, err := collect(c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{})))
+			_, err := c.Query(t.Context(), queryFor(1, principal(), nostr.Filter{}))
 			done <- err
 		}()
 	}
@@ -276,8 +276,8 @@ func TestRole_HasMinimalPrivileges(t *testing.T) {
 		`UPDATE ingest.events SET kind = 1`,
 		`DELETE FROM ingest.event_tags`,
 		`TRUNCATE ingest.channel_members`,
-		`SELECT * FROM ingest.outbox`,
-		`SELECT ingest.ensure_event_partitions(now(), 1)`,
+		`SELECT * FROM commitlog.audit_records`,
+		`UPDATE commitlog.heads SET seq = 0`,
 		`CREATE TABLE ingest.x ()`,
 	} {
 		_, err := pool.Exec(t.Context(), sql)

@@ -50,7 +50,9 @@ func TestAPITokens(t *testing.T) {
 	}
 	const read = `"scopes":["messages:read"]`
 	reader := create("bob", read)
+	mustCommand(t, alice, nostr.KindPutUser, nostrtest.Channel("secret"), pTag("bob"))
 	limited := create("bob", `"scopes":["messages:read","messages:write"],"channels":["a","secret"]`)
+	mustCommand(t, alice, nostr.KindRemoveUser, nostrtest.Channel("secret"), pTag("bob"))
 	other := create("bob", `"scopes":["files:read","files:write","audit:read"]`)
 	blob := fmt.Sprintf("/%x", sha256.Sum256([]byte("report")))
 
@@ -134,9 +136,9 @@ func TestAPITokens(t *testing.T) {
 
 	reader = create("bob", read)
 	c.RemoveMember(t, host, "bob")
-	require.Equal(t, http.StatusForbidden, query(host, bearer(reader)))
+	require.Equal(t, http.StatusUnauthorized, query(host, bearer(reader)))
 	status, _ := e2e.HTTP(t, http.MethodGet, c.Gateway(1), host, blob, bearer(other), "")
-	require.Equal(t, http.StatusForbidden, status)
+	require.Equal(t, http.StatusUnauthorized, status)
 
 	for range 50 {
 		reader = create("carol", read)

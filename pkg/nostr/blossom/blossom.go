@@ -45,6 +45,10 @@ func ParseName(name string) (h Hash, ext string, err error) {
 // String returns h in lowercase hex.
 func (h Hash) String() string { return hex.EncodeToString(h[:]) }
 
+// AuditID returns the name of the blob in audit logs: the SHA-256 of String, in lowercase hex. The
+// hash itself must not be logged, because it is enough to download a file that no message attaches.
+func (h Hash) AuditID() string { return Hash(sha256.Sum256([]byte(h.String()))).String() }
+
 // MarshalText implements encoding.TextMarshaler.
 func (h Hash) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, h[:]), nil }
 
@@ -68,6 +72,9 @@ type Descriptor struct {
 	Thumb    string     `json:"thumb,omitempty"`    // URL
 	Duration float64    `json:"duration,omitempty"` // seconds
 	NIP94    nostr.Tags `json:"nip94,omitempty"`    // BUD-08
+	// Warning is set in response to an upload whose metadata, such as a GPS position, should have been
+	// removed but could not be. Show it to the user before sharing the file.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Imeta returns the NIP-92 tag that attaches the blob to an event.

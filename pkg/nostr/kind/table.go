@@ -51,6 +51,10 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, MaxAge: AnyAge},
 	},
 	{
+		First: nostr.KindAppData, Name: "AppData", Description: "application data that is not replaceable",
+		Source: "NIP-78", Rules: Rules{Scope: Global, Readers: Author},
+	},
+	{
 		First: nostr.KindGiftWrap, Name: "GiftWrap",
 		Description: "gift wrap, signed with a one-time key", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, Constraint: OwnP, MaxAge: giftWrapAge},
@@ -202,6 +206,10 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Global, Sender: Command, Shape: Shape{OneP: true}},
 	},
 	{
+		First: nostr.KindRevokeAgent, Name: "RevokeAgent", Description: "revoke the key of one of the author's agents",
+		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
+	},
+	{
 		First: nostr.KindBan, Name: "Ban", Description: "ban a key from the community",
 		Rules: Rules{Class: Unstored, Scope: Global, Sender: Command},
 	},
@@ -326,7 +334,7 @@ var standardKinds = []Info{
 	{
 		First: nostr.KindReadState, Name: "ReadState",
 		Description: "application data, such as NIP-RS read positions", Source: "NIP-78",
-		Rules: Rules{Scope: Global},
+		Rules: Rules{Scope: Global, Readers: Author},
 	},
 	{
 		First: nostr.KindAgentMemory, Name: "AgentMemory", Description: "an agent's memory (engram)", Source: "NIP-AE",

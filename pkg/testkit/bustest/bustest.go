@@ -1,4 +1,4 @@
-// Package bustest runs an in-process NATS JetStream server for a test. The server and its
+// Package bustest runs an in-process NATS server for a test. The server and its
 // connections are closed when the test ends.
 //
 // Methods that take a testing.TB must be called from the test's goroutine. The others are safe for
@@ -10,27 +10,16 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
-	"github.com/stretchr/testify/require"
-
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/embedded"
 )
 
-const (
-	// stopTimeout is how long the server may take to flush its streams.
-	stopTimeout = 30 * time.Second
-	// ensureTimeout and ensureInterval control the retries in EnsureStreams.
-	ensureTimeout  = 10 * time.Second
-	ensureInterval = 50 * time.Millisecond
-)
+const stopTimeout = 30 * time.Second
 
 // Server is a NATS server that a test can stop and restart.
 type Server struct {
@@ -56,7 +45,7 @@ func MaxPayload(bytes int32) Option { return func(s *Server) { s.maxPayload = by
 // Configured adds settings in the server's configuration syntax.
 func Configured(text string) Option { return func(s *Server) { s.extra = text } }
 
-// New starts a server that has no streams yet.
+// New starts a server.
 func New(tb testing.TB, opts ...Option) *Server {
 	tb.Helper()
 	s := &Server{dir: tb.TempDir()}
@@ -96,7 +85,7 @@ func (s *Server) ConnectWith(tb testing.TB, cfg bus.Config) *bus.Bus {
 
 // Config returns a configuration whose timeouts are shorter than in production.
 func Config() bus.Config {
-	return bus.Config{PingInterval: 500 * time.Millisecond, MaxInFlight: 256, AckTimeout: 2 * time.Second}
+	return bus.Config{PingInterval: 500 * time.Millisecond}
 }
 
 // InProcessConn implements nats.InProcessConnProvider for the currently running server.
@@ -117,7 +106,7 @@ func (s *Server) URL() string {
 	return "nats://" + s.listen
 }
 
-// Stop stops the server and keeps its data. It is idempotent.
+// Stop stops the server, which loses its buckets. It is idempotent.
 func (s *Server) Stop(tb testing.TB) {
 	tb.Helper()
 	s.mu.Lock()
@@ -133,28 +122,15 @@ func (s *Server) Stop(tb testing.TB) {
 	s.current = nil
 }
 
-// Restart stops the server if it is running and starts it with the same data and port.
+// Restart stops the server if it is running and starts it on the same port.
 func (s *Server) Restart(tb testing.TB) {
 	tb.Helper()
 	s.Stop(tb)
-	s.start(tb, s.dir)
-}
-
-// RestartEmpty is like Restart but discards all data, simulating a lost disk.
-func (s *Server) RestartEmpty(tb testing.TB) {
-	tb.Helper()
-	s.Stop(tb)
-	s.dir = tb.TempDir()
-	s.start(tb, s.dir)
-}
-
-func (s *Server) start(tb testing.TB, dir string) {
-	tb.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	server, err := embedded.Start(tb.Context(), embedded.Config{
 		Extra:    s.extra,
-		StoreDir: dir, Listen: s.listen, MaxPayload: s.maxPayload, NoSync: true, Log: slog.New(slog.DiscardHandler),
+		StoreDir: s.dir, Listen: s.listen, MaxPayload: s.maxPayload, Log: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		tb.Fatalf("start nats: %v", err)
@@ -165,64 +141,8 @@ func (s *Server) start(tb testing.TB, dir string) {
 	}
 }
 
-// NewBus starts a server, connects to it and creates the streams.
+// NewBus starts a server and connects to it.
 func NewBus(tb testing.TB) *bus.Bus {
 	tb.Helper()
-	b := New(tb).Connect(tb)
-	EnsureStreams(tb, b)
-	return b
-}
-
-// EnsureStreams creates the streams with small size limits. It retries because the client may still
-// be reconnecting, or the server may still be deleting a stream with the same name.
-func EnsureStreams(tb testing.TB, b *bus.Bus) {
-	tb.Helper()
-	deadline := time.After(ensureTimeout)
-	retry := time.NewTicker(ensureInterval)
-	defer retry.Stop()
-	for {
-		err := b.EnsureStreams(tb.Context(), bus.StreamOptions{EventsMaxBytes: 64 << 20, EphemeralMaxBytes: 16 << 20})
-		if err == nil {
-			return
-		}
-		select {
-		case <-retry.C:
-		case <-deadline:
-			tb.Fatalf("create streams: %v", err)
-		}
-	}
-}
-
-// ShrinkStream lowers a stream's maximum size, which bus.Bus.EnsureStreams never does.
-func (s *Server) ShrinkStream(tb testing.TB, name string, maxBytes int64) {
-	tb.Helper()
-	conn, err := nats.Connect("", nats.InProcessServer(s))
-	require.NoError(tb, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	require.NoError(tb, err)
-	stream, err := js.Stream(tb.Context(), name)
-	require.NoError(tb, err)
-	cfg := stream.CachedInfo().Config
-	cfg.MaxBytes = maxBytes
-	_, err = js.UpdateStream(tb.Context(), cfg)
-	require.NoError(tb, err)
-}
-
-// RollBackStream empties a stream and restarts its sequence in the same epoch. That happens to a
-// replicated memory stream when all nodes restart.
-func (s *Server) RollBackStream(tb testing.TB, name string) {
-	tb.Helper()
-	conn, err := nats.Connect("", nats.InProcessServer(s))
-	require.NoError(tb, err)
-	defer conn.Close()
-	js, err := jetstream.New(conn)
-	require.NoError(tb, err)
-	stream, err := js.Stream(tb.Context(), name)
-	require.NoError(tb, err)
-	info := stream.CachedInfo()
-	info.Config.Metadata["apiary.epoch"] = strconv.FormatInt(info.Created.UnixNano(), 10)
-	require.NoError(tb, js.DeleteStream(tb.Context(), name))
-	_, err = js.CreateStream(tb.Context(), info.Config)
-	require.NoError(tb, err)
+	return New(tb).Connect(tb)
 }

@@ -268,7 +268,12 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object, properties: {ttl_secs: {type: integer}, max_uses: {type: integer}}}
+            schema:
+              type: object
+              properties:
+                ttl_secs: {type: integer}
+                max_uses: {type: integer}
+                role: {type: string, enum: [member, guest], default: member}
       responses:
         "200":
           description: OK
@@ -458,6 +463,73 @@ paths:
                       type: object
                       properties: {line: {type: integer}, column: {type: integer}, message: {type: string}}
         default: {$ref: "#/components/responses/Error"}
+  /workflows/settings:
+    get:
+      tags: [Workflows]
+      summary: Get the community's workflow settings
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json: {schema: {type: object, properties: {outgoing_webhooks: {type: boolean}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Workflows]
+      summary: Get a workflow's state
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/disable":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Workflows]
+      summary: Disable a workflow as a channel admin
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/enable":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Workflows]
+      summary: Enable a workflow that a channel admin disabled
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/workflows/{id}/secrets/{name}":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: name, in: path, required: true, schema: {type: string}}
+    put:
+      tags: [Workflows]
+      summary: Set a secret
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [origin, value]
+              properties: {origin: {type: string}, value: {type: string, writeOnly: true}}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Workflows]
+      summary: Delete a secret
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
+        default: {$ref: "#/components/responses/Error"}
   "/workflows/{id}/runs":
     parameters: [{name: id, in: path, required: true, schema: {type: string}}]
     get:
@@ -574,6 +646,11 @@ paths:
       tags: [Media]
       summary: Upload media and strip its metadata
       security: [{blossom: []}, {apiToken: ["files:write"]}]
+      parameters:
+        - name: fallback
+          in: query
+          description: Store a file unchanged if its metadata cannot be removed.
+          schema: {type: string, enum: [original]}
       requestBody: {content: {"*/*": {}}}
       responses:
         "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
@@ -1036,6 +1113,18 @@ components:
         details: {type: object}
         nonce: {type: string}
         hash: {type: string}
+    WorkflowState:
+      type: object
+      properties:
+        suspended: {type: boolean}
+        secrets:
+          type: array
+          items:
+            type: object
+            properties:
+              name: {type: string}
+              origin: {type: string}
+              updated_at: {$ref: "#/components/schemas/UnixTime"}
     Run:
       type: object
       properties:
@@ -1088,6 +1177,7 @@ components:
         blurhash: {type: string}
         thumb: {type: string}
         duration: {type: number}
+        warning: {type: string, description: Why metadata such as a GPS position could not be removed.}
         nip94: {type: array, items: {type: array, items: {type: string}}}
     Usage:
       type: object

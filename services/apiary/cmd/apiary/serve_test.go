@@ -25,6 +25,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 )
 
@@ -205,6 +206,18 @@ func TestServe_EndToEnd(t *testing.T) {
 	fourth.stop()
 }
 
+// A proxy can forward a forged "Host: localhost", which would expose the open community.
+func TestServe_CreatesNoCommunityUnderSystemd(t *testing.T) {
+	unit := repo.ReadFile(t, "deploy/systemd/apiary.service")
+	require.Contains(t, string(unit), "\nEnvironment=APIARY_DISABLE_DEFAULT_COMMUNITY=true\n")
+	dir := home(t)
+	s := serve(t, dir, "--disable-default-community", "--postgres.url="+pgtest.URL(t), "--log.level=error")
+	stdout, stderr, code := apiary(t, dir, "community", "list", "--data", "data")
+	require.Zero(t, code, stderr)
+	require.NotContains(t, stdout, "localhost")
+	s.stop()
+}
+
 func TestServe_RejectsSecondInstanceOnDatabase(t *testing.T) {
 	dir, database := home(t), "--postgres.url="+pgtest.URL(t)
 	first := serve(t, dir, database)
@@ -238,11 +251,12 @@ SELECT schema_to_xml('public', true, false, '')::text || (SELECT json_agg(c) FRO
 		).Scan(&dump))
 		return dump
 	}
-	before := execAndDump(`ALTER TABLE apiary_migrations RENAME TO goose_db_version`)
+	before := execAndDump(`UPDATE apiary_migrations SET version_id = version_id % 100`)
 
 	_, stderr, code := apiary(t, dir, "serve", "--data=data", "--listen=127.0.0.1:0", "--admin.listen=127.0.0.1:0")
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "use a new database or data directory")
+	require.Contains(t, stderr, "apiary export HOST FILE")
 	require.Equal(t, before, execAndDump(`SELECT`))
 }
 

@@ -13,17 +13,29 @@ type inviteCmd struct {
 	sendFlags `embed:""`
 	For       command.Duration `help:"How long the code is valid, such as 12h or 7d, at most 30d. Default: 3d." env:"-" placeholder:"TIME"`
 	Uses      *uint32          `help:"Maximum number of users who can join with the code. Default: unlimited." env:"-" placeholder:"N"`
+	Role      string           `help:"Role of the users who join: member, or guest to show them only the channels that they are added to." enum:"member,guest" default:"member" env:"-"`
 }
 
 // Run prints only the code, so that scripts can capture it.
 func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
-		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses})
+		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses, Role: c.Role})
 		if err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"code": code}, "%s", command.Printable(code))
 	})
+}
+
+type roleCmd struct {
+	sendFlags `embed:""`
+	Pubkey    command.PubKey `arg:"" help:"Public key, in hex or as npub."`
+	Role      string         `arg:"" help:"New role: admin, member or guest." enum:"admin,member,guest"`
+}
+
+func (c *roleCmd) Run(ctx context.Context, env command.Env) error {
+	return c.execute(ctx, env, sdk.ChangeRole(c.Pubkey.Key, c.Role),
+		"changed the role of %s to %s", c.Pubkey.Text, c.Role)
 }
 
 type joinCmd struct {

@@ -12,18 +12,18 @@ import (
 
 // Config holds the settings of "apiary serve".
 type Config struct {
-	boot.DataConfig `embed:""`
-	OwnerLink       bool               `help:"Print a single-use link at startup that makes its visitor an owner of the localhost community." env:"-"`
-	Postgres        database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
-	Services        apiary.Config      `embed:""`
-	NATS            NATSConfig         `embed:"" prefix:"nats." group:"NATS"`
-	Process         boot.Config        `embed:""`
+	boot.DataConfig         `embed:""`
+	OwnerLink               bool               `help:"Print a single-use link at startup that makes its visitor an owner of the localhost community." env:"-"`
+	DisableDefaultCommunity bool               `help:"Do not create an open community for localhost. Set this behind a proxy."`
+	Postgres                database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
+	Services                apiary.Config      `embed:""`
+	NATS                    NATSConfig         `embed:"" prefix:"nats." group:"NATS"`
+	Process                 boot.Config        `embed:""`
 }
 
 // NATSConfig configures the embedded NATS server.
 type NATSConfig struct {
-	MaxStore  int64 `help:"Maximum disk usage of the embedded NATS server." default:"10GiB" type:"size"`
-	MaxMemory int64 `help:"Maximum memory for the streams of the embedded NATS server." default:"512MiB" type:"size" advanced:""`
+	MaxMemory int64 `help:"Maximum memory for presence in the embedded NATS server." default:"512MiB" type:"size" advanced:""`
 }
 
 // Validate reports values that are out of range.

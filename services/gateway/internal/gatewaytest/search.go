@@ -2,15 +2,16 @@ package gatewaytest
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -70,8 +71,17 @@ func (s *Search) ResolveCommunity(
 	return proto.CloneOf(c), nil
 }
 
-// Query implements searchv1.SearchServiceServer.
-func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingServer[searchv1.QueryResponse]) error {
+// RunQueries implements searchv1.SearchServiceServer.
+func (s *Search) RunQueries(stream searchv1.SearchService_RunQueriesServer) error {
+	handle := func(
+		_ context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
+	) (*searchv1.QueryResponse, error) {
+		return nil, s.query(req, send)
+	}
+	return querymux.NewServer(handle, nil, slog.New(slog.DiscardHandler)).Serve(stream)
+}
+
+func (s *Search) query(req *searchv1.QueryRequest, send querymux.SendFunc) error {
 	s.mu.Lock()
 	hook := s.OnQuery
 	truncated := s.Truncated
@@ -79,11 +89,11 @@ func (s *Search) Query(req *searchv1.QueryRequest, stream grpc.ServerStreamingSe
 	s.mu.Unlock()
 	if hook != nil {
 		return hook(req, func(resp *searchv1.QueryResponse) error {
-			resp.Truncated = truncated
-			return stream.Send(resp)
+			resp.Truncated = resp.GetTruncated() || truncated
+			return send(resp)
 		})
 	}
-	return stream.Send(&searchv1.QueryResponse{Snapshot: &commonv1.Snapshot{}})
+	return send(&searchv1.QueryResponse{Position: Position(0)})
 }
 
 // Count implements searchv1.SearchServiceServer.
@@ -204,11 +214,11 @@ func (s *Search) ResolveName(
 	return &searchv1.ResolveNameResponse{Pubkey: key}, nil
 }
 
-// SetHistory makes every query return snap and envs.
-func (h *Harness) SetHistory(snap *commonv1.Snapshot, envs ...*commonv1.Envelope) {
+// SetHistory makes every query return position and envs.
+func (h *Harness) SetHistory(position *commonv1.Position, envs ...*commonv1.Envelope) {
 	h.Search.WithLock(func() {
 		h.Search.OnQuery = func(_ *searchv1.QueryRequest, send func(*searchv1.QueryResponse) error) error {
-			if err := send(&searchv1.QueryResponse{Snapshot: snap}); err != nil {
+			if err := send(&searchv1.QueryResponse{Position: position}); err != nil {
 				return err
 			}
 			for _, e := range envs {

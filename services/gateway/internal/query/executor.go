@@ -9,14 +9,14 @@ package query
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -43,6 +43,7 @@ type Config struct {
 type Deps struct {
 	Metrics  *metrics.Metrics
 	Search   searchv1.SearchServiceClient
+	Queries  *querymux.Client
 	Presence ingestv1.PresenceServiceClient
 	Overlays ingestv1.OverlayServiceClient
 }
@@ -94,21 +95,59 @@ func (e *Executor) Stored(ctx context.Context, c Caller, filters []nostr.Filter,
 	if err != nil {
 		return err
 	}
-	return e.Run(ctx, c, plan, func(*commonv1.Snapshot) {}, emit)
+	_, err = e.Run(ctx, c, plan, nil, emit)
+	return err
 }
 
-// Run is like Stored for an existing plan. If it queries the database, it calls onSnapshot before
-// emitting the first stored event.
+// Result describes the stored events that Run emitted.
+type Result struct {
+	// Position is where live delivery or the next page of a resume continues. It is nil if the plan
+	// has neither stored nor live events.
+	Position *commonv1.Position
+	// More is true if a resume has not reached the end of the log.
+	More bool
+	// Events is the number of stored events.
+	Events int
+	// Readable lists the channels of a subscription that the caller can read.
+	Readable []string
+}
+
+// Run is like Stored for an existing plan.
+//
+// If after is not nil, Run instead emits the next page, which may be empty, of the stored events that
+// a subscription at that position would have received live. It then ignores limits and emits no
+// presence. It fails with fault.NotFound if the log does not know the position's history.
 func (e *Executor) Run(
-	ctx context.Context, c Caller, plan *Plan, onSnapshot func(*commonv1.Snapshot), emit EmitFunc,
-) error {
+	ctx context.Context, c Caller, plan *Plan, after *commonv1.Position, emit EmitFunc,
+) (Result, error) {
 	if plan.graph != nil {
-		return e.emitGraph(ctx, c, plan.graph, emit)
+		return Result{}, e.emitGraph(ctx, c, plan.graph, emit)
 	}
-	if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored {
-		return err
+	req := &searchv1.QueryRequest{After: after}
+	if after == nil {
+		if err := e.emitPresence(ctx, c, plan, emit); err != nil || !plan.stored && !plan.subscription {
+			return Result{}, err
+		}
 	}
-	return e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { onSnapshot(first.GetSnapshot()) }, emit)
+	switch {
+	case after != nil:
+		req.Filters = plan.filters
+	case plan.stored:
+		req.Filters = plan.filters
+		req.Paging = plan.paging
+	}
+	if plan.subscription {
+		req.Channels = slices.DeleteFunc(slices.Clone(plan.Topics), func(channel string) bool { return channel == "" })
+	}
+	events := 0
+	first, err := e.stream(ctx, c, req, func(raw []byte) error {
+		events++
+		return emit(raw)
+	})
+	return Result{
+		Position: first.GetPosition(), More: after != nil && first.GetTruncated(), Events: events,
+		Readable: first.GetReadableChannels(),
+	}, err
 }
 
 // StoredPage emits one page of the stored events that match f. It reports whether search truncated
@@ -120,20 +159,19 @@ func (e *Executor) StoredPage(
 	if err != nil || !plan.stored {
 		return false, err
 	}
-	plan.paging = []*searchv1.Paging{paging}
-	err = e.stream(ctx, c, plan, func(first *searchv1.QueryResponse) { truncated = first.GetTruncated() }, emit)
-	return truncated, err
+	first, err := e.stream(ctx, c, &searchv1.QueryRequest{Filters: plan.filters, Paging: []*searchv1.Paging{paging}}, emit)
+	return first.GetTruncated(), err
 }
 
-// stream runs the Query RPC while holding a slot. onFirst receives the first response before its
-// events are emitted.
+// stream runs a query while holding a slot. It sets the community and principal of req from c,
+// and returns the first response.
 func (e *Executor) stream(
-	ctx context.Context, c Caller, plan *Plan, onFirst func(*searchv1.QueryResponse), emit EmitFunc,
-) error {
+	ctx context.Context, c Caller, req *searchv1.QueryRequest, emit EmitFunc,
+) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
 	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
-		return err
+		return nil, err
 	}
 	defer e.slots.Release(1)
 	// The watchdog runs only while waiting for search, not while emit waits for the client.
@@ -142,23 +180,12 @@ func (e *Executor) stream(
 	watchdog := time.AfterFunc(e.cfg.RPCTimeout, func() { abort(fault.New(fault.Timeout, "")) })
 	defer watchdog.Stop()
 
-	stream, err := e.Search.Query(ctx, &searchv1.QueryRequest{
-		Community: c.Community, Principal: c.Principal, Filters: plan.filters, Paging: plan.paging,
-	})
-	if err != nil {
-		return rpcError(ctx, err)
-	}
-	for first := true; ; first = false {
-		resp, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return rpcError(ctx, err)
-		}
+	req.Community = c.Community
+	req.Principal = c.Principal
+	err = e.Queries.Query(ctx, req, func(resp *searchv1.QueryResponse) error {
 		watchdog.Stop()
-		if first {
-			onFirst(resp)
+		if first == nil {
+			first = resp
 		}
 		for _, raw := range resp.GetEvents() {
 			if err := emit(raw); err != nil {
@@ -166,7 +193,12 @@ func (e *Executor) stream(
 			}
 		}
 		watchdog.Reset(e.cfg.RPCTimeout)
+		return nil
+	})
+	if err != nil {
+		return nil, rpcError(ctx, err)
 	}
+	return first, nil
 }
 
 // Count returns the number of matching presence and stored events. hll holds the HyperLogLog

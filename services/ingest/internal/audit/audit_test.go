@@ -79,7 +79,8 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 	article := f.Candidate("bob", nostrtest.Kind(30023), tag("d", secret))
 	report := f.Candidate("carol", nostrtest.Kind(nostr.KindReport), bob)
 	f.MustAccept(first, second, article, report)
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	require.True(t, f.Submit(f.Command(f.Community, "owner", nostr.KindOpenConversation, bob)).Accepted())
 	setup := f.next()
@@ -164,6 +165,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{nostr.KindIdentityArchiveRequest, "owner", tags{bob, tag("-")}, `identity.archived pubkey:bob`},
 		{nostr.KindIdentityUnarchiveRequest, "bob", tags{bob, tag("-")}, `identity.unarchived pubkey:bob`},
 
+		{nostr.KindRevokeAgent, "owner", tags{bob}, `agent.revoked pubkey:bob`},
 		{nostr.KindTimeout, "owner", tags{bob, soon}, `user.timed_out pubkey:bob expires_at=\d+`},
 		{nostr.KindUntimeout, "owner", tags{bob}, `user.timeout_lifted pubkey:bob`},
 		{nostr.KindBan, "owner", tags{bob, tag("reason", secret)}, `user.banned pubkey:bob`},
@@ -208,7 +210,7 @@ func TestAudit_CommitsWithChange(t *testing.T) {
 	require.Equal(t, []policy.Verdict{moderation.OwnerProtected, {}}, verdicts)
 	require.Empty(t, f.next(), "a rejected command must not be audited")
 
-	_, err := f.Admin.Exec(t.Context(), `ALTER TABLE commitlog.batches ADD CHECK (audit IS NULL) NOT VALID`)
+	_, err := f.Admin.Exec(t.Context(), `ALTER TABLE commitlog.audit_records ADD CHECK (false) NOT VALID`)
 	require.NoError(t, err)
 	ban := f.Command(f.Community, "owner", nostr.KindBan, storetest.P("bob"))
 	_, err = f.Events.Commit(t.Context(), []*policy.Candidate{ban})

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
@@ -77,6 +78,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
+	f.CreateChannel("hidden")
 	apiTokens := &tokens.Server{DB: f.Events}
 	newToken := &ingestv1.CreateTokenRequest{
 		Community: f.Community, Actor: bob, Name: secret, Scopes: []string{"repos:read"}, Channels: []string{"hidden"},
@@ -84,7 +86,8 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	token, err := apiTokens.CreateToken(t.Context(), newToken)
 	require.NoError(t, err)
 	tokenID := token.GetToken().GetId()
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `INSERT INTO ingest.community_hosts (host) VALUES ('retired.example')`)
 	require.NoError(t, err)
@@ -251,6 +254,10 @@ func TestAudit_CoversEveryManagementMethod(t *testing.T) {
 		"description":    {secret, "community.updated community setting=profile"},
 		"icon":           {"https://a.example/" + secret, "community.updated community setting=profile"},
 		"min_pow":        {uint32(8), "community.updated community min_pow=8"},
+		"assign_role": {
+			(&ingestv1.RoleAssignment{Pubkey: bob, Role: "guest"}).ProtoReflect(),
+			"member.role_changed pubkey:bob role=guest",
+		},
 	}
 	server := &moderation.Server{Store: f.Moderation}
 	req := &ingestv1.ModerateRequest{Community: f.Community, Actor: storetest.Key("owner"), Reason: secret}

@@ -26,11 +26,10 @@ func TestGenericPlans_LookUpByKey(t *testing.T) {
 	_, err = tx.Exec(t.Context(), `ANALYZE; `+genericplan.Enable)
 	require.NoError(t, err)
 	for _, text := range []string{
-		sqlCommunities, sqlMembers, sqlDisallowedKinds, sqlBannedPubKeys, sqlTimedOut, sqlOwners,
-		sqlBannedEvents, sqlVanished, sqlHosts, sqlTombstones, sqlAddressTombstones, sqlProcessed, sqlSuperseded,
+		sqlStandings, sqlEvents, sqlVanished, sqlHosts, sqlAddressTombstones, sqlSuperseded,
 	} {
 		results, err := tx.Conn().PgConn().Exec(t.Context(),
-			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "$")-1)+
+			`PREPARE kept AS `+text+`; EXPLAIN EXECUTE kept('{}'`+strings.Repeat(`, '{}'`, strings.Count(text, "[]")-1)+
 				`); DEALLOCATE kept`).ReadAll()
 		require.NoError(t, err)
 		plan := string(bytes.Join(slices.Concat(results[1].Rows...), []byte("\n")))

@@ -23,7 +23,7 @@ const (
 	// Index: channels_participants.
 	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
 
-	// Inserts a conversation and its participants. conversationLock rules out a conflict.
+	// Inserts a conversation and its participants. conversationScope rules out a conflict.
 	// Index: channels_participants.
 	sqlCreateConversation = `
 WITH created AS (
@@ -38,13 +38,13 @@ SELECT id, acl_version FROM created`
 )
 
 const (
-	// conversationLock guards all of a community's conversations and their hidden flags.
-	conversationLock = ":dm"
+	// conversationScope guards all of a community's conversations and their hidden flags.
+	conversationScope = ":dm"
 	// maxParticipants includes the author.
 	maxParticipants = 9
 )
 
-var conversationRules = policy.CommandRules{Lock: conversationLock, EmitBytes: policy.ConversationEmitBytes}
+var conversationRules = policy.CommandRules{Scope: conversationScope, EmitBytes: policy.ConversationEmitBytes}
 
 var (
 	// NotInConversation rejects a command on a missing conversation or on one that the author is not
@@ -195,7 +195,7 @@ func (o *OpenConversation) participants(ctx context.Context, tx *txn.Tx) ([]nost
 }
 
 // openConversation unhides the conversation for the author if it exists, even if other participants
-// have since lost access. Otherwise it creates the conversation.
+// have since lost access. Otherwise it creates the conversation, which a guest cannot.
 func (s *Store) openConversation(ctx context.Context, tx *txn.Tx, o *OpenConversation) (policy.Verdict, error) {
 	keys, v, err := o.participants(ctx, tx)
 	if err != nil || !v.Accepted() {
@@ -207,6 +207,9 @@ func (s *Store) openConversation(ctx context.Context, tx *txn.Tx, o *OpenConvers
 		return policy.Verdict{}, err
 	case o.h != "":
 		return Opened(o.h, false), setHidden(ctx, tx, o.h, false)
+	}
+	if tx.State.Guests[policy.MemberKey{Community: tx.Community, PubKey: tx.Actor}] {
+		return policy.NotForGuests, nil
 	}
 	if v, err := s.cfg.Conversations.check(ctx, tx, "conversations", Direct); err != nil || !v.Accepted() {
 		return v, err

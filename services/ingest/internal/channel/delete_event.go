@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -16,17 +18,14 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns a visible event in the channel, and whether an agent of $4 wrote it.
-	// Indexes: event_ids_pkey, events_time, agents_pkey, vanished_pkey.
+	// Indexes: events_id, agents_pkey, vanished_pkey.
 	sqlChannelEvent = `
-SELECT e.raw, EXISTS (SELECT FROM ingest.agents a
-    WHERE a.community_id = $1 AND a.pubkey = e.pubkey AND a.owner = $4) FROM ingest.event_ids i
-JOIN ingest.events e ON e.community_id = i.community_id AND e.created_at = i.created_at AND e.id = i.id
-WHERE i.community_id = $1 AND i.id = $2 AND e.channel_id = $3
-    AND (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
-    AND NOT EXISTS (SELECT FROM ingest.vanished v
-        WHERE v.community_id = e.community_id AND v.pubkey = e.pubkey AND v.until >= e.created_at OFFSET 0)`
+SELECT e.body, ` + access.Owns("$1", "$4", "e.pubkey") + ` AS owns_author
+FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2 AND e.channel_id = $3
+    AND ` + access.Live("$1", "e", access.DatabaseTime)
 
 	// Keeps an existing ban unchanged. Index: banned_events_pkey.
 	sqlBanChannelEvent = `
@@ -78,7 +77,8 @@ var notDeletable = policy.Invalid("target event not found or not yours to delete
 
 // Authorize checks that actor may delete target, which is nil if the channel has no such event.
 // Authors may delete their own events. An agent's owner and the channel's managers may delete only
-// kinds that all members can read. Commands and relay-signed events cannot be deleted.
+// kinds that all members can read. Relay-signed events and commands cannot be deleted, except for
+// workflow definitions.
 func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
@@ -92,7 +92,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	}
 	rules := kind.Of(target.Kind)
 	switch {
-	case rules.Sender == kind.Command, rules.Sender == kind.Relay:
+	case rules.Sender == kind.Command && target.Kind != nostr.KindWorkflow, rules.Sender == kind.Relay:
 		return notDeletable
 	case target.Author == actor:
 		return policy.Verdict{}
@@ -122,7 +122,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		return v, nil
 	}
 	tx.Erase(ev)
-	if kind.Of(ev.Kind).Readers == kind.Public {
+	if kind.Of(ev.Kind).Readers == kind.Public && ev.Kind != nostr.KindWorkflow {
 		emitNotice(tx, ch, notice{
 			Type: "message_deleted", Actor: actor.String(), TargetEvent: ev.ID.String(), removalReason: d.reason,
 		})
@@ -137,7 +137,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 
 // AnnounceRemoval tells the readers of channel h that a community moderator deleted ev, without
 // naming the moderator. It announces only content that all of them could read. It requires the
-// exclusive community lock.
+// community lock.
 func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event) error {
 	rules := kind.Of(ev.Kind)
 	if rules.Readers != kind.Public || rules.Sender == kind.Relay || rules.Sender == kind.Command {
@@ -152,7 +152,7 @@ func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event)
 
 // readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
 func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
-	var raw []byte
+	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, false, nil

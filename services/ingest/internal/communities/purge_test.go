@@ -83,6 +83,12 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 
 // fillTable inserts generated rows for a community.
 func fillTable(f *storetest.Fixture, table string, community int64, rows int) error {
+	if table == "ingest.event_tags" { // a tag exists only with its event, which it is deleted with
+		_, err := f.Admin.Exec(f.T.Context(), `
+WITH tagged AS (UPDATE ingest.events SET tag_keys = '{1}' WHERE community_id = $1 AND tag_keys IS NULL RETURNING *)
+INSERT INTO ingest.event_tags SELECT 1, ord, community_id, seq, kind FROM tagged`, community)
+		return err
+	}
 	schema, name, _ := strings.Cut(table, ".")
 	found, err := f.Admin.Query(f.T.Context(), `
 SELECT column_name, data_type FROM information_schema.columns
@@ -152,10 +158,12 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	other := f.NewCommunity("other.example", communities.AccessClosed)
 	const rows = 5
 	for _, community := range []int64{f.Community, other} {
-		require.NoError(t, fillTable(f, "ingest.channels", community, rows)) // other tables reference channels
+		// Other tables refer to these two.
+		require.NoError(t, fillTable(f, "ingest.channels", community, rows))
+		require.NoError(t, fillTable(f, "ingest.events", community, rows))
 		for _, table := range communityTables(f) {
 			switch table {
-			case "ingest.channels":
+			case "ingest.channels", "ingest.events":
 			case "ingest.community_hosts": // already has a row
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)

@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 func TestInvite_Lifecycle(t *testing.T) {
@@ -27,12 +26,12 @@ func TestInvite_Lifecycle(t *testing.T) {
 	f.PutMember(closed, "member", policy.RoleMember)
 	owner := nostrtest.PubKey("owner")
 	mint := func(ttl time.Duration, uses int) membership.Invite {
-		invite, err := f.Members.MintInvite(t.Context(), closed, owner, ttl, uses)
+		invite, err := f.Members.MintInvite(t.Context(), closed, owner, policy.RoleMember, ttl, uses)
 		require.NoError(t, err)
 		return invite
 	}
 	for _, name := range []string{"member", "outsider"} {
-		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), time.Hour, 0)
+		_, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey(name), policy.RoleMember, time.Hour, 0)
 		require.ErrorIs(t, err, membership.ErrNotModerator)
 	}
 	claim := func(community int64, name, code string) (policy.Role, error) {
@@ -68,13 +67,14 @@ func TestInvite_Lifecycle(t *testing.T) {
 		SELECT $1, sha256(n::text::bytea), 'member', $2, now() + interval '1 hour' FROM generate_series(1, $3) AS n`,
 		closed, owner[:], membership.MaxInvites)
 	require.NoError(t, err)
-	_, err = f.Members.MintInvite(t.Context(), closed, owner, time.Hour, 0)
+	_, err = f.Members.MintInvite(t.Context(), closed, owner, policy.RoleMember, time.Hour, 0)
 	require.ErrorIs(t, err, membership.ErrTooManyInvites)
 }
 
 func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 10)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 10)
 	require.NoError(t, err)
 	var joined, usedUp atomic.Int32
 	var all sync.WaitGroup
@@ -111,12 +111,12 @@ func TestInvite_UseLimitExactUnderConcurrency(t *testing.T) {
 	require.Len(t, f.MemberList(f.Community), 11)
 }
 
-func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
+func TestClaimInvite_InvalidCodeTakesNoLock(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 
-	release := f.HoldLock(txn.CommunityLock(f.Community), true)
+	release := f.HoldLock(f.Community)
 	_, err := f.Members.ClaimInvite(ctx,
 		membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey("mallory"), Code: "v2.nothing"})
 	require.ErrorIs(t, err, membership.ErrInviteInvalid)
@@ -125,8 +125,6 @@ func TestClaimInvite_InvalidCodeTakesNoExclusiveLock(t *testing.T) {
 	require.ErrorIs(t, err, membership.ErrAlreadyMember)
 	release()
 
-	release = f.HoldLock(txn.CommunityLock(f.Community), false)
-	defer release()
 	result, err := f.Events.Commit(ctx, []*policy.Candidate{
 		f.Command(f.Community, "mallory", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", "v2.nothing")),
 	})
@@ -158,9 +156,11 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := storetest.New(t).WithKey()
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
-			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+			own, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+				policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
-			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"), time.Hour, 0)
+			invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("admin"),
+				policy.RoleMember, time.Hour, 0)
 			require.NoError(t, err)
 			end(f)
 			f.PutMember(f.Community, "admin", policy.RoleAdmin)
@@ -173,7 +173,8 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 		})
 	}
 	f := storetest.New(t)
-	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
+		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	_, err = f.Admin.Exec(t.Context(), `UPDATE ingest.community_members SET role = 'member'`)
 	require.NoError(t, err)
@@ -185,7 +186,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewCommunity("closed.example", communities.AccessClosed)
-	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	join := f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))
 	v := f.Submit(join)
@@ -198,10 +199,10 @@ func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	require.Nil(t, row)
 }
 
-func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
+func TestJoin_SeesRemovalDuringLockWait(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
-	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), time.Hour, 0)
+	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	for _, tt := range []struct {
 		member, code string
@@ -211,14 +212,14 @@ func TestJoin_SeesRemovalAfterPrecheck(t *testing.T) {
 		{"carol", invite.Code, membership.Welcome},
 	} {
 		join := f.Command(closed, tt.member, nostr.KindRelayJoinRequest, nostrtest.Tag("claim", tt.code))
-		release := f.HoldLock(txn.CommunityLock(closed), true)
+		release := f.HoldLock(closed)
 		var result events.Result
 		var group errgroup.Group
 		group.Go(func() (err error) {
 			result, err = f.Events.Commit(t.Context(), []*policy.Candidate{join})
 			return err
 		})
-		f.AwaitWaiters("advisory", 1)
+		f.AwaitWaiters(1)
 		_, err := f.Admin.Exec(t.Context(), `DELETE FROM ingest.community_members WHERE pubkey = $1`,
 			storetest.Key(tt.member))
 		require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -14,7 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
+var (
 	// Returns true for an insert, false for a role change, and no row if nothing changed.
 	// Index: community_members_pkey.
 	sqlPutMember = `
@@ -26,13 +27,20 @@ RETURNING xmax = 0`
 	// Index: community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
+	// Index: api_tokens_issuer.
+	sqlDeleteTokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY ($2::bytea[])`
+
+	// Index: agents_pkey.
+	sqlDeleteProvisionalAgent = `DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 AND provisional`
+
+	// Index: agents_owner.
+	sqlDeleteProvisionalAgentsOf = `DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`
+
 	// Returns the owner through whom a non-member agent has access.
 	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
 	sqlAdmittedBy = `
 SELECT a.owner FROM ingest.agents a
-WHERE a.community_id = $1 AND a.pubkey = $2
-    AND EXISTS (SELECT FROM ingest.effective_members m WHERE m.community_id = $1 AND m.pubkey = $2 OFFSET 0)
-    AND NOT EXISTS (SELECT FROM ingest.effective_bans b WHERE b.community_id = $1 AND b.pubkey = $2 OFFSET 0)`
+WHERE a.community_id = $1 AND a.pubkey = $2 AND ` + access.Admitted("$1", "$2")
 )
 
 var (
@@ -42,7 +50,7 @@ var (
 	ErrBanned = errors.New("user is banned")
 )
 
-// AsModerator runs fn under the exclusive community lock and returns the resulting ACL version. It
+// AsModerator runs fn under the community lock and returns the resulting ACL version. It
 // returns ErrNotModerator unless actor is an owner or admin. It also checks this before locking, so
 // unauthorized callers cannot stall the community.
 func AsModerator(
@@ -104,6 +112,11 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 		return false, fmt.Errorf("store member: %w", err)
 	}
 	if added {
+		// The key may not know who claimed it, and must not inherit that user's bans.
+		err := tx.Exec(ctx, "end provisional attestation", sqlDeleteProvisionalAgent, tx.Community, pubkey[:])
+		if err != nil {
+			return false, err
+		}
 		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
 	}
 	if !added && !role.Moderates() {
@@ -111,12 +124,31 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 			return false, err
 		}
 	}
+	if role == policy.RoleGuest {
+		if err := dismissAgents(ctx, tx, pubkey); err != nil {
+			return false, err
+		}
+	}
 	return true, updateList(ctx, tx)
 }
 
-// Remove removes a user from the community and its channels and deletes the user's invites. Agents
-// that depend on the user for access leave their channels too. Remove revokes the agents'
-// connections but not the user's, so a user who leaves still receives the response.
+// dismissAgents removes the agents that depend on a new guest from their channels, and revokes
+// their connections.
+func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
+	_, dependent, err := agentsOf(ctx, tx, guest)
+	if err != nil || len(dependent) == 0 {
+		return err
+	}
+	for _, agent := range dependent {
+		tx.Revoke(agent)
+	}
+	return channel.DismissAgents(ctx, tx, dependent)
+}
+
+// Remove removes a user from the community and its channels and deletes the user's invites and API
+// tokens. Agents that depend on the user for access lose their channels and tokens too. Remove
+// revokes the agents' connections but not the user's, so a user who leaves still receives the
+// response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
 		return err
@@ -127,6 +159,9 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	}
 	inChannels, err := channel.RemoveFromAll(ctx, tx, append(dependent, pubkey))
 	if err != nil {
+		return err
+	}
+	if err := deleteCredentials(ctx, tx, pubkey, dependent); err != nil {
 		return err
 	}
 	for _, agent := range agents {
@@ -147,6 +182,19 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 		return nil
 	}
 	return tx.BumpACL(ctx)
+}
+
+// deleteCredentials deletes what would become valid again if a removed user were readmitted: the
+// API tokens of the user and the dependent agents, and the user's provisional attestations.
+func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, dependent []nostr.PubKey) error {
+	issuers := [][]byte{user[:]}
+	for _, agent := range dependent {
+		issuers = append(issuers, agent[:])
+	}
+	if err := tx.Exec(ctx, "delete API tokens", sqlDeleteTokens, tx.Community, issuers); err != nil {
+		return err
+	}
+	return tx.Exec(ctx, "end provisional attestations", sqlDeleteProvisionalAgentsOf, tx.Community, user[:])
 }
 
 // Kick calls Remove and, in a closed community, revokes the user's connections. If the user is an

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -60,6 +61,9 @@ func (s *Server) Moderate(ctx context.Context, req *ingestv1.ModerateRequest) (*
 	return resp, nil
 }
 
+// maxRequestID is the maximum length of ConsumeToken's idempotency key, in bytes.
+const maxRequestID = 64
+
 // ConsumeToken marks a NIP-98 token as used.
 func (s *Server) ConsumeToken(
 	ctx context.Context, req *ingestv1.ConsumeTokenRequest,
@@ -72,7 +76,11 @@ func (s *Server) ConsumeToken(
 	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
 		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
 	}
-	if err := tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime()); err != nil {
+	if len(req.GetRequestId()) > maxRequestID {
+		return nil, fault.New(fault.Invalid, "request_id is too long")
+	}
+	err = tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime(), req.GetRequestId())
+	if err != nil {
 		return nil, rpcError(err)
 	}
 	return &ingestv1.ConsumeTokenResponse{}, nil
@@ -88,6 +96,10 @@ func parseChange(req *ingestv1.ModerateRequest) (Change, error) {
 		return parseKeyChange(c.AllowPubkey, "allow_pubkey", AllowPubKey)
 	case *ingestv1.ModerateRequest_UnallowPubkey:
 		return parseKeyChange(c.UnallowPubkey, "unallow_pubkey", UnallowPubKey)
+	case *ingestv1.ModerateRequest_AssignRole:
+		return parseKeyChange(c.AssignRole.GetPubkey(), "pubkey", func(key nostr.PubKey) Change {
+			return AssignRole(key, policy.Role(c.AssignRole.GetRole()))
+		})
 	case *ingestv1.ModerateRequest_BanEvent:
 		return parseKeyChange(c.BanEvent, "ban_event", BanEvent)
 	case *ingestv1.ModerateRequest_AllowEvent:

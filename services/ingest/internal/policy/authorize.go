@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -32,9 +34,11 @@ type State struct {
 	TimedOut map[MemberKey]int64
 	// Members holds the writers with access to a closed community, directly or through their owner.
 	Members map[MemberKey]bool
+	// Guests holds the writers who have the guest role.
+	Guests map[MemberKey]bool
 	// Owners maps agents to their attested owners (NIP-OA).
 	Owners map[MemberKey]nostr.PubKey
-	// ChannelMembers holds the writers who are members of a private or restricted channel.
+	// ChannelMembers holds the writers who are members of their event's channel.
 	ChannelMembers map[ChannelMemberKey]bool
 	// Deleted holds the candidates that a tombstone covers.
 	Deleted map[EventKey]bool
@@ -42,8 +46,7 @@ type State struct {
 	BannedEvents map[EventKey]bool
 	// Vanished holds the candidates that a vanish request covers.
 	Vanished map[EventKey]bool
-	// Stored holds the commands that were already executed, and the stale candidates and candidates
-	// with targets that are already stored.
+	// Stored holds the candidates that are already stored, and the commands that were already executed.
 	Stored map[EventKey]bool
 	// Superseded holds the addressable commands that lose to a stored version.
 	Superseded map[EventKey]bool
@@ -55,8 +58,10 @@ type State struct {
 	Referenced map[ReferenceKey]bool
 	// RootNamed holds the replies whose root also appears in an e tag of their parent.
 	RootNamed map[EventKey]bool
-	// Blobs holds the stored blobs that attachments refer to.
+	// Blobs holds the stored blobs that the candidates mention.
 	Blobs map[BlobKey]Blob
+	// EditedAttachments maps an edit with attachments to the imeta tags of its message.
+	EditedAttachments map[EventKey][]nostr.Tag
 	// AnyAttachments holds the communities that do not validate attachments.
 	AnyAttachments map[int64]bool
 }
@@ -76,6 +81,10 @@ type Community struct {
 	// Deleting is true while an archived community is being purged.
 	Deleting   bool
 	ACLVersion uint64
+	// Version is the version of the community's head row when this was read.
+	Version int64
+	// Salt keys the community's tag index.
+	Salt eventlog.Salt
 }
 
 // Channel holds the channel settings that affect authorization.
@@ -153,10 +162,10 @@ func Authorize(c *Candidate, st *State) Verdict {
 		return Banned
 	case c.Event.Kind != nostr.KindReport && st.timedOutUntil(c) > 0: // timed-out users can still file reports
 		return TimedOut(st.timedOutUntil(c))
-	case community.Closed && !slices.ContainsFunc(c.Writers(), func(p nostr.PubKey) bool {
-		return st.Members[MemberKey{c.Community, p}]
-	}):
+	case !st.admits(c, community):
 		return NotMember
+	case c.Channel == "" && st.byGuest(c) && !access.GuestWrites(c.Event.Kind):
+		return NotForGuests
 	}
 	if v := authorizeKind(c, st, community); !v.Accepted() {
 		return v
@@ -177,6 +186,29 @@ func Authorize(c *Candidate, st *State) Verdict {
 	}
 	return checkNotRemoved(c, st)
 }
+
+// user returns the facts about a writer.
+func (st *State) user(community int64, key nostr.PubKey) access.User {
+	member := MemberKey{community, key}
+	user := access.User{Member: st.Members[member], Banned: st.Banned[member]}
+	if st.Guests[member] {
+		user.Role = access.RoleGuest
+	}
+	return user
+}
+
+// admits reports whether one of c's writers has access to the community.
+func (st *State) admits(c *Candidate, community Community) bool {
+	settings := access.Community{Active: !community.Archived, Closed: community.Closed}
+	writers := c.Writers()
+	if len(writers) == 0 { // a gift wrap from an unauthenticated connection
+		return access.User{}.Admitted(settings)
+	}
+	return slices.ContainsFunc(writers, func(p nostr.PubKey) bool { return st.user(c.Community, p).Admitted(settings) })
+}
+
+// byGuest reports whether c's actor is a guest.
+func (st *State) byGuest(c *Candidate) bool { return st.Guests[MemberKey{c.Community, c.Actor()}] }
 
 // timedOutUntil returns the latest timeout expiration among c's parties, or 0.
 func (st *State) timedOutUntil(c *Candidate) int64 {
@@ -276,7 +308,8 @@ func (st *State) IsReadOnly(c *Candidate) bool {
 // channelVisible reports whether c's channel exists and is visible to its writers.
 func channelVisible(c *Candidate, st *State) bool {
 	ch, exists := st.Channels[c.ChannelKey()]
-	return exists && (!ch.Private || !c.Forwarded && isChannelMember(c, st))
+	member := !c.Forwarded && isChannelMember(c, st)
+	return exists && st.user(c.Community, c.Actor()).Sees(access.Channel{Private: ch.Private, Member: member})
 }
 
 func isChannelMember(c *Candidate, st *State) bool {

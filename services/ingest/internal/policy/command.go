@@ -17,21 +17,20 @@ type Command struct {
 	Payload any
 }
 
-// CommandRules describes how a command kind is authorized, locked and batched.
+// CommandRules describes how a command kind is authorized and batched.
 type CommandRules struct {
 	// AllowNonMembers accepts the command from non-members of a closed community.
 	AllowNonMembers bool
 	// AllowTimedOut accepts the command from timed-out users, so that moderators can lift their own
 	// timeouts.
 	AllowTimedOut bool
+	// DenyGuests rejects the command from guests of the community.
+	DenyGuests bool
 	// NeedsKey rejects the command if the relay has no signing key.
 	NeedsKey bool
-	// Lock names a per-community lock, such as ":dm", to take exclusively. By default a command locks
-	// its channel, or the whole community if it has no channel.
-	Lock string
-	// QuotaLock names an additional exclusive lock that serializes quota checks across replicas.
-	// Commands in one batch can share it, because they execute in order.
-	QuotaLock string
+	// Scope names the state that the command changes, such as ":dm". A batch has one event per scope.
+	// The default is the command's channel, or the whole community if it has no channel.
+	Scope string
 	// EmitBytes is the space reserved in the batch for the events that the command emits, including
 	// EnvelopeOverhead for each. A command that exceeds it is rejected.
 	EmitBytes int
@@ -75,7 +74,7 @@ func checkSupported(ev *nostr.Event, commands CommandParser) Verdict {
 var singleTags = []string{
 	"h", "role", "name", "about", "picture", "banner", "topic", "purpose", "visibility", "channel_type", "ttl",
 	"archived", "previous_required", "code", "claim", "expiration", "icon", "report", "status", "action",
-	"d", "expected-revision", "rotate-secrets",
+	"d", "expected-revision", "rotate-secrets", "outgoing_webhooks",
 }
 
 // parseCommand sets c.Command if the event is a command.
@@ -109,8 +108,10 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 		return Banned
 	case !c.Command.AllowTimedOut && st.timedOutUntil(c) > 0:
 		return TimedOut(st.timedOutUntil(c))
-	case community.Closed && !c.Command.AllowNonMembers && !st.Members[MemberKey{c.Community, c.Actor()}]:
+	case !c.Command.AllowNonMembers && !st.admits(c, community):
 		return NotMember
+	case c.Command.DenyGuests && st.byGuest(c):
+		return NotForGuests
 	}
 	if !c.IsStored() {
 		return Verdict{}

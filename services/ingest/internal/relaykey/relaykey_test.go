@@ -27,7 +27,7 @@ func restart(t *testing.T, f *storetest.Fixture, name, previous string) *relayke
 func state(t *testing.T, f *storetest.Fixture, name string) []string {
 	t.Helper()
 	rows, err := f.Admin.Query(t.Context(), `
-SELECT concat_ws(' ', kind, channel_id, convert_from(raw, 'UTF8')::json->'tags') FROM ingest.events
+SELECT concat_ws(' ', kind, channel_id, ingest.unpack(body)::json->'tags') FROM ingest.events
 WHERE pubkey = $1 AND kind BETWEEN 10000 AND 39999 ORDER BY 1`, storetest.Key(name))
 	require.NoError(t, err)
 	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -74,7 +74,7 @@ func TestResign_ReplacesState(t *testing.T) {
 	f.CreateChannel("hive")
 	f.PutMember(f.Community, "alice", policy.RoleMember)
 	want := state(t, f, "old")
-	require.Len(t, want, 8)
+	require.Len(t, want, 9)
 	f.CreateChannel("deleted")
 	f.MustAccept(f.Candidate("owner", nostrtest.Kind(nostr.KindDeleteGroup), nostrtest.Channel("deleted")))
 	f.MustAccept(f.Candidate("old", nostrtest.Kind(10002))) // published by the holder of the leaked key

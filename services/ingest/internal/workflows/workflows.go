@@ -13,8 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// rules serializes a community's workflow commands, which keeps IDs unique and quotas exact.
-var rules = policy.CommandRules{Lock: ":workflow", NeedsKey: true}
+// rules serializes a community's workflow commands, which keeps its ID checks and quotas exact.
+var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 
 // Register adds the workflow commands to r.
 func Register(r *command.Registry) {

@@ -52,7 +52,7 @@ func TestUpload_StoresOneCopyPerCommunity(t *testing.T) {
 }
 
 func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
-	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize, f.cfg.MaxPixels = 1<<10, 100 })
+	f := newFixture(t, func(f *fixture) { f.cfg.MaxBlobSize = 1 << 10 })
 	alice, other := f.user(closedHost, "alice"), hashOf("other")
 	send := func(route string, verb blossom.Verb, hash blossom.Hash, data string, header ...string) response {
 		chunked := io.MultiReader(strings.NewReader(data))
@@ -64,13 +64,12 @@ func TestUpload_RejectsBadInputAndStoresNothing(t *testing.T) {
 	alice.put("x", "X-SHA-256", other.String()).fails(401, "x tag")
 	alice.put(strings.Repeat("x", 8<<20)).fails(413, "1.0 KiB")
 	alice.put("\x7fELF"+strings.Repeat("\x00", 100)).fails(415, "not allowed")
-	alice.put(pngImage(11)).fails(422, "110 pixels")
-	alice.put(pngImage(5)[:40]).fails(422, "truncated")
+	alice.put("GIF89a\xff\xff\xff\xff\x00\x00\x00").fails(422, "4294836225 pixels")
 	send("PUT /upload", blossom.Upload, other, strings.Repeat("x", 1025)).fails(413, "limit")
 	send("PUT /upload", blossom.Upload, other, "x").fails(409, "does not match")
 	send("PUT /upload", blossom.Upload, blossom.Hash{}, "x").fails(401, "x tag")
 	send("PUT /media", blossom.Upload, other, "other").fails(401, "t tag")
-	send("PUT /media", blossom.Media, other, "other").fails(415, "only JPEG")
+	send("PUT /media", blossom.Media, other, "other").fails(415, "cannot be removed")
 	send("PUT /media/upload", blossom.Upload, other, "other").fails(401, "X-SHA-256")
 	send("PUT /media/upload", blossom.Upload, other, "x", "X-SHA-256", other.String()).fails(401, "x tag")
 	alice.startPut("aborted")(io.ErrClosedPipe).is(0)
@@ -151,8 +150,9 @@ func TestUpload_EnforcesQuotas(t *testing.T) {
 	}
 	require.Equal(t, map[int]int{200: 1, 429: 7}, statuses)
 
+	bob.put("shared").is(200)
 	bob.put("first").is(200)
-	bob.put("second").fails(429, "community's storage quota")
+	f.user(openHost, "carol").put("second").fails(429, "community's storage quota")
 	bob.put("shared", "X-SHA-256", hashOf("shared").String()).is(200)
 	alice.put("second").fails(429, "8.0 KiB of 8.0 KiB")
 	f.user(closedHost, "alice").put("second").is(200)
@@ -178,6 +178,16 @@ func TestPreflight_ChecksSizeAndType(t *testing.T) {
 	head("-1", "image/png").fails(400, "X-Content-Length")
 	head("9223372036854775807", "image/png").fails(413, "500 MiB")
 	head("10", "text/plain; charset=utf-8").fails(415, "text/plain")
+}
+
+func TestPreflight_DoesNotRevealOtherUsersFiles(t *testing.T) {
+	f := newFixture(t, func(f *fixture) { f.catalog.CommunityQuota = 1 << 20 })
+	f.user(openHost, "alice").put("secret").is(200)
+	head := func(data string) response {
+		return f.do(f.user(openHost, "mallory").request("HEAD /upload", blossom.Upload, hashOf(data), nil),
+			"X-SHA-256", hashOf(data).String(), "X-Content-Length", strconv.Itoa(1<<20))
+	}
+	require.Equal(t, head("missing"), head("secret"))
 }
 
 func TestMirror_FetchesOnlyAllowedOrigins(t *testing.T) {

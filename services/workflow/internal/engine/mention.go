@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
 )
 
 // maxNotified limits the p tags of a message or approval request.
@@ -31,11 +33,11 @@ var (
 func hasMentions(text string) bool { return mentionStart.MatchString(text) }
 
 // resolveMentions sets r.Mentions to the channel members that text names as @Name. Clients and
-// agents are notified only by p tags.
+// agents are notified only by p tags. It also sets r.Prompts.
 func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error {
 	keysByName := map[string][]string{}
 	var key string
-	var profile []byte
+	var profile eventlog.JSON
 	rows, _ := e.db.Query(ctx, sqlProfiles, r.community, r.channelID)
 	_, err := pgx.ForEachRow(rows, []any{&key, &profile}, func() error {
 		if name := strings.ToLower(displayName(profile)); name != "" && len(name) <= 256 {
@@ -47,6 +49,8 @@ func (e *Engine) resolveMentions(ctx context.Context, r *run, text string) error
 		return fmt.Errorf("read member profiles: %w", err)
 	}
 	r.Mentions = findMentions(strings.ToLower(text), keysByName)
+	written := findMentions(strings.ToLower(r.step().Source()), keysByName)
+	r.Prompts = slices.DeleteFunc(written, func(key string) bool { return !slices.Contains(r.Mentions, key) })
 	return nil
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Version identifies the JSON format. It changes when a field is removed or changes its meaning.
-const Version = 1
+const Version = 2
 
 // OpLag is the pseudo-operation that measures how late the generator starts scheduled work.
 const OpLag = "generator_lag"
@@ -70,7 +70,8 @@ type Usage struct {
 	Cores      float64 `json:"cpu_cores"`
 	MemoryMiB  float64 `json:"memory_mib"`
 	Goroutines float64 `json:"goroutines,omitempty"`
-	OutboxRows float64 `json:"outbox_rows,omitempty"`
+	// ConsumerLag is the sum over the log's consumers, in seconds.
+	ConsumerLag float64 `json:"consumer_lag_s,omitempty"`
 	// Deliveries is the number of live deliveries per second of a gateway or fanout replica.
 	Deliveries float64 `json:"deliveries_per_sec,omitempty"`
 }

@@ -93,7 +93,174 @@ func (ModerationList) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// QueryRequest selects stored events.
+// RunQueriesRequest starts a query, acknowledges its responses or cancels it.
+type RunQueriesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id identifies the query within the stream.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// query is set to start the query.
+	Query *QueryRequest `protobuf:"bytes,2,opt,name=query,proto3" json:"query,omitempty"`
+	// timeout_ms is required with query. It limits the query's duration, in milliseconds.
+	TimeoutMs uint32 `protobuf:"varint,3,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// traceparent is the W3C trace context of the query, empty when it is not sampled.
+	Traceparent string `protobuf:"bytes,4,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// consumed acknowledges that many more responses. At most 16 are sent unacknowledged, apart from
+	// the one with done.
+	Consumed uint32 `protobuf:"varint,5,opt,name=consumed,proto3" json:"consumed,omitempty"`
+	// cancel stops the query.
+	Cancel        bool `protobuf:"varint,6,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunQueriesRequest) Reset() {
+	*x = RunQueriesRequest{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunQueriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunQueriesRequest) ProtoMessage() {}
+
+func (x *RunQueriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunQueriesRequest.ProtoReflect.Descriptor instead.
+func (*RunQueriesRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RunQueriesRequest) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetQuery() *QueryRequest {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *RunQueriesRequest) GetTimeoutMs() uint32 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *RunQueriesRequest) GetConsumed() uint32 {
+	if x != nil {
+		return x.Consumed
+	}
+	return 0
+}
+
+func (x *RunQueriesRequest) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+// RunQueriesResponse holds a query's next response, its end, or both.
+type RunQueriesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id identifies the query.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// response may be unset if done is true.
+	Response *QueryResponse `protobuf:"bytes,2,opt,name=response,proto3" json:"response,omitempty"`
+	// done is true in the query's last message.
+	Done bool `protobuf:"varint,3,opt,name=done,proto3" json:"done,omitempty"`
+	// status is an encoded google.rpc.Status if the query failed.
+	Status        []byte `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunQueriesResponse) Reset() {
+	*x = RunQueriesResponse{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunQueriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunQueriesResponse) ProtoMessage() {}
+
+func (x *RunQueriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunQueriesResponse.ProtoReflect.Descriptor instead.
+func (*RunQueriesResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RunQueriesResponse) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *RunQueriesResponse) GetResponse() *QueryResponse {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+func (x *RunQueriesResponse) GetDone() bool {
+	if x != nil {
+		return x.Done
+	}
+	return false
+}
+
+func (x *RunQueriesResponse) GetStatus() []byte {
+	if x != nil {
+		return x.Status
+	}
+	return nil
+}
+
+// QueryRequest selects the distinct stored events that match, newest first, with ties broken by
+// lowest ID. Full-text (NIP-50) matches come before all others, in order of relevance. Events that
+// the principal cannot read are silently omitted.
 type QueryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
@@ -103,14 +270,22 @@ type QueryRequest struct {
 	// filters are combined with OR, and each has its own limit. The maximum is 10 filters.
 	Filters []*v1.Filter `protobuf:"bytes,3,rep,name=filters,proto3" json:"filters,omitempty"`
 	// paging is either empty or has one entry per filter, in the same order.
-	Paging        []*Paging `protobuf:"bytes,4,rep,name=paging,proto3" json:"paging,omitempty"`
+	Paging []*Paging `protobuf:"bytes,4,rep,name=paging,proto3" json:"paging,omitempty"`
+	// after, if set, resumes a subscription. The query then returns the next page of the events that
+	// were committed after this position and that the filters would match live, in commit order and
+	// under the ordinary access rules. It ignores limits. It fails with NOT_FOUND if the log does not
+	// know the position's history.
+	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
+	// channels are the channels of a subscription that follows the query, at most 5,000. See
+	// QueryResponse.readable_channels. A subscription to live events only sends no filters.
+	Channels      []string `protobuf:"bytes,8,rep,name=channels,proto3" json:"channels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueryRequest) Reset() {
 	*x = QueryRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -122,7 +297,7 @@ func (x *QueryRequest) String() string {
 func (*QueryRequest) ProtoMessage() {}
 
 func (x *QueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[0]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -135,7 +310,7 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
 func (*QueryRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *QueryRequest) GetCommunity() int64 {
@@ -166,6 +341,20 @@ func (x *QueryRequest) GetPaging() []*Paging {
 	return nil
 }
 
+func (x *QueryRequest) GetAfter() *v1.Position {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+func (x *QueryRequest) GetChannels() []string {
+	if x != nil {
+		return x.Channels
+	}
+	return nil
+}
+
 // Paging holds a filter's pagination and matching options.
 type Paging struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -185,7 +374,7 @@ type Paging struct {
 
 func (x *Paging) Reset() {
 	*x = Paging{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -197,7 +386,7 @@ func (x *Paging) String() string {
 func (*Paging) ProtoMessage() {}
 
 func (x *Paging) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[1]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -210,7 +399,7 @@ func (x *Paging) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paging.ProtoReflect.Descriptor instead.
 func (*Paging) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Paging) GetAfterId() []byte {
@@ -244,20 +433,25 @@ func (x *Paging) GetPrefix() bool {
 // QueryResponse is one chunk of a query's results.
 type QueryResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// snapshot is set only in the first response.
-	Snapshot *v1.Snapshot `protobuf:"bytes,1,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	// position is set only in the first response. The query covered every event up to it and none
+	// after it, so live delivery or the next page of a resume continues there.
+	Position *v1.Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// events are raw JSON objects as they were submitted.
 	Events [][]byte `protobuf:"bytes,2,rep,name=events,proto3" json:"events,omitempty"`
 	// truncated is set in the first response if any filter exhausted its share of the response size
-	// limit. More events may match even if that filter returned fewer than its limit.
-	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// limit. More events may match even if that filter returned fewer than its limit. In a resume,
+	// it means that position is not yet the end of the log.
+	Truncated bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// readable_channels is set in the first response. It lists the request's channels that the
+	// principal can read, so that fan-out can later tell a revocation from a hidden channel.
+	ReadableChannels []string `protobuf:"bytes,8,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueryResponse) Reset() {
 	*x = QueryResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -269,7 +463,7 @@ func (x *QueryResponse) String() string {
 func (*QueryResponse) ProtoMessage() {}
 
 func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[2]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -282,12 +476,12 @@ func (x *QueryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
 func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{2}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *QueryResponse) GetSnapshot() *v1.Snapshot {
+func (x *QueryResponse) GetPosition() *v1.Position {
 	if x != nil {
-		return x.Snapshot
+		return x.Position
 	}
 	return nil
 }
@@ -306,6 +500,13 @@ func (x *QueryResponse) GetTruncated() bool {
 	return false
 }
 
+func (x *QueryResponse) GetReadableChannels() []string {
+	if x != nil {
+		return x.ReadableChannels
+	}
+	return nil
+}
+
 // ListIDsRequest selects stored events.
 type ListIDsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -321,7 +522,7 @@ type ListIDsRequest struct {
 
 func (x *ListIDsRequest) Reset() {
 	*x = ListIDsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +534,7 @@ func (x *ListIDsRequest) String() string {
 func (*ListIDsRequest) ProtoMessage() {}
 
 func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[3]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +547,7 @@ func (x *ListIDsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsRequest.ProtoReflect.Descriptor instead.
 func (*ListIDsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{3}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListIDsRequest) GetCommunity() int64 {
@@ -383,7 +584,7 @@ type ListIDsResponse struct {
 
 func (x *ListIDsResponse) Reset() {
 	*x = ListIDsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -395,7 +596,7 @@ func (x *ListIDsResponse) String() string {
 func (*ListIDsResponse) ProtoMessage() {}
 
 func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -408,7 +609,7 @@ func (x *ListIDsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIDsResponse.ProtoReflect.Descriptor instead.
 func (*ListIDsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListIDsResponse) GetCreatedAt() []int64 {
@@ -440,7 +641,7 @@ type DescribeThreadsRequest struct {
 
 func (x *DescribeThreadsRequest) Reset() {
 	*x = DescribeThreadsRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +653,7 @@ func (x *DescribeThreadsRequest) String() string {
 func (*DescribeThreadsRequest) ProtoMessage() {}
 
 func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +666,7 @@ func (x *DescribeThreadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsRequest.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DescribeThreadsRequest) GetCommunity() int64 {
@@ -500,7 +701,7 @@ type DescribeThreadsResponse struct {
 
 func (x *DescribeThreadsResponse) Reset() {
 	*x = DescribeThreadsResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +713,7 @@ func (x *DescribeThreadsResponse) String() string {
 func (*DescribeThreadsResponse) ProtoMessage() {}
 
 func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +726,7 @@ func (x *DescribeThreadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeThreadsResponse.ProtoReflect.Descriptor instead.
 func (*DescribeThreadsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribeThreadsResponse) GetThreads() []*Thread {
@@ -556,7 +757,7 @@ type Thread struct {
 
 func (x *Thread) Reset() {
 	*x = Thread{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -568,7 +769,7 @@ func (x *Thread) String() string {
 func (*Thread) ProtoMessage() {}
 
 func (x *Thread) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -581,7 +782,7 @@ func (x *Thread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Thread.ProtoReflect.Descriptor instead.
 func (*Thread) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Thread) GetRoot() []byte {
@@ -656,7 +857,7 @@ type QueryThreadRequest struct {
 
 func (x *QueryThreadRequest) Reset() {
 	*x = QueryThreadRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +869,7 @@ func (x *QueryThreadRequest) String() string {
 func (*QueryThreadRequest) ProtoMessage() {}
 
 func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[8]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +882,7 @@ func (x *QueryThreadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadRequest.ProtoReflect.Descriptor instead.
 func (*QueryThreadRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{8}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *QueryThreadRequest) GetCommunity() int64 {
@@ -767,7 +968,7 @@ type QueryThreadResponse struct {
 
 func (x *QueryThreadResponse) Reset() {
 	*x = QueryThreadResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +980,7 @@ func (x *QueryThreadResponse) String() string {
 func (*QueryThreadResponse) ProtoMessage() {}
 
 func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[9]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +993,7 @@ func (x *QueryThreadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryThreadResponse.ProtoReflect.Descriptor instead.
 func (*QueryThreadResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{9}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QueryThreadResponse) GetEvents() [][]byte {
@@ -824,7 +1025,7 @@ type CountRequest struct {
 
 func (x *CountRequest) Reset() {
 	*x = CountRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -836,7 +1037,7 @@ func (x *CountRequest) String() string {
 func (*CountRequest) ProtoMessage() {}
 
 func (x *CountRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[10]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -849,7 +1050,7 @@ func (x *CountRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRequest.ProtoReflect.Descriptor instead.
 func (*CountRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{10}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CountRequest) GetCommunity() int64 {
@@ -888,7 +1089,7 @@ type CountResponse struct {
 
 func (x *CountResponse) Reset() {
 	*x = CountResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1101,7 @@ func (x *CountResponse) String() string {
 func (*CountResponse) ProtoMessage() {}
 
 func (x *CountResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[11]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1114,7 @@ func (x *CountResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountResponse.ProtoReflect.Descriptor instead.
 func (*CountResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{11}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CountResponse) GetCount() uint64 {
@@ -946,7 +1147,7 @@ type ResolveCommunityRequest struct {
 
 func (x *ResolveCommunityRequest) Reset() {
 	*x = ResolveCommunityRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -958,7 +1159,7 @@ func (x *ResolveCommunityRequest) String() string {
 func (*ResolveCommunityRequest) ProtoMessage() {}
 
 func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[12]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -971,7 +1172,7 @@ func (x *ResolveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{12}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResolveCommunityRequest) GetHost() string {
@@ -1033,7 +1234,7 @@ type ResolveCommunityResponse struct {
 
 func (x *ResolveCommunityResponse) Reset() {
 	*x = ResolveCommunityResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1246,7 @@ func (x *ResolveCommunityResponse) String() string {
 func (*ResolveCommunityResponse) ProtoMessage() {}
 
 func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[13]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1259,7 @@ func (x *ResolveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{13}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResolveCommunityResponse) GetCommunity() int64 {
@@ -1174,7 +1375,7 @@ type ResolveNameRequest struct {
 
 func (x *ResolveNameRequest) Reset() {
 	*x = ResolveNameRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1387,7 @@ func (x *ResolveNameRequest) String() string {
 func (*ResolveNameRequest) ProtoMessage() {}
 
 func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[14]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1400,7 @@ func (x *ResolveNameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameRequest.ProtoReflect.Descriptor instead.
 func (*ResolveNameRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{14}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResolveNameRequest) GetCommunity() int64 {
@@ -1234,7 +1435,7 @@ type ResolveNameResponse struct {
 
 func (x *ResolveNameResponse) Reset() {
 	*x = ResolveNameResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1447,7 @@ func (x *ResolveNameResponse) String() string {
 func (*ResolveNameResponse) ProtoMessage() {}
 
 func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[15]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1460,7 @@ func (x *ResolveNameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveNameResponse.ProtoReflect.Descriptor instead.
 func (*ResolveNameResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{15}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResolveNameResponse) GetPubkey() []byte {
@@ -1284,14 +1485,17 @@ type CheckAccessRequest struct {
 	MinChannelAclVersion uint64 `protobuf:"varint,5,opt,name=min_channel_acl_version,json=minChannelAclVersion,proto3" json:"min_channel_acl_version,omitempty"`
 	// min_time is the earliest time at which to evaluate expirations, in Unix microseconds on the
 	// database clock (see Header.authorized_at); 0 for no minimum.
-	MinTime       int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	MinTime int64 `protobuf:"varint,6,opt,name=min_time,json=minTime,proto3" json:"min_time,omitempty"`
+	// peers are the keys whose profiles the caller wants to show, 32 bytes each. See Guest. Their number
+	// times the number of pubkeys must be at most 8,192.
+	Peers         [][]byte `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckAccessRequest) Reset() {
 	*x = CheckAccessRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1507,7 @@ func (x *CheckAccessRequest) String() string {
 func (*CheckAccessRequest) ProtoMessage() {}
 
 func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[16]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1520,7 @@ func (x *CheckAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessRequest.ProtoReflect.Descriptor instead.
 func (*CheckAccessRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{16}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckAccessRequest) GetCommunity() int64 {
@@ -1361,6 +1565,13 @@ func (x *CheckAccessRequest) GetMinTime() int64 {
 	return 0
 }
 
+func (x *CheckAccessRequest) GetPeers() [][]byte {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 // CheckAccessResponse is the result of CheckAccess. The allowed, moderator and valid_until lists
 // have one entry per requested key, in request order.
 type CheckAccessResponse struct {
@@ -1386,14 +1597,20 @@ type CheckAccessResponse struct {
 	// clock; 0 means no expiry.
 	ValidUntil []int64 `protobuf:"varint,8,rep,packed,name=valid_until,json=validUntil,proto3" json:"valid_until,omitempty"`
 	// The database history that the ACL versions belong to. See Header.history_id.
-	HistoryId     int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	HistoryId int64 `protobuf:"fixed64,9,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// guests lists the requested keys that are guests. On the global topic, an allowed guest can read
+	// only some events. See package access.
+	Guests []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
+	// channel_id is the channel's surrogate key, or 0. The result applies only to events that have
+	// the same Header.channel_id.
+	ChannelId     int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckAccessResponse) Reset() {
 	*x = CheckAccessResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1405,7 +1622,7 @@ func (x *CheckAccessResponse) String() string {
 func (*CheckAccessResponse) ProtoMessage() {}
 
 func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[17]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1418,7 +1635,7 @@ func (x *CheckAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAccessResponse.ProtoReflect.Descriptor instead.
 func (*CheckAccessResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{17}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckAccessResponse) GetAllowed() []bool {
@@ -1484,20 +1701,93 @@ func (x *CheckAccessResponse) GetHistoryId() int64 {
 	return 0
 }
 
+func (x *CheckAccessResponse) GetGuests() []*Guest {
+	if x != nil {
+		return x.Guests
+	}
+	return nil
+}
+
+func (x *CheckAccessResponse) GetChannelId() int64 {
+	if x != nil {
+		return x.ChannelId
+	}
+	return 0
+}
+
+// Guest is a key with the community role guest.
+type Guest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// pubkey is the guest's key, 32 bytes.
+	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// peers lists the requested peers that share a channel with the guest. The ACL versions do not
+	// cover it, so it must not be cached.
+	Peers         [][]byte `protobuf:"bytes,2,rep,name=peers,proto3" json:"peers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Guest) Reset() {
+	*x = Guest{}
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Guest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Guest) ProtoMessage() {}
+
+func (x *Guest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Guest.ProtoReflect.Descriptor instead.
+func (*Guest) Descriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Guest) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *Guest) GetPeers() [][]byte {
+	if x != nil {
+		return x.Peers
+	}
+	return nil
+}
+
 // Agent links an agent to its owner.
 type Agent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// pubkey is the agent's key, 32 bytes.
 	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
 	// owner is the owner's key, 32 bytes.
-	Owner         []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner []byte `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// provisional is set if the agent has not signed the attestation. The owner then has no power
+	// over it.
+	Provisional   bool `protobuf:"varint,3,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1799,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[18]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1812,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{18}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Agent) GetPubkey() []byte {
@@ -1537,6 +1827,13 @@ func (x *Agent) GetOwner() []byte {
 		return x.Owner
 	}
 	return nil
+}
+
+func (x *Agent) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // ListModerationRequest selects a moderation list.
@@ -1554,7 +1851,7 @@ type ListModerationRequest struct {
 
 func (x *ListModerationRequest) Reset() {
 	*x = ListModerationRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1863,7 @@ func (x *ListModerationRequest) String() string {
 func (*ListModerationRequest) ProtoMessage() {}
 
 func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[19]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1876,7 @@ func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationRequest.ProtoReflect.Descriptor instead.
 func (*ListModerationRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{19}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListModerationRequest) GetCommunity() int64 {
@@ -1614,7 +1911,7 @@ type ListModerationResponse struct {
 
 func (x *ListModerationResponse) Reset() {
 	*x = ListModerationResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1923,7 @@ func (x *ListModerationResponse) String() string {
 func (*ListModerationResponse) ProtoMessage() {}
 
 func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[20]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1936,7 @@ func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListModerationResponse.ProtoReflect.Descriptor instead.
 func (*ListModerationResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{20}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
@@ -1662,7 +1959,7 @@ type ModerationEntry struct {
 
 func (x *ModerationEntry) Reset() {
 	*x = ModerationEntry{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1971,7 @@ func (x *ModerationEntry) String() string {
 func (*ModerationEntry) ProtoMessage() {}
 
 func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[21]
+	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1984,7 @@ func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerationEntry.ProtoReflect.Descriptor instead.
 func (*ModerationEntry) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{21}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ModerationEntry) GetValue() string {
@@ -1708,21 +2005,37 @@ var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xcd\x01\n" +
+	"\x1dapiary/search/v1/search.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\x1a\x1capiary/search/v1/graph.proto\x1a\x1bapiary/search/v1/text.proto\"\xce\x01\n" +
+	"\x11RunQueriesRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
+	"\x05query\x18\x02 \x01(\v2\x1e.apiary.search.v1.QueryRequestR\x05query\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x03 \x01(\rR\ttimeoutMs\x12 \n" +
+	"\vtraceparent\x18\x04 \x01(\tR\vtraceparent\x12\x1a\n" +
+	"\bconsumed\x18\x05 \x01(\rR\bconsumed\x12\x16\n" +
+	"\x06cancel\x18\x06 \x01(\bR\x06cancel\"\x8d\x01\n" +
+	"\x12RunQueriesResponse\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
+	"\bresponse\x18\x02 \x01(\v2\x1f.apiary.search.v1.QueryResponseR\bresponse\x12\x12\n" +
+	"\x04done\x18\x03 \x01(\bR\x04done\x12\x16\n" +
+	"\x06status\x18\x04 \x01(\fR\x06status\"\x9b\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
 	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x120\n" +
-	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\"p\n" +
+	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
+	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
+	"\bchannels\x18\b \x03(\tR\bchannels\"p\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
 	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"}\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xaa\x01\n" +
 	"\rQueryResponse\x126\n" +
-	"\bsnapshot\x18\x01 \x01(\v2\x1a.apiary.common.v1.SnapshotR\bsnapshot\x12\x16\n" +
+	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\x9d\x01\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12+\n" +
+	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -1796,14 +2109,15 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\"-\n" +
 	"\x13ResolveNameResponse\x12\x16\n" +
-	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\xf3\x01\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\"\x89\x02\n" +
 	"\x12CheckAccessRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x18\n" +
 	"\apubkeys\x18\x03 \x03(\fR\apubkeys\x129\n" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
-	"\bmin_time\x18\x06 \x01(\x03R\aminTime\"\xea\x02\n" +
+	"\bmin_time\x18\x06 \x01(\x03R\aminTime\x12\x14\n" +
+	"\x05peers\x18\a \x03(\fR\x05peers\"\xba\x03\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -1815,10 +2129,18 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\vvalid_until\x18\b \x03(\x03R\n" +
 	"validUntil\x12\x1d\n" +
 	"\n" +
-	"history_id\x18\t \x01(\x10R\thistoryId\"5\n" +
+	"history_id\x18\t \x01(\x10R\thistoryId\x12/\n" +
+	"\x06guests\x18\n" +
+	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\x12\x1d\n" +
+	"\n" +
+	"channel_id\x18\v \x01(\x03R\tchannelId\"5\n" +
+	"\x05Guest\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
+	"\x05peers\x18\x02 \x03(\fR\x05peers\"W\n" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
-	"\x05owner\x18\x02 \x01(\fR\x05owner\"\x81\x01\n" +
+	"\x05owner\x18\x02 \x01(\fR\x05owner\x12 \n" +
+	"\vprovisional\x18\x03 \x01(\bR\vprovisional\"\x81\x01\n" +
 	"\x15ListModerationRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\fR\x05actor\x124\n" +
@@ -1835,9 +2157,10 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x1dMODERATION_LIST_BANNED_EVENTS\x10\x03\x12#\n" +
 	"\x1fMODERATION_LIST_REPORTED_EVENTS\x10\x04\x12!\n" +
 	"\x1dMODERATION_LIST_ALLOWED_KINDS\x10\x05\x12\x1f\n" +
-	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\xf3\a\n" +
-	"\rSearchService\x12J\n" +
-	"\x05Query\x12\x1e.apiary.search.v1.QueryRequest\x1a\x1f.apiary.search.v1.QueryResponse0\x01\x12W\n" +
+	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\x84\b\n" +
+	"\rSearchService\x12[\n" +
+	"\n" +
+	"RunQueries\x12#.apiary.search.v1.RunQueriesRequest\x1a$.apiary.search.v1.RunQueriesResponse(\x010\x01\x12W\n" +
 	"\n" +
 	"SearchText\x12#.apiary.search.v1.SearchTextRequest\x1a$.apiary.search.v1.SearchTextResponse\x12W\n" +
 	"\n" +
@@ -1864,83 +2187,90 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
-	(*QueryRequest)(nil),             // 1: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 2: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 3: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 4: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 5: apiary.search.v1.ListIDsResponse
-	(*DescribeThreadsRequest)(nil),   // 6: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 7: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 8: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 9: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 10: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 11: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 12: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 13: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 14: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 15: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 16: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 17: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 18: apiary.search.v1.CheckAccessResponse
-	(*Agent)(nil),                    // 19: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 20: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 21: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 22: apiary.search.v1.ModerationEntry
-	nil,                              // 23: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
-	(*v1.Snapshot)(nil),              // 26: apiary.common.v1.Snapshot
-	(*SearchTextRequest)(nil),        // 27: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 28: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 29: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 30: apiary.search.v1.QueryGraphResponse
+	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
+	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
+	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
+	(*DescribeThreadsRequest)(nil),   // 8: apiary.search.v1.DescribeThreadsRequest
+	(*DescribeThreadsResponse)(nil),  // 9: apiary.search.v1.DescribeThreadsResponse
+	(*Thread)(nil),                   // 10: apiary.search.v1.Thread
+	(*QueryThreadRequest)(nil),       // 11: apiary.search.v1.QueryThreadRequest
+	(*QueryThreadResponse)(nil),      // 12: apiary.search.v1.QueryThreadResponse
+	(*CountRequest)(nil),             // 13: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 14: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 15: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 16: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 17: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 18: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 19: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 20: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 21: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 22: apiary.search.v1.Agent
+	(*ListModerationRequest)(nil),    // 23: apiary.search.v1.ListModerationRequest
+	(*ListModerationResponse)(nil),   // 24: apiary.search.v1.ListModerationResponse
+	(*ModerationEntry)(nil),          // 25: apiary.search.v1.ModerationEntry
+	nil,                              // 26: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 27: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 28: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 29: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 30: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 31: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 32: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 33: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	24, // 0: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 1: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
-	2,  // 2: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	26, // 3: apiary.search.v1.QueryResponse.snapshot:type_name -> apiary.common.v1.Snapshot
-	24, // 4: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 5: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	24, // 6: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	8,  // 7: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	24, // 8: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	24, // 9: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	25, // 10: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	23, // 11: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	19, // 12: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	0,  // 13: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	22, // 14: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 15: apiary.search.v1.SearchService.Query:input_type -> apiary.search.v1.QueryRequest
-	27, // 16: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	28, // 17: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	6,  // 18: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	9,  // 19: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	11, // 20: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	4,  // 21: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	13, // 22: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	15, // 23: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	17, // 24: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	20, // 25: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 26: apiary.search.v1.SearchService.Query:output_type -> apiary.search.v1.QueryResponse
-	29, // 27: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	30, // 28: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	7,  // 29: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	10, // 30: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	12, // 31: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	5,  // 32: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	14, // 33: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	16, // 34: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	18, // 35: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	21, // 36: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	26, // [26:37] is the sub-list for method output_type
-	15, // [15:26] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
+	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
+	27, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
+	29, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	29, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	27, // 7: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 8: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	27, // 9: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	10, // 10: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	27, // 11: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	27, // 12: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 13: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	26, // 14: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	22, // 15: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	21, // 16: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	0,  // 17: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	25, // 18: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	1,  // 19: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	30, // 20: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	31, // 21: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	8,  // 22: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	11, // 23: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	13, // 24: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	6,  // 25: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	15, // 26: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	17, // 27: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	19, // 28: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	23, // 29: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	2,  // 30: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	32, // 31: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	33, // 32: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	9,  // 33: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	12, // 34: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	14, // 35: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	7,  // 36: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	16, // 37: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	18, // 38: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	20, // 39: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	24, // 40: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	30, // [30:41] is the sub-list for method output_type
+	19, // [19:30] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -1956,7 +2286,7 @@ func file_apiary_search_v1_search_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   23,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

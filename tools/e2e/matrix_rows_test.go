@@ -1,0 +1,193 @@
+package e2e_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/negentropy"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+var matrixRows = slices.Concat(
+	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
+)
+
+// matrixExemptions lists the entry points that have no row, by reason.
+var matrixExemptions = map[string][]string{
+	"it only ends the client's own request":            {"CLOSE", "NEG-CLOSE"},
+	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
+	"it relays between two devices and stores nothing": {"GET /pair"},
+	"it is public": {
+		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
+		"GET /api/join-policy", "GET /terms", "GET /privacy",
+	},
+	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
+	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
+	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
+}
+
+// onSocket returns a row's prepare function. It connects before the loss of access, so that the
+// attempt tests more than the check at login.
+func onSocket(try func(s *socket) bool) func(*holder) func() bool {
+	return func(h *holder) func() bool {
+		s := h.dial()
+		return func() bool { return try(s) }
+	}
+}
+
+const channelFilter = `"#h":["` + sceneChannel + `"]`
+
+var socketReadRows = []row{
+	{
+		// AUTH alone proves nothing, because a non-member logs in to redeem an invite.
+		name: "log in", covers: []string{"AUTH"},
+		try: func(h *holder) bool {
+			frames := h.dial().query(`{"kinds":[0]}`)
+			return slices.ContainsFunc(frames, func(f wire.RelayFrame) bool { return f.Label == wire.LabelEOSE })
+		},
+	},
+	{
+		name: "community history", covers: []string{"REQ"}, needs: roam | sameCommunity,
+		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[1]}`), s.note.ID.String()) }),
+	},
+	{
+		name: "community members", covers: []string{"REQ"}, needs: roam | sameCommunity,
+		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[13534]}`), s.note.PubKey.String()) }),
+	},
+	{
+		name: "channel history", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{`+channelFilter+`}`), s.message.ID.String()) }),
+	},
+	{
+		name: "event by ID", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			return mentions(s.query(`{"ids":["`+s.message.ID.String()+`"]}`), sceneWord)
+		}),
+	},
+	{
+		name: "channel list", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[39000]}`), sceneWord) }),
+	},
+	{
+		name: "search", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			return mentions(s.query(`{"search":"`+sceneWord+`"}`), s.message.ID.String())
+		}),
+	},
+	{
+		name: "graph", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			return mentions(s.query(`{"_graph":["`+s.message.PubKey.String()+`",1,"pe","out"]}`), s.message.ID.String())
+		}),
+	},
+	{
+		name: "count", covers: []string{"COUNT"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			frames := s.ask(wire.AppendCountReq(nil, "count", withIDs(s.message)), wire.LabelCount)
+			return slices.ContainsFunc(frames, func(f wire.RelayFrame) bool { return f.Count > 0 })
+		}),
+	},
+	{
+		name: "sync", covers: []string{"NEG-OPEN"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			frames := s.ask(wire.AppendNegOpen(nil, "sync", withIDs(s.message), negentropy.Set{}.Initiate()), wire.LabelNegMsg)
+			return slices.ContainsFunc(frames, func(f wire.RelayFrame) bool {
+				return bytes.Contains(f.Negentropy, s.message.ID[:])
+			})
+		}),
+	},
+	{
+		name: "resume", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket(func(s *socket) bool {
+			frames := s.ask(wire.AppendResumableReq(nil, "resume", s.cursor, s.messages()), wire.LabelCursor)
+			return mentions(frames, s.message.ID.String())
+		}),
+	},
+	liveRow("live messages", nostr.KindChat),
+	liveRow("live typing indicators", nostr.KindTyping),
+}
+
+// liveRow subscribes before the loss of access, and looks for an event that is published after it.
+func liveRow(name string, k nostr.Kind) row {
+	prepare := func(h *holder) func() bool {
+		s := h.dial()
+		s.ask(wire.AppendReq(nil, "live", s.newMessages()), wire.LabelEOSE)
+		return func() bool {
+			// Once a witness on the same gateway has a later event, the holder has been sent the first or
+			// never will be.
+			witness := e2e.DialHost(s, s.c.Gateway(1), s.host, s.key("owner"))
+			defer witness.Close()
+			live := witness.Subscribe(s.newMessages())
+			var sent [2]nostr.ID
+			for i := range sent {
+				sent[i] = s.command(s.owner, k, s.inChannel()).ID
+				for live.Next().ID != sent[i] {
+					continue // from an earlier row
+				}
+			}
+			return mentions(s.query(`{"kinds":[1],"limit":1}`), sent[0].String())
+		}
+	}
+	const needs = readChannel | sameCommunity | openSubscriptions
+	return row{name: name, covers: []string{"REQ"}, needs: needs, prepare: prepare}
+}
+
+var socketWriteRows = []row{
+	{
+		name: "post a note", covers: []string{"EVENT"}, needs: post | roam,
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindText) }),
+	},
+	{
+		name: "post a message", covers: []string{"EVENT"}, needs: post | writeChannel,
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindChat, s.inChannel()) }),
+	},
+	{
+		name: "type", covers: []string{"EVENT"}, needs: post | writeChannel,
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindTyping, s.inChannel()) }),
+	},
+	{
+		name: "react", covers: []string{"EVENT"}, needs: writeData,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindReaction, s.inChannel(), eTag(s.message), nostrtest.Content("+"))
+		}),
+	},
+	{
+		// The relay accepts a reaction to a hidden event, as it does one to a missing event, but keeps it
+		// outside the channel (ADR 7).
+		name: "react without naming the channel", covers: []string{"EVENT"}, needs: writeData,
+		prepare: onSocket(func(s *socket) bool {
+			content := rand.Text()
+			s.publish(nostr.KindReaction, eTag(s.message), nostrtest.Content(content))
+			return slices.ContainsFunc(s.owner.Query(inChannel(sceneChannel)), func(e *nostr.Event) bool {
+				return e.Content == content
+			})
+		}),
+	},
+	{
+		name: "create a channel", covers: []string{"EVENT"}, needs: post | roam,
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindCreateGroup, nostrtest.Channel(rand.Text())) }),
+	},
+	{
+		name: "rename the channel", covers: []string{"EVENT"}, needs: post | manageChannel,
+		prepare: onSocket(func(s *socket) bool {
+			return s.publish(nostr.KindEditMetadata, s.inChannel(), nostrtest.Tag("name", rand.Text()))
+		}),
+	},
+	{
+		name: "add a channel member", covers: []string{"EVENT"}, needs: post | roam | contribute,
+		prepare: func(h *holder) func() bool {
+			s := h.dial()
+			newcomer := rand.Text()
+			s.c.PutMember(s, s.target, newcomer)
+			return func() bool { return s.publish(nostr.KindPutUser, s.inChannel(), pTag(newcomer)) }
+		},
+	},
+	{
+		name: "ban", covers: []string{"EVENT"}, needs: post | moderate,
+		prepare: onSocket(func(s *socket) bool { return s.publish(nostr.KindBan, pTag(rand.Text())) }),
+	},
+}
