@@ -27,6 +27,9 @@ func deletionStage(t *testing.T, c *e2e.Cluster, request string) string {
 }
 
 func TestCommunityDeletion_SurvivesIngestCrashes(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	c := e2e.New(t, e2e.Ingests(2))
 	host := c.CreateCommunity(t, "deleted.example", user(t, "alice"))

@@ -29,6 +29,9 @@ func newConversationModel(names []string) *conversationModel {
 // Random commands go through two replicas while users join and leave the community. After each one,
 // the verdict, participants and signed events must match the model.
 func TestConversation_MatchesModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	f := newCommandFixture(t)
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}

@@ -45,6 +45,9 @@ WHERE h = $1 AND community_id = $2`,
 // Random commands go through two replicas. After each one, the verdict, members and signed events
 // must match the model. tools/e2e checks the same model from the client's side.
 func TestCommands_MatchModel(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow; run make test-all")
+	}
 	t.Parallel()
 	f := storetest.New(t).WithKey()
 	stores := []*storetest.Fixture{f.Replica(), f.Replica()}
