@@ -27,7 +27,7 @@ var guestCases = map[string]func(*guestFixture){
 	"search has only their channels":           testGuestSearch,
 	"stored profiles are those of peers":       testGuestProfiles,
 	"live profiles follow channel membership":  testGuestLiveProfiles,
-	"presence is that of peers":                testGuestPresence,
+	"presence shows only peers":                testGuestPresence,
 	"member lists are those of their channels": testGuestMemberLists,
 	"they take part in their channels":         testGuestWrites,
 	"other channels look missing":              testGuestHiddenChannels,

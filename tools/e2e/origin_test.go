@@ -30,7 +30,7 @@ func testForeignOrigins(t *testing.T, c *e2e.Cluster) {
 			require.Contains(t, response, "--gateway.allowed-origins", route)
 		}
 	})
-	t.Run("are told from the relay's own pages and the desktop app", func(t *testing.T) {
+	t.Run("differ from the relay's own pages and the desktop app", func(t *testing.T) {
 		for origin, want := range map[string]int{
 			"http://localhost:3000":          http.StatusOK,
 			"http://127.0.0.1:3000":          http.StatusOK,

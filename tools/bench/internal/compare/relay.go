@@ -33,7 +33,7 @@ type relay struct {
 
 // usage is what a relay has written so far, in bytes.
 type usage struct {
-	// audit is the size of the audit log, and other that of all remaining data.
+	// audit is the size of the audit log, and other is the size of all remaining data.
 	audit, other int64
 	wal          int64
 }
