@@ -1,31 +1,22 @@
 import "./chat.css";
-import { Button, Text } from "@mantine/core";
+import { Text } from "@mantine/core";
 import { useDocumentVisibility } from "@mantine/hooks";
-import { Lock, LogOut, Pencil, Users, X } from "lucide-react";
+import { Lock, X } from "lucide-react";
 import { useEffect } from "react";
 import { navigate } from "wouter/use-hash-location";
-import {
-  type Channel,
-  channelPath,
-  ensureJoined,
-  hasJoined,
-  useChannel,
-  useChannelName,
-} from "../state/channels";
+import { channelPath, useChannel } from "../state/channels";
 import { markRead, useFeed, watch } from "../state/messages";
-import { ActionButton, IconButton } from "../ui/actions";
-import { plural } from "../ui/format";
+import { IconButton } from "../ui/actions";
 import { Header } from "../ui/layout";
 import { Empty } from "../ui/states";
-import { ChannelIcon, ChannelLabel } from "./ChannelLabel";
+import { ChannelHeader } from "./ChannelHeader";
+import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
-import { confirmLeave, openChannelMembers, openEditChannel } from "./channelDialogs";
 import { MessageList } from "./MessageList";
 
 /** A channel, with one of its threads beside it if thread is set. */
 export function ChannelView({ id, thread }: { id: string; thread?: string }) {
   const channel = useChannel(id);
-  const name = useChannelName(channel);
   const visible = useDocumentVisibility() === "visible";
   const newest = useFeed(id, (feed) => feed.timeline.rows.at(-1)?.created_at);
   useEffect(() => channel && watch(channel.id), [channel]);
@@ -46,12 +37,7 @@ export function ChannelView({ id, thread }: { id: string; thread?: string }) {
   return (
     <div className="channel">
       <section className="pane" aria-label="Channel">
-        <Header
-          title={name}
-          icon={<ChannelIcon channel={channel} />}
-          subtitle={channel.topic}
-          actions={<ChannelActions channel={channel} />}
-        />
+        <ChannelHeader channel={channel} />
         <MessageList channel={channel} />
         <Composer channel={channel} />
       </section>
@@ -69,27 +55,5 @@ export function ChannelView({ id, thread }: { id: string; thread?: string }) {
         </section>
       )}
     </div>
-  );
-}
-
-function ChannelActions({ channel }: { channel: Channel }) {
-  if (channel.type === "direct" || channel.archived) return null;
-  if (!hasJoined(channel))
-    return <ActionButton action={() => ensureJoined(channel)}>Join channel</ActionButton>;
-  const count = Object.keys(channel.members).length;
-  return (
-    <>
-      <Button
-        size="xs"
-        variant="default"
-        leftSection={<Users />}
-        aria-label={plural(count, "member")}
-        onClick={() => openChannelMembers(channel.id)}
-      >
-        {count}
-      </Button>
-      <IconButton icon={Pencil} label="Edit channel" onClick={() => openEditChannel(channel)} />
-      <IconButton icon={LogOut} label="Leave channel" onClick={() => confirmLeave(channel)} />
-    </>
   );
 }
