@@ -9,19 +9,21 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
-// sqlReadTargets returns one targetRow for each (candidate, target) pair whose target exists. Its
-// inputs are:
+// sqlReadTargets returns one targetRow for each (candidate, target) pair whose target exists. If a
+// reply's parent is gone but has a thread, the row describes one of the thread's 32 newest replies
+// instead, and has orphaned set. Its inputs are:
 //
 //   - id: the target's ID.
 //   - writer: the candidate's author if it inherits the target's channel, else NULL.
 //   - root: the root that a reply names if the target is its parent, else NULL.
 //   - by: the candidate's author if its relation to the target matters, else NULL.
+//   - parent: whether the target is the candidate's parent.
 //
 // OFFSET 0 keeps each subquery an index lookup. Statistics lag behind recent writes, so the planner
 // might otherwise scan all of a community's events. Indexes: events_id, vanished_pkey, channels_pkey,
-// channel_members_pkey, replies_pkey, agents_pkey, agents_owner.
+// channel_members_pkey, replies_pkey, replies_newest, agents_pkey, agents_owner.
 var sqlReadTargets = `
-SELECT q.n, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
+SELECT q.n, e.orphaned, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
     coalesce(c.h, '') AS h, coalesce(c.id, 0) AS channel_id, coalesce(c.acl_version, 0) AS acl_version,
     coalesce(c.visibility = 'private', false) AS private, coalesce(c.restricted, false) AS restricted,
     c.archived_at IS NOT NULL AS archived, coalesce(c.previous_required, false) AS previous_required,
@@ -34,13 +36,23 @@ SELECT q.n, e.kind, e.pubkey, coalesce(e.expires_at, 0) AS expires_at,
         WHERE a.owner = q.by AND a.community_id = q.community_id AND NOT a.provisional
             AND ingest.index_key(q.community_id, 'p', ingest.tag_key(a.pubkey)) = ANY (e.tag_keys)
         OFFSET 0) AS owns_named
-FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[])
-    WITH ORDINALITY AS q (community_id, id, writer, root, by, n)
+FROM unnest($1::bigint[], $2::bytea[], $3::bytea[], $4::bytea[], $5::bytea[], $6::boolean[])
+    WITH ORDINALITY AS q (community_id, id, writer, root, by, parent, n)
 CROSS JOIN LATERAL (
-    SELECT e.kind, e.pubkey, e.channel_id, e.expires_at, e.tag_keys FROM ingest.events e
-    WHERE e.community_id = q.community_id AND e.id = q.id
-        AND ` + access.Live("q.community_id", "e", access.DatabaseTime) + `
-    OFFSET 0
+    SELECT k.orphaned, e.* FROM (
+        SELECT q.id, false AS orphaned
+        UNION ALL (
+            SELECT r.id, true FROM ingest.replies r
+            WHERE q.parent AND r.community_id = q.community_id AND r.root_id = q.id
+            ORDER BY r.created_at DESC, r.id LIMIT 32)
+    ) AS k
+    CROSS JOIN LATERAL (
+        SELECT e.kind, e.pubkey, e.channel_id, e.expires_at, e.tag_keys FROM ingest.events e
+        WHERE e.community_id = q.community_id AND e.id = k.id
+            AND ` + access.Live("q.community_id", "e", access.DatabaseTime) + `
+        OFFSET 0
+    ) AS e
+    LIMIT 1
 ) AS e
 LEFT JOIN LATERAL (
     SELECT c.* FROM ingest.channels c WHERE c.community_id = q.community_id AND c.id = e.channel_id OFFSET 0
@@ -54,11 +66,13 @@ WHERE e.channel_id IS NULL OR c.id IS NOT NULL`
 // queueTargets loads the events that the candidates react, reply or refer to.
 func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 	st.Targets = map[policy.EventKey]policy.Target{}
+	st.Orphaned = map[policy.EventKey]string{}
 	st.RootNamed = map[policy.EventKey]bool{}
 	st.Relations = map[policy.EventKey]policy.Relation{}
 	var candidates []*policy.Candidate
 	var communities []int64
 	var ids, writers, roots, authors [][]byte
+	var parents []bool
 	for _, c := range q.all {
 		for _, id := range c.Targets() {
 			candidates = append(candidates, c)
@@ -71,18 +85,20 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 			if c.InheritsChannel() {
 				writer = c.Event.PubKey[:]
 			}
-			if c.Reply != nil && id == c.Reply.Parent && !c.Reply.Root.IsZero() {
+			parent := c.Reply != nil && id == c.Reply.Parent
+			if parent && !c.Reply.Root.IsZero() {
 				root = postgres.TagKey(c.Reply.Root.String())
 			}
 			writers = append(writers, writer)
 			roots = append(roots, root)
 			authors = append(authors, author)
+			parents = append(parents, parent)
 		}
 	}
 	if len(candidates) == 0 {
 		return
 	}
-	b.Queue(sqlReadTargets, communities, ids, writers, roots, authors).Query(func(rows pgx.Rows) error {
+	b.Queue(sqlReadTargets, communities, ids, writers, roots, authors, parents).Query(func(rows pgx.Rows) error {
 		found, err := pgx.CollectRows(rows, pgx.RowToStructByName[targetRow])
 		for _, r := range found {
 			r.apply(candidates[r.N-1], nostr.ID(ids[r.N-1]), st)
@@ -95,6 +111,7 @@ func (q *query) queueTargets(b *pgx.Batch, st *policy.State) {
 type targetRow struct {
 	policy.Relation
 	N         int
+	Orphaned  bool
 	Kind      nostr.Kind
 	PubKey    []byte
 	ExpiresAt int64
@@ -110,6 +127,10 @@ type targetRow struct {
 }
 
 func (r *targetRow) apply(c *policy.Candidate, id nostr.ID, st *policy.State) {
+	if r.Orphaned {
+		st.Orphaned[policy.EventKey{Community: c.Community, ID: id}] = r.H
+		return
+	}
 	target := policy.Target{
 		Kind: r.Kind, PubKey: nostr.PubKey(r.PubKey), Depth: r.Depth, ExpiresAt: r.ExpiresAt, Channel: r.H,
 	}

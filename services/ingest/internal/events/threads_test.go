@@ -155,6 +155,36 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 	require.Equal(t, [2]int{1, policy.MaxDepth}, replyCounts(f, first))
 }
 
+func TestReply_ContinuesThreadWithoutRoot(t *testing.T) {
+	f := storetest.New(t)
+	f.CreateChannel("general")
+	f.CreateChannel("secret", nostrtest.Tag("private"))
+	first := f.Chat("alice", "general", "first")
+	hidden := f.Chat("owner", "secret", "hidden")
+	f.MustAccept(first, hidden)
+	direct := f.Chat("bob", "general", "direct", reply(first))
+	f.MustAccept(direct, f.Chat("owner", "secret", "hidden reply", reply(hidden)))
+	f.MustAccept(f.Candidate("alice", storetest.Deletion(storetest.E(first))...))
+	f.MustAccept(f.Candidate("owner", storetest.Deletion(storetest.E(hidden))...))
+
+	later := f.Chat("carol", "general", "later", root(first), reply(first))
+	reaction := f.Candidate("dave", nostrtest.Kind(nostr.KindReaction), nostrtest.Channel("general"), storetest.E(first))
+	verdicts, _ := f.Commit(later, reaction)
+	require.Equal(t, []policy.Verdict{{}, policy.Invalid("reaction target event not found")}, verdicts)
+	r, p, depth, _ := threadPosition(f, later)
+	require.Equal(t, []any{storetest.HexID(first), storetest.HexID(first), 1}, []any{r, p, depth})
+	require.Equal(t, [2]int{2, 2}, replyCounts(f, first))
+
+	require.Equal(t, wrongRoot, f.Submit(f.Chat("carol", "general", "x", root(direct), reply(first))))
+	require.Equal(t, noParent, f.Submit(f.Chat("carol", "general", "x", reply(hidden))), "a hidden thread")
+	require.Equal(t, noParent, f.Submit(f.Chat("owner", "secret", "x", reply(first))), "another channel")
+
+	f.MustAccept(f.Candidate("bob", storetest.Deletion(storetest.E(direct))...))
+	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET expires_at = 1 WHERE id = $1`, later.Event.ID[:])
+	require.NoError(t, err)
+	require.Equal(t, noParent, f.Submit(f.Chat("carol", "general", "x", reply(first))), "no readable reply remains")
+}
+
 func TestReply_DeletionDecrementsCounts(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("general")

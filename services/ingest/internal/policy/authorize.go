@@ -52,6 +52,9 @@ type State struct {
 	Superseded map[EventKey]bool
 	// Targets holds the stored targets, except expired and vanished ones.
 	Targets map[EventKey]Target
+	// Orphaned maps a reply's parent that is gone, but whose thread still has replies, to the
+	// thread's channel. It is separate from Targets because only a reply may refer to such an event.
+	Orphaned map[EventKey]string
 	// Relations maps a candidate to its author's relation to its target.
 	Relations map[EventKey]Relation
 	// Referenced holds the previous-tag references that match an event in their channel.

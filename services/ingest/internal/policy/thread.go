@@ -101,9 +101,15 @@ func (c *Candidate) threadPosition(st *State) (Reply, Verdict) {
 // positionUnderParent derives the position from the stored parent. A parent that is not itself a
 // reply is normally the root. The exception is a parent with an e tag for the root that the reply
 // names, which puts the reply at depth 2.
+//
+// A thread outlives its root. Its remaining replies name the root to everyone who can read the
+// channel, so accepting another reply there reveals nothing.
 func (c *Candidate) positionUnderParent(st *State) (Reply, Verdict) {
 	r := *c.Reply
 	parent, ok := st.target(c.Community, r.Parent)
+	if !ok {
+		parent.Channel, ok = st.Orphaned[EventKey{c.Community, r.Parent}]
+	}
 	if !ok || parent.Channel != c.Channel {
 		return r, noParent
 	}
