@@ -173,7 +173,7 @@ func (ch *Channel) canManage() bool { return ch.ActorRole.Manages() || ch.OwnsOw
 // channels get the same verdict.
 func (ch *Channel) checkWritable(allowArchived bool) policy.Verdict {
 	switch {
-	case ch.hidden():
+	case ch.Hidden():
 		return policy.NotChannelMember
 	case ch.Archived && !allowArchived:
 		return policy.ChannelArchived
@@ -181,7 +181,7 @@ func (ch *Channel) checkWritable(allowArchived bool) policy.Verdict {
 	return policy.Verdict{}
 }
 
-// hidden reports whether the channel is missing or invisible to the actor.
-func (ch *Channel) hidden() bool {
+// Hidden reports whether the channel is missing or invisible to the actor.
+func (ch *Channel) Hidden() bool {
 	return !ch.Exists || !ch.actor.Sees(access.Channel{Private: ch.Private, Member: ch.ActorRole != ""})
 }

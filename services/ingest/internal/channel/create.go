@@ -86,7 +86,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if ch.Exists {
 		return AlreadyExists, nil
 	}
-	if v, err := s.cfg.Channels.check(ctx, tx, "channels", Stream, Forum, Workflow); err != nil || !v.Accepted() {
+	if v, err := s.quota.Check(ctx, tx, "channels", Stream, Forum, Workflow); err != nil || !v.Accepted() {
 		return v, err
 	}
 	err = tx.Conn.QueryRow(ctx, sqlCreateChannel,

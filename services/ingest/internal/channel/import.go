@@ -69,7 +69,7 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 			}
 		}
 	}
-	if s.spec.Type == Direct && (len(s.members) == 0 || len(s.members) > maxParticipants) {
+	if s.spec.Type == Direct && (len(s.members) == 0 || len(s.members) > MaxParticipants) {
 		return nil, policy.Invalid("a DM must have 1 to 9 participants")
 	}
 	return s, policy.Verdict{}

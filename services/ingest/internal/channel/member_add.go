@@ -165,15 +165,15 @@ func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error
 		}
 		return policy.Verdict{}, setRole(ctx, tx, ch, p.Target, p.Role)
 	}
-	if v, err := authorizeInvitee(ctx, tx, p.Target); err != nil || !v.Accepted() {
+	if v, err := AuthorizeInvitee(ctx, tx, p.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
 	return policy.Verdict{}, addMember(ctx, tx, ch, p.Target, p.newRole(ch))
 }
 
-// authorizeInvitee checks that key has access to the community and that its add policy lets the
+// AuthorizeInvitee checks that key has access to the community and that its add policy lets the
 // actor add it to a channel.
-func authorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
+func AuthorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verdict, error) {
 	var hasAccess bool
 	var owner []byte
 	var raw eventlog.JSON
@@ -227,7 +227,7 @@ func parseJoin(c *policy.Candidate) (*Join, policy.Verdict) {
 // code.
 func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 	switch {
-	case !ch.Exists, (ch.hidden() || ch.Closed) && ch.ActorRole == "" && !validCode:
+	case !ch.Exists, (ch.Hidden() || ch.Closed) && ch.ActorRole == "" && !validCode:
 		return JoinDenied
 	case ch.ActorRole != "":
 		return AlreadyMember

@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -171,10 +172,10 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{
 			"duplicates and author", 41010,
 			[]nostrtest.Option{p("bob"), p("alice"), p("bob")},
-			&channel.OpenConversation{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+			&conversation.Open{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{
-			"maximum participants", 41010, append(eight, p("alice"), p("friend 0")), &channel.OpenConversation{Others: keys}, "",
+			"maximum participants", 41010, append(eight, p("alice"), p("friend 0")), &conversation.Open{Others: keys}, "",
 		},
 		{"too many participants", 41010, nine, nil, tooMany},
 		{"malformed key", 41010, []nostrtest.Option{nostrtest.Tag("p", "bob")}, nil, "missing or invalid p tag"},
@@ -190,10 +191,10 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{
 			"add one participant", 41011,
 			[]nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
-			&channel.OpenConversation{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+			&conversation.Open{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{"hide without h tag", 41012, nil, nil, "missing or invalid h tag"},
-		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &channel.HideConversation{H: "dm"}, ""},
+		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &conversation.Hide{H: "dm"}, ""},
 	} {
 		ev := nostrtest.Event(t, "alice", append(c.opts, nostrtest.Kind(c.kind))...)
 		got, v := storetest.Check(ev)

@@ -43,9 +43,9 @@ type Quota struct {
 	Community int
 }
 
-// check rejects the creation of another channel of the given types if a quota is reached. noun
+// Check rejects the creation of another channel of the given types if a quota is reached. noun
 // names the resource in messages. The caller must hold a lock that serializes these creations.
-func (q Quota) check(ctx context.Context, tx *txn.Tx, noun string, types ...Type) (policy.Verdict, error) {
+func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...Type) (policy.Verdict, error) {
 	if q == (Quota{}) {
 		return policy.Verdict{}, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -26,10 +27,11 @@ import (
 
 // Config holds the settings that tests can change with Fixture.Configure.
 type Config struct {
-	Events     events.Config
-	Channels   channel.Config
-	JoinPolicy *membership.JoinPolicy
-	MaxOwned   int
+	Events        events.Config
+	Channels      channel.Quota
+	Conversations channel.Quota
+	JoinPolicy    *membership.JoinPolicy
+	MaxOwned      int
 }
 
 // Fixture is one ingest replica's stores on a database that belongs to the test.
@@ -72,6 +74,7 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
+	conversation.Register(f.Commands, f.cfg.Conversations)
 }
 
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
@@ -85,7 +88,8 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 // Parser returns a parser for all commands. It needs no database.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
-	register(r, channel.New(nil, channel.Config{}), membership.New(nil, nil), &repos.Store{})
+	register(r, channel.New(nil, channel.Quota{}), membership.New(nil, nil), &repos.Store{})
+	conversation.Register(r, channel.Quota{})
 	return r
 }
 

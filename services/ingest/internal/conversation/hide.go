@@ -1,4 +1,4 @@
-package channel
+package conversation
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -47,29 +48,29 @@ var (
 	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden))
 )
 
-// HideConversation is the payload of kind 41012. It hides conversation H from the author's list
+// Hide is the payload of kind 41012. It hides conversation H from the author's list
 // until the author opens it again. New messages do not unhide it, and other participants are not
 // notified.
-type HideConversation struct{ H string }
+type Hide struct{ H string }
 
-var hideConversationHandler = command.Handler[*HideConversation]{
+var hideHandler = command.Handler[*Hide]{
 	Kind: nostr.KindHideConversation,
 	// Clients learn what is hidden only from a relay-signed event.
-	Rules:   policy.CommandRules{Scope: conversationScope, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
-	Parse:   parseHideConversation,
+	Rules:   policy.CommandRules{Scope: scope, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
+	Parse:   parseHide,
 	Execute: hideConversation,
 	Action:  audit.ConversationHidden,
 	// The record omits the conversation because an admin who reads it could be a participant.
-	Object: func(tx *txn.Tx, _ *HideConversation) audit.Object { return audit.User(tx.Actor) },
+	Object: func(tx *txn.Tx, _ *Hide) audit.Object { return audit.User(tx.Actor) },
 }
 
-func parseHideConversation(c *policy.Candidate) (*HideConversation, policy.Verdict) {
+func parseHide(c *policy.Candidate) (*Hide, policy.Verdict) {
 	h, v := parseConversation(c)
-	return &HideConversation{h}, v
+	return &Hide{h}, v
 }
 
-func hideConversation(ctx context.Context, tx *txn.Tx, hide *HideConversation) (policy.Verdict, error) {
-	ch, err := Load(ctx, tx, hide.H, tx.Actor)
+func hideConversation(ctx context.Context, tx *txn.Tx, hide *Hide) (policy.Verdict, error) {
+	ch, err := channel.Load(ctx, tx, hide.H, tx.Actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
