@@ -17,3 +17,7 @@ func ValidChannelID(h string) bool {
 	}
 	return true
 }
+
+// KindThreadSummary is the kind of a thread summary, which the relay signs but does not store. It
+// equals KindGroupPins, but only a summary has an h tag.
+const KindThreadSummary Kind = 39005

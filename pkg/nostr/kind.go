@@ -100,7 +100,7 @@ const (
 	KindGroupMembers             Kind = 39002 // NIP-29 channel members, signed by the relay
 	KindGroupRoles               Kind = 39003 // NIP-29 channel roles, signed by the relay
 	KindGroupCall                Kind = 39004 // NIP-29 live call participants, signed by the relay
-	KindThreadSummary            Kind = 39005 // thread summary, signed by the relay
+	KindGroupPins                Kind = 39005 // NIP-29 pinned events, signed by the relay
 	KindWindowBounds             Kind = 39006 // channel page bounds, signed by the relay
 	KindThreadBounds             Kind = 39007 // thread page bounds, signed by the relay
 	KindStreamMessageV2          Kind = 40002 // channel message with rich content

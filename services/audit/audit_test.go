@@ -314,7 +314,7 @@ func (f *fixture) queue(records ...*busv1.AuditRecord) {
 func TestRun_ReplicasAppendEachAuditedEventOnce(t *testing.T) {
 	f := newFixture(t)
 	l := &eventlog.Log{Community: 1}
-	for i, k := range []nostr.Kind{9, 22242, 39005} {
+	for i, k := range []nostr.Kind{9, 22242, 39006} {
 		l.Events = append(l.Events, eventlog.Event{Event: &nostr.Event{ID: nostr.ID{byte(i)}, Kind: k}, JSON: []byte("{}")})
 	}
 	b := &pgx.Batch{}

@@ -94,7 +94,7 @@ func TestPublish_ReturnsVerdicts(t *testing.T) {
 		{"expired", alice(nostrtest.Tag("expiration", "5")), invalid, "event has expired"},
 		{"AUTH", alice(kind(22242)), invalid, "AUTH events cannot be submitted"},
 		{"relay-only", alice(kind(39000)), restricted, "relay-only kind"},
-		{"unsupported command", alice(kind(9010), channel("open")), unsupported, "kind 9010 is not supported"},
+		{"unsupported command", alice(kind(9011), channel("open")), unsupported, "kind 9011 is not supported"},
 		{"unknown channel", alice(kind(9), channel("unknown")), restricted, "not a channel member"},
 		{"hidden channel", alice(kind(9), channel("private")), restricted, "not a channel member"},
 		{"no channel", alice(kind(9)), invalid, "channel-scoped events must include an h tag"},

@@ -25,6 +25,7 @@ func testForum(t *testing.T, c *e2e.Cluster) {
 		Tags: inChannel(h.id).Tags,
 	})
 	summaries := bob.Subscribe(nostr.Filter{Kinds: []nostr.Kind{nostr.KindThreadSummary}, Tags: inChannel(h.id).Tags})
+	pins := bob.Subscribe(ofKinds(nostr.KindGroupPins))
 
 	post := h.mustPublish(h.owner, nostr.KindForumPost, nostrtest.Content("which honey is best?"))
 	comment := h.mustPublish(bob, nostr.KindForumComment, nostrtest.Content("lime"), replyTo(post))
@@ -42,6 +43,9 @@ func testForum(t *testing.T, c *e2e.Cluster) {
 	require.ElementsMatch(t, ids(all), ids(bob.Query(nostr.Filter{
 		Kinds: []nostr.Kind{45001, 45002, 45003, 40004, 40005, 40007}, Tags: inChannel(h.id).Tags,
 	})))
+	h.mustPublish(h.owner, nostr.KindUpdatePinList, eTag(post))
+	require.Equal(t, nostr.Tags{{"d", h.id}, {"e", post.ID.String()}}, nextReferringTo(pins, post).Tags,
+		"a filter without #h must get the pin list but not the summary")
 
 	chat := h.mustPublish(bob, nostr.KindChat, nostrtest.Content("no post"))
 	h.requireRejected("invalid: vote target must be a forum post or comment", bob, nostr.KindForumVote, eTag(chat))
@@ -102,4 +106,14 @@ func testAppDataIsPrivate(t *testing.T, c *e2e.Cluster) {
 	}
 	require.Len(t, alice.Query(byAuthor(user(t, "alice"))), 2)
 	require.Empty(t, e2e.Dial(t, c.Gateway(1), user(t, "bob")).Query(byAuthor(user(t, "alice"))))
+}
+
+// nextReferringTo returns the next event whose e tag is target, skipping those of parallel tests.
+func nextReferringTo(sub *e2e.Sub, target *nostr.Event) *nostr.Event {
+	for {
+		ev := sub.Next()
+		if e, _ := ev.Tags.First("e"); e == target.ID.String() {
+			return ev
+		}
+	}
 }

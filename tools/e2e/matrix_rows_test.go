@@ -73,6 +73,10 @@ var socketReadRows = []row{
 		prepare: onSocket(func(s *socket) bool { return mentions(s.query(`{"kinds":[39000]}`), sceneWord) }),
 	},
 	{
+		name: "pin list", covers: []string{"REQ"}, needs: readData,
+		prepare: onSocket((*socket).readsPin),
+	},
+	{
 		name: "search", covers: []string{"REQ"}, needs: readData,
 		prepare: onSocket(func(s *socket) bool {
 			return mentions(s.query(`{"search":"`+sceneWord+`"}`), s.message.ID.String())
@@ -109,6 +113,10 @@ var socketReadRows = []row{
 	},
 	liveRow("live messages", nostr.KindChat),
 	liveRow("live typing indicators", nostr.KindTyping),
+}
+
+func (s *socket) readsPin() bool {
+	return mentions(s.query(`{"kinds":[39005]}`), s.message.ID.String())
 }
 
 // liveRow subscribes before the loss of access, and looks for an event that is published after it.
@@ -175,6 +183,16 @@ var socketWriteRows = []row{
 		name: "rename the channel", covers: []string{"EVENT"}, needs: post | manageChannel,
 		prepare: onSocket(func(s *socket) bool {
 			return s.publish(nostr.KindEditMetadata, s.inChannel(), nostrtest.Tag("name", rand.Text()))
+		}),
+	},
+	{
+		name: "set the pin list", covers: []string{"EVENT"}, needs: post | manageChannel,
+		prepare: onSocket(func(s *socket) bool {
+			unchanged := []nostrtest.Option{s.inChannel()}
+			if s.readsPin() {
+				unchanged = append(unchanged, eTag(s.message))
+			}
+			return s.publish(nostr.KindUpdatePinList, unchanged...)
 		}),
 	},
 	{

@@ -143,6 +143,7 @@ func (s *scene) fill() {
 	s.note = s.command(s.owner, nostr.KindText)
 	s.message = s.say(nostrtest.Tag(s.file.Imeta()...))
 	s.reply = s.say(replyTo(s.message))
+	s.command(s.owner, nostr.KindUpdatePinList, s.inChannel(), eTag(s.message))
 
 	announced := s.command(s.owner, nostr.KindGitRepository,
 		nostrtest.Tag("d", "site"), nostrtest.Tag("buzz-channel", sceneChannel))

@@ -146,6 +146,10 @@ func IsCommand(ev *nostr.Event) bool {
 	return r.Sender == Command || r.CommandTag != "" && ev.Tags.Count(r.CommandTag) > 0
 }
 
+// IsState reports whether ev describes the channel in its d tag. A thread summary does not, although
+// it shares its kind with the pin list.
+func IsState(ev *nostr.Event) bool { return Of(ev.Kind).Scope == State && ev.Tags.Count("h") == 0 }
+
 // All returns a copy of the registry in ascending order of kind.
 func All() []Info { return slices.Clone(rows) }
 

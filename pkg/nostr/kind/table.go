@@ -422,8 +422,9 @@ var standardKinds = []Info{
 		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
 	{
-		First: nostr.KindThreadSummary, Name: "ThreadSummary", Description: "thread summary",
-		Rules: Rules{Class: Unstored, Scope: Channel, Sender: Relay},
+		First: nostr.KindGroupPins, Name: "GroupPins", Source: "NIP-29",
+		Description: "pinned events; with an h tag, an unstored thread summary",
+		Rules:       Rules{Scope: State, Sender: Relay},
 	},
 	{
 		First: nostr.KindWindowBounds, Name: "WindowBounds", Description: "channel page bounds",

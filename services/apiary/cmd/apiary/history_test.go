@@ -175,6 +175,7 @@ func testRoundTrip(h *historyTest) {
 	post(9, "reply", "h secret", eTag(root)+"  reply")
 	post(7, "like", eTag(root))
 	post(40003, "edit", "h secret", eTag(root))
+	post(9010, "", "h secret", eTag(root))
 	middle := post(9, "middle", "h secret", eTag(root)+"  reply")
 	post(9, "orphan", "h secret", eTag(root)+"  root", eTag(middle)+"  reply")
 	post(7, "orphaned-like", eTag(middle))
@@ -191,6 +192,10 @@ func testRoundTrip(h *historyTest) {
 	require.Subset(h, result, map[string]any{"channels": 3.0, "members": 4.0, "rejected": 1.0, "obsolete": 1.0})
 	h.requireVisible("new.test", "eve", "hello")
 	h.requireVisible("new.test", "bob", "hello root reply like edit orphan deletion dm")
+	pins, err := h.connect("new.test", "bob").Query(h.Context(), nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupPins}})
+	require.NoError(h, err)
+	require.Len(h, pins, 1)
+	require.Equal(h, nostr.Tags{{"d", "secret"}, {"e", root.ID.String()}}, pins[0].Tags)
 	for table, columns := range map[string]string{
 		"ingest.replies":         "id, root_id, parent_id, depth",
 		"ingest.reply_counts":    "id, replies, descendants",

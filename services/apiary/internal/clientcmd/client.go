@@ -25,6 +25,7 @@ type Commands struct {
 	Profile   profileCommands  `cmd:"" help:"Read, search and edit user profiles."`
 	Presence  presenceCommands `cmd:"" help:"Read and set online status."`
 	Canvas    canvasCommands   `cmd:"" help:"Read and write a channel's shared document."`
+	Pin       pinCommands      `cmd:"" help:"Read and change a channel's pinned events."`
 	Whoami    whoamiCmd        `cmd:"" help:"Print your public key, in hex and as npub."`
 	Ping      pingCmd          `cmd:"" help:"Publish an event and measure its delivery to a second connection."`
 	Reply     replyCmd         `cmd:"" help:"Reply to a message in its thread."`

@@ -120,7 +120,7 @@ var textRun = regexp.MustCompile(`[^\t\n]+`)
 
 // channelOf returns the channel that an event belongs to or, for channel state, describes.
 func channelOf(event *nostr.Event) string {
-	if kind.Of(event.Kind).Scope == kind.State {
+	if kind.IsState(event) {
 		channel, _ := event.Tags.First("d")
 		return channel
 	}
@@ -150,7 +150,7 @@ func label(event *nostr.Event) string {
 // formatTags summarizes an event's tags, omitting the channel.
 func formatTags(event *nostr.Event) string {
 	var shown []string
-	state := kind.Of(event.Kind).Scope == kind.State
+	state := kind.IsState(event)
 	for _, t := range event.Tags {
 		if t.Key() == "h" || state && t.Key() == "d" {
 			continue

@@ -15,10 +15,13 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
-// stateKinds describe a workspace. The first three describe a channel.
-var stateKinds = []nostr.Kind{
-	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindRelayMembers,
+// channelKinds describe a channel.
+var channelKinds = []nostr.Kind{
+	nostr.KindGroupMetadata, nostr.KindGroupAdmins, nostr.KindGroupMembers, nostr.KindGroupPins,
 }
+
+// stateKinds describe a workspace.
+var stateKinds = append([]nostr.Kind{nostr.KindRelayMembers}, channelKinds...)
 
 // accessLevels is ordered from the fewest readers to the most.
 var accessLevels = []string{"closed", "open", "public"}
@@ -128,7 +131,7 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 	defer func() { _ = bar.Close() }()
 	for _, h := range names {
 		req := &ingestv1.ImportChannelRequest{Community: im.to.id}
-		for _, k := range stateKinds[:3] {
+		for _, k := range channelKinds {
 			if v, ok := im.state.newest[coordinate{k, h}]; ok {
 				raw, err := im.spool.read(v.record)
 				if err != nil {

@@ -68,7 +68,7 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *spa
 		}
 		recipients = f.authorize(ctx, own, e, f.match(ctx, own, e))
 	}
-	if global != nil {
+	if global != nil && kind.IsState(e.Event) {
 		channel := access.NewTopic(f.community, h.GetChannel())
 		recipients = append(recipients, f.authorizeOnce(ctx, channel, e, f.match(ctx, global, e))...)
 	}

@@ -30,6 +30,7 @@ const (
 	ChannelCreated       Action = "channel.created"
 	ChannelUpdated       Action = "channel.updated"
 	ChannelDeleted       Action = "channel.deleted"
+	ChannelPinsUpdated   Action = "channel.pins_updated"
 	ChannelMemberSet     Action = "channel_member.set" // added, or role changed
 	ChannelMemberRemoved Action = "channel_member.removed"
 	ChannelJoined        Action = "channel_member.joined"

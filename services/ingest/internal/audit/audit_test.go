@@ -117,6 +117,11 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 		{
 			nostr.KindCreateInvite, "owner", tags{hall, tag("code", secret)}, `invite.created channel:hall #hall expires_at=\d+`,
 		},
+		{
+			nostr.KindUpdatePinList, "owner",
+			tags{hall, tag("a", "30023:"+article.Event.PubKey.String()+":"+secret)},
+			`channel.pins_updated channel:hall #hall count=1`,
+		},
 		{nostr.KindJoinRequest, "bob", tags{hall, tag("code", secret)}, `channel_member.joined pubkey:bob #hall`},
 		{nostr.KindLeaveRequest, "bob", tags{hall}, `channel_member.left pubkey:bob #hall`},
 		{nostr.KindPutUser, "owner", tags{hall, bob, tag("role", "bot")}, `channel_member.set pubkey:bob #hall role=bot`},

@@ -35,9 +35,11 @@ type Source struct {
 	archived bool
 	signer   nostr.PubKey
 	members  map[nostr.PubKey]Role
+	pins     Pins
 }
 
-// ParseState parses a kind 39000 event followed by the channel's admin and member lists.
+// ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
+// ignores a pin list that a command could not have set.
 func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
 		return nil, policy.Invalid("missing metadata or invalid channel ID")
@@ -63,6 +65,10 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 		s.spec.Closed = false
 	}
 	for _, list := range state[1:] {
+		if list.Kind == nostr.KindGroupPins {
+			s.pins, _ = parsePins(list.Tags)
+			continue
+		}
 		for t := range list.Tags.All("p") {
 			if key, err := nostr.ParsePubKey(t.Value()); err == nil && !s.members[key].Manages() {
 				s.members[key] = s.role(list.Kind, t[2:])
@@ -144,6 +150,9 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 		return 0, false, err
 	}
 	updateState(tx, ch)
+	if len(s.pins) > 0 {
+		s.pins.emit(tx, ch)
+	}
 	tx.Audit(audit.ChannelCreated,
 		audit.Channel(s.h).With("type", string(ch.Type)).With("visibility", visibilityName(ch.Private)))
 	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)

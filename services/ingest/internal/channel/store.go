@@ -30,5 +30,6 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, joinHandler)
 	command.Register(r, leaveHandler)
 	command.Register(r, createInviteHandler)
+	command.Register(r, pinsHandler)
 	r.OnVanish(removeAgentsOnVanish)
 }

@@ -104,8 +104,8 @@ func (s *Server) ExportEvents(
 	return resp, rpcError(s.Store.Pool.SendBatch(ctx, b).Close())
 }
 
-// ExportState implements ingestv1.HistoryServiceServer. It does not use the stored state events,
-// whose member lists can be truncated or out of date.
+// ExportState implements ingestv1.HistoryServiceServer. It does not use the stored member lists,
+// which can be truncated or out of date.
 func (s *Server) ExportState(
 	req *ingestv1.ExportStateRequest, stream grpc.ServerStreamingServer[ingestv1.ExportStateResponse],
 ) (err error) {
@@ -147,8 +147,12 @@ func (s *Server) eachState(ctx context.Context, community int64, emit func(nostr
 	}
 	for _, h := range channels {
 		var ch *channel.Channel
+		var pins nostr.Tags
 		if err := s.Store.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
-			ch, err = channel.Read(ctx, r, h)
+			if ch, err = channel.Read(ctx, r, h); err != nil {
+				return err
+			}
+			pins, err = channel.PinTags(ctx, r, ch)
 			return err
 		}); err != nil {
 			return err
@@ -160,6 +164,12 @@ func (s *Server) eachState(ctx context.Context, community int64, emit func(nostr
 		if err := errors.Join(emit(nostr.KindGroupMetadata, ch.MetadataTags()), emitList(
 			nostr.KindGroupMembers, nostr.Tag{"d", h}, sqlChannelMemberTags, community, ch.ID, ch.Type == channel.Direct,
 		)); err != nil {
+			return err
+		}
+		if pins == nil {
+			continue
+		}
+		if err := emit(nostr.KindGroupPins, pins); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -102,6 +103,9 @@ func parseOverlay(o *ingestv1.Overlay) (*nostr.Event, error) {
 	}
 	for _, t := range o.GetTags() {
 		ev.Tags = append(ev.Tags, t.GetValues())
+	}
+	if ev.Kind == nostr.KindThreadSummary && kind.IsState(ev) {
+		return nil, fault.New(fault.Invalid, "a thread summary without an h tag could pass for a pin list")
 	}
 	return ev, nil
 }

@@ -24,7 +24,7 @@ func TestSignOverlays_SignsWithRelayKey(t *testing.T) {
 	s := overlay.New(nostrtest.Key("relay"), now)
 	resp, err := s.SignOverlays(t.Context(), &ingestv1.SignOverlaysRequest{Overlays: []*ingestv1.Overlay{
 		{Kind: 39006, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby:head"}}}, Content: "{}"},
-		{Kind: 39005, MinCreatedAt: now().Unix() + 5},
+		{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"h", "lobby"}}}, MinCreatedAt: now().Unix() + 5},
 	}})
 	require.NoError(t, err)
 	require.Len(t, resp.GetEvents(), 2)
@@ -44,16 +44,17 @@ func TestSignOverlays_RejectsInvalidRequests(t *testing.T) {
 	s := overlay.New(nostrtest.Key("relay"), now)
 	many := make([]*ingestv1.Overlay, 257)
 	for i := range many {
-		many[i] = &ingestv1.Overlay{Kind: 39005}
+		many[i] = &ingestv1.Overlay{Kind: 39006}
 	}
 	for name, overlays := range map[string][]*ingestv1.Overlay{
 		"a note":        {{Kind: 1}},
 		"members":       {{Kind: 13534}},
 		"state":         {{Kind: 39000}},
 		"metadata":      {{Kind: 39000, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby"}}}}},
+		"pin list":      {{Kind: 39005, Tags: []*ingestv1.OverlayTag{{Values: []string{"d", "lobby"}}}}},
 		"kind overflow": {{Kind: 1<<16 + 39005}},
-		"too long":      {{Kind: 39005, Content: strings.Repeat("x", 16<<10+1)}},
-		"too many tags": {{Kind: 39005, Tags: make([]*ingestv1.OverlayTag, 9)}},
+		"too long":      {{Kind: 39006, Content: strings.Repeat("x", 16<<10+1)}},
+		"too many tags": {{Kind: 39006, Tags: make([]*ingestv1.OverlayTag, 9)}},
 		"too many":      many,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -224,7 +224,7 @@ func (c *Candidate) parseDeletion() Verdict {
 	}
 	addresses := map[Address]bool{}
 	for t := range c.Event.Tags.All("a") {
-		at, author, ok := parseAddress(t.Value())
+		at, author, ok := ParseAddress(t.Value())
 		a := (Address{author, at})
 		if !ok {
 			malformed = true
@@ -243,8 +243,8 @@ func (c *Candidate) parseDeletion() Verdict {
 	return Verdict{}
 }
 
-// parseAddress parses "kind:pubkey:d" (NIP-01). d may contain colons.
-func parseAddress(s string) (Coordinate, nostr.PubKey, bool) {
+// ParseAddress parses "kind:pubkey:d" (NIP-01). d may contain colons.
+func ParseAddress(s string) (Coordinate, nostr.PubKey, bool) {
 	kindText, rest, ok := strings.Cut(s, ":")
 	if !ok {
 		return Coordinate{}, nostr.PubKey{}, false

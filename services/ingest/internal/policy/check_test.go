@@ -194,8 +194,8 @@ func TestCheck_Verdicts(t *testing.T) {
 		},
 
 		{
-			name: "unsupported channel command", opts: []nostrtest.Option{kind(9010), tag("h", "x")}, reason: fault.Unsupported,
-			msg: "kind 9010 is not supported",
+			name: "unsupported channel command", opts: []nostrtest.Option{kind(9011), tag("h", "x")}, reason: fault.Unsupported,
+			msg: "kind 9011 is not supported",
 		},
 		{
 			name: "unsupported admin command", opts: []nostrtest.Option{kind(9034)}, reason: fault.Unsupported,

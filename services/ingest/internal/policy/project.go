@@ -22,7 +22,7 @@ func checkProject(tags nostr.Tags) Verdict {
 		if len(t) == 0 || t[0] != "a" {
 			continue
 		}
-		switch at, _, ok := parseAddress(t.Value()); {
+		switch at, _, ok := ParseAddress(t.Value()); {
 		case !ok || at.Kind != nostr.KindGitRepository || at.D == "" || len(t) > 3:
 			return Invalid("a project's member `a` tag must be 30617:<pubkey>:<repository>, with an optional relay hint")
 		case seen[t.Value()]:

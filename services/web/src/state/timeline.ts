@@ -37,8 +37,9 @@ function targetOf(event: Event): string | undefined {
     case Kind.Reaction:
       return tagValues(event, "e").at(-1);
     case Kind.Edit:
-    case Kind.ThreadSummary:
       return tagValue(event, "e");
+    case Kind.ThreadSummary: // a pin list has the same kind but no h tag
+      return tagValue(event, "h") ? tagValue(event, "e") : undefined;
     case Kind.ApprovalGranted:
     case Kind.ApprovalDenied:
       return tagValue(event, "d");

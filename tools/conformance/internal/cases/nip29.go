@@ -1,6 +1,8 @@
 package cases
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -17,10 +19,12 @@ const (
 	kindCreateGroup nostr.Kind = 9_007
 	kindDeleteGroup nostr.Kind = 9_008
 	kindInviteCode  nostr.Kind = 9_009
+	kindUpdatePins  nostr.Kind = 9_010
 	kindJoinGroup   nostr.Kind = 9_021
 	kindLeaveGroup  nostr.Kind = 9_022
 	kindGroup       nostr.Kind = 39_000
 	kindGroupAdmins nostr.Kind = 39_001
+	kindGroupPins   nostr.Kind = 39_005
 	kindGroupChat   nostr.Kind = 9
 )
 
@@ -163,6 +167,7 @@ var nip29 = []suite.Case{
 				g.event(eve, kindEditGroup, "", nostr.Tag{"name", "Taken"}),
 				g.event(eve, kindRemoveUser, "", nostr.Tag{"p", g.owner.Hex}),
 				g.event(eve, kindPutUser, "", nostr.Tag{"p", eve.Hex, "admin"}),
+				g.event(eve, kindUpdatePins, ""),
 				g.event(eve, kindDeleteGroup, ""),
 			} {
 				eve.ExpectRejected(e)
@@ -205,6 +210,30 @@ var nip29 = []suite.Case{
 			bob.MustPublish(message)
 			g.owner.MustPublish(g.event(g.owner, kindDeleteEvent, "", nostr.Tag{"e", message.ID.String()}))
 			t.Check(!bob.Has(message), "no events", "the message")
+		},
+	},
+	{
+		ID:    "pins",
+		Title: "kind 39005 mirrors the latest pin list, in order",
+		Run: func(t *suite.T) {
+			g := newGroup(t)
+			message := g.event(g.owner, kindGroupChat, "to be pinned")
+			g.owner.MustPublish(message)
+			e := nostr.Tag{"e", message.ID.String()}
+			a := nostr.Tag{"a", "30023:" + g.owner.Hex + ":notes"}
+			for _, want := range []nostr.Tags{{e, a}, {a, e}, {}} {
+				if v := g.owner.Publish(g.event(g.owner, kindUpdatePins, "", want...)); !v.OK {
+					t.Skip("the relay rejected the pin list: %s", v)
+				}
+				t.Eventually(fmt.Sprint("one list with ", want), func() (string, bool) {
+					lists := g.owner.Query(g.stateFilter(kindGroupPins))
+					if len(lists) != 1 {
+						return fmt.Sprint(len(lists), " lists"), false
+					}
+					got := slices.DeleteFunc(lists[0].Tags, func(t nostr.Tag) bool { return t.Key() != "e" && t.Key() != "a" })
+					return fmt.Sprint(got), slices.EqualFunc(got, want, slices.Equal)
+				})
+			}
 		},
 	},
 	{

@@ -193,8 +193,8 @@ type ImportChannelRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// state holds the JSON of the channel's kind 39000 event, followed by any kind 39001 and 39002
-	// events. The caller has verified them.
+	// state holds the JSON of the channel's kind 39000 event, followed by any kind 39001, 39002
+	// and 39005 events. The caller has verified them.
 	State         [][]byte `protobuf:"bytes,2,rep,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -869,7 +869,7 @@ func (x *ExportStateRequest) GetCommunity() int64 {
 // ExportStateResponse is one state event.
 type ExportStateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// raw is the JSON of a kind 13534, 39000 or 39002 event. Member lists are complete.
+	// raw is the JSON of a kind 13534, 39000, 39002 or 39005 event. Member lists are complete.
 	Raw []byte `protobuf:"bytes,1,opt,name=raw,proto3" json:"raw,omitempty"`
 	// pubkey is the signer: the relay's key, or a one-time key if it has none.
 	Pubkey        []byte `protobuf:"bytes,2,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
