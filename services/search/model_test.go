@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
@@ -366,6 +367,12 @@ func (m *model) check(ctx context.Context, t *rapid.T, s *Service, r access.Read
 		for _, id := range m.expected(f, r, len(m.events)) {
 			all[id] = true
 		}
+	}
+	hinted, same, err := s.queryWithCompleteness(ctx, r, filters, nil, nil)
+	require.NoError(t, err)
+	require.Equal(t, rawEvents(merge(results)), rawEvents(merge(same)))
+	if c := hinted.GetCompleteness(); c != searchv1.Completeness_COMPLETENESS_UNSPECIFIED {
+		require.Equal(t, len(got) < len(all), c == searchv1.Completeness_COMPLETENESS_MORE)
 	}
 	want := []nostr.ID{}
 	for _, id := range m.expected(&nostr.Filter{}, r, len(m.events)) { // all events, in result order

@@ -52,16 +52,26 @@ func (s *Service) runQuery(
 	if err != nil {
 		return nil, err
 	}
+	if req.GetWantCompleteness() && !slices.ContainsFunc(filters, func(f *nostr.Filter) bool { return f.Search != "" }) {
+		first, results, err := s.queryWithCompleteness(ctx, reader, filters, pages, channels)
+		if err != nil {
+			return nil, err
+		}
+		return chunk(send, first, rawEvents(merge(results)))
+	}
 	start, ranked, results, err := s.query(ctx, reader, filters, pages, channels...)
 	if err != nil {
 		return nil, err
 	}
 	truncated := slices.ContainsFunc(slices.Concat(ranked, results), s.isTruncated(len(filters)))
-	var events [][]byte
-	for e := range join(ranked, merge(results)) {
-		events = append(events, e.Raw)
+	return chunk(send, firstResponse(start, truncated), rawEvents(join(ranked, merge(results))))
+}
+
+func rawEvents(events iter.Seq[*store.Event]) (list [][]byte) {
+	for e := range events {
+		list = append(list, e.Raw)
 	}
-	return chunk(send, firstResponse(start, truncated), events)
+	return list
 }
 
 func firstResponse(start store.Start, truncated bool) *searchv1.QueryResponse {
@@ -94,14 +104,7 @@ func (s *Service) query(
 	budget := s.bytesPerFilter(len(filters))
 	var searches, others []plan.Plan
 	for i, f := range filters {
-		var p plan.Plan
-		var ok bool
-		if len(pages) == 0 {
-			p, ok = plan.Rows(f, r, s.limit(f), budget)
-		} else {
-			p, ok = plan.PagedRows(f, r, pages[i], s.limit(f), budget)
-		}
-		switch {
+		switch p, ok := planRows(f, r, pages, i, s.limit(f), budget); {
 		case !ok:
 		case f.Search != "":
 			searches = append(searches, p)
@@ -114,6 +117,14 @@ func (s *Service) query(
 		return store.Start{}, nil, nil, err
 	}
 	return start, results[:len(searches)], results[len(searches):], nil
+}
+
+// planRows plans f, which is filter i of a query. pages is empty or has an entry for each filter.
+func planRows(f *nostr.Filter, r access.Reader, pages []plan.Page, i, limit int, budget int64) (plan.Plan, bool) {
+	if len(pages) == 0 {
+		return plan.Rows(f, r, limit, budget)
+	}
+	return plan.PagedRows(f, r, pages[i], limit, budget)
 }
 
 // bytesPerFilter splits the response size limit evenly among the given number of filters.

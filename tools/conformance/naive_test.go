@@ -20,7 +20,7 @@ import (
 // relay does not implement.
 func fullFeatured() naive.Options {
 	return naive.Options{
-		NIPs: []int{1, 4, 9, 11, 13, 40, 42, 43, 45, 50, 59, 62, 70, 77, 86},
+		NIPs: []int{1, 4, 9, 11, 13, 40, 42, 43, 45, 50, 59, 62, 67, 70, 77, 86},
 		Limitation: client.Limitation{
 			MaxMessageLength: new(int64(1 << 20)), MaxSubscriptions: new(int64(50)), MaxFilters: new(int64(10)),
 			MaxLimit: new(int64(200)), DefaultLimit: new(int64(200)), MaxSubIDLength: new(int64(100)),
@@ -86,7 +86,7 @@ func TestRun_PassesCorrectRelay(t *testing.T) {
 		"NIP-11/limits/created-at-lower", "NIP-11/limits/created-at-upper",
 		"NIP-13/rejected", "NIP-13/commitment",
 		"NIP-42/required-for-event", "NIP-42/required-for-req", "NIP-42/required-for-count", "NIP-42/served-after-auth",
-		"NIP-43/members-by-relay", "NIP-43/invite",
+		"NIP-43/members-by-relay", "NIP-43/invite", "NIP-67/finish",
 	}, names, out)
 }
 

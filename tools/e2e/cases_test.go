@@ -67,6 +67,7 @@ var cases = []testCase{
 	{"due reminders are redelivered to their author", testReminders},
 	{"invite lifecycle", testInvitation},
 	{"invites over WebSocket", testInviteRequests},
+	{"EOSE says whether more visible events match", testEOSEHints},
 	{"only the author can publish a protected event", testProtectedEvents},
 	{"ban disconnects on every gateway", testBans},
 	{"member removal disconnects on every gateway", testRemovals},

@@ -31,6 +31,22 @@ func testProtectedEvents(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, []*nostr.Event{event}, mallory.Query(byAuthor(user(t, "alice"))))
 }
 
+func testEOSEHints(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	h := newChannel(t, c, nostrtest.Tag("private"))
+	for range 3 {
+		h.mustPublish(h.owner, nostr.KindChat, unique())
+	}
+	hint := func(reader *e2e.Client, limit int, kinds ...nostr.Kind) wire.Hint {
+		return reader.Subscribe(nostr.Filter{Kinds: kinds, Tags: inChannel(h.id).Tags, Limit: &limit}).Hint
+	}
+	require.Equal(t, wire.HintMore, hint(h.owner, 2, nostr.KindChat))
+	require.Equal(t, wire.HintMore, hint(h.owner, 2, nostr.KindChat, nostr.KindTyping), "EOSE after registration")
+	require.Equal(t, wire.HintFinish, hint(h.owner, 3, nostr.KindChat))
+	require.Empty(t, hint(h.owner, 0, nostr.KindChat))
+	require.Equal(t, wire.HintFinish, hint(h.dial("mallory"), 2, nostr.KindChat))
+}
+
 func testManagement(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	host := c.CreateCommunity(t, "managed.example", user(t, "alice"))

@@ -17,6 +17,8 @@ type Sub struct {
 	ID string
 	// Stored holds the events received before EOSE, in order.
 	Stored []*nostr.Event
+	// Hint is the NIP-67 hint in the EOSE.
+	Hint wire.Hint
 
 	client *Client
 	sub    *client.Subscription
@@ -37,7 +39,7 @@ func (c *Client) SubscribeRaw(filter string) *Sub {
 func (c *Client) newSub(sub *client.Subscription, err error) *Sub {
 	c.tb.Helper()
 	require.NoError(c.tb, err, "subscribe")
-	return &Sub{ID: sub.ID, Stored: unwrap(sub.Stored), client: c, sub: sub}
+	return &Sub{ID: sub.ID, Stored: unwrap(sub.Stored), Hint: sub.Hint, client: c, sub: sub}
 }
 
 func unwrap(received []client.Event) []*nostr.Event {

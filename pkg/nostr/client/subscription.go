@@ -26,6 +26,8 @@ type Subscription struct {
 	ID string
 	// Stored holds the events received before EOSE, in the relay's order.
 	Stored []Event
+	// Hint says whether Stored is complete, if the relay knows (NIP-67).
+	Hint wire.Hint
 	// Cursor is the latest resume token that has been read. It covers the events read before it.
 	Cursor string
 	// OnCursor, if set, is called by Next and NextFrame when Cursor changes.
@@ -138,6 +140,7 @@ func (s *Subscription) readStored(ctx context.Context) error {
 		case s.rejected != nil:
 			return s.rejected
 		case frame.Label == wire.LabelEOSE:
+			s.Hint = frame.Hint
 			return nil
 		case frame.Label == wire.LabelCursor:
 			continue

@@ -33,6 +33,25 @@ func AppendEOSE(dst []byte, subID string) []byte {
 	return append(nostr.AppendString(append(dst, `["EOSE",`...), subID), ']')
 }
 
+// Hint says whether a relay has sent all stored events that match a subscription (NIP-67). The empty
+// Hint makes no claim.
+type Hint string
+
+// The hints that NIP-67 defines.
+const (
+	HintFinish Hint = "finish"
+	HintMore   Hint = "more"
+)
+
+// AppendEOSEHint appends ["EOSE",<subID>,[<hint>]] (NIP-67), or a plain EOSE if hint is empty.
+func AppendEOSEHint(dst []byte, subID string, hint Hint) []byte {
+	if hint == "" {
+		return AppendEOSE(dst, subID)
+	}
+	dst = nostr.AppendString(append(dst, `["EOSE",`...), subID)
+	return append(nostr.AppendString(append(dst, `,[`...), string(hint)), `]]`...)
+}
+
 // AppendClosed appends ["CLOSED",<subID>,<msg>] (NIP-01). msg must include its machine-readable
 // prefix.
 func AppendClosed(dst []byte, subID, msg string) []byte {

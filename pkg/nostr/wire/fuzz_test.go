@@ -107,6 +107,7 @@ func FuzzSalvager(f *testing.F) {
 func FuzzDecodeRelay(f *testing.F) {
 	for _, s := range []string{
 		`["EVENT","s",` + eventJSON(nil) + `]`, `["OK","` + hexID + `",true,""]`, `["EOSE","s"]`,
+		`["EOSE","s",["x",{},"more"]]`,
 		`["CLOSED","s","error: \u00e9"]`,
 		`["NOTICE","x"]`, `["AUTH","challenge"]`, `["COUNT","s",{"approximate":true,"count":3,"hll":"00"}]`,
 		`["COUNT","s",{"count":1,"count":2}]`, `["CURSOR","s","c"]`,
@@ -132,7 +133,7 @@ func FuzzDecodeRelay(f *testing.F) {
 			require.Equal(t, got.Message, unmarshal[string](t, elements[3]))
 			again = wire.AppendOK(nil, got.EventID, got.OK, got.Message)
 		case wire.LabelEOSE:
-			again = wire.AppendEOSE(nil, got.SubID)
+			again = wire.AppendEOSEHint(nil, got.SubID, got.Hint)
 		case wire.LabelClosed:
 			require.Equal(t, got.Message, unmarshal[string](t, elements[2]))
 			again = wire.AppendClosed(nil, got.SubID, got.Message)

@@ -21,6 +21,8 @@ type RelayFrame struct {
 	OK bool
 	// Message is the text of OK, CLOSED, NOTICE and NEG-ERR, and the challenge of AUTH.
 	Message string
+	// Hint is the last known hint in an EOSE, if any.
+	Hint Hint
 	// Count is the number in COUNT.
 	Count uint64
 	// HLL holds the NIP-45 HyperLogLog registers in a COUNT, or nil if there are none.
@@ -34,8 +36,8 @@ type RelayFrame struct {
 // Registers is the number of registers in a NIP-45 HyperLogLog.
 const Registers = 256
 
-// DecodeRelay decodes a relay frame (NIP-01, NIP-42, NIP-45). It limits only the nesting depth, so
-// the caller must limit the frame size. Errors are of type *DecodeError.
+// DecodeRelay decodes a relay frame (NIP-01, NIP-42, NIP-45, NIP-67). It limits only the nesting
+// depth, so the caller must limit the frame size. Errors are of type *DecodeError.
 func DecodeRelay(b []byte) (RelayFrame, error) {
 	d := relayDecoder{frameDecoder: frameDecoder{scanner: scanner{b: b, max: DefaultLimits().depth()}}}
 	if !d.decode() {
@@ -69,7 +71,7 @@ func (d *relayDecoder) decode() bool {
 	case LabelOK:
 		ok = d.next() && d.hex(d.f.EventID[:], "event id") && d.next() && d.verdict() && d.next() && d.message()
 	case LabelEOSE:
-		ok = d.next() && d.subID()
+		ok = d.next() && d.subID() && (d.peek() != ',' || d.next() && d.array(d.hint))
 	case LabelClosed:
 		ok = d.next() && d.subID() && d.next() && d.message()
 	case LabelNotice, LabelAuth:
@@ -116,6 +118,21 @@ func (d *relayDecoder) message() bool {
 		d.r.Message = string(d.bytes(t))
 	}
 	return ok
+}
+
+// hint consumes an element of an EOSE's hints. It ignores unknown values.
+func (d *relayDecoder) hint(int) bool {
+	if d.peek() != '"' {
+		return d.skip()
+	}
+	t, ok := d.str()
+	if !ok {
+		return false
+	}
+	if hint := Hint(d.bytes(t)); hint == HintFinish || hint == HintMore {
+		d.r.Hint = hint
+	}
+	return true
 }
 
 // count consumes {"count":n,"hll":"…"}. It ignores other keys and a malformed hll, and rejects a

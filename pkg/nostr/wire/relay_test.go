@@ -60,6 +60,8 @@ func TestDecodeRelay_RoundTrip(t *testing.T) {
 			},
 			{wire.AppendOK(nil, ev.ID, ok, msg), wire.RelayFrame{Label: wire.LabelOK, EventID: ev.ID, OK: ok, Message: msg}},
 			{wire.AppendEOSE(nil, sub), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub}},
+			{wire.AppendEOSEHint(nil, sub, "more"), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub, Hint: wire.HintMore}},
+			{wire.AppendEOSEHint(nil, sub, "unknown"), wire.RelayFrame{Label: wire.LabelEOSE, SubID: sub}},
 			{wire.AppendClosed(nil, sub, msg), wire.RelayFrame{Label: wire.LabelClosed, SubID: sub, Message: msg}},
 			{wire.AppendNotice(nil, msg), wire.RelayFrame{Label: wire.LabelNotice, Message: msg}},
 			{wire.AppendAuth(nil, msg), wire.RelayFrame{Label: wire.LabelAuth, Message: msg}},

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -110,6 +111,13 @@ type Result struct {
 	Events int
 	// Readable lists the channels of a subscription that the caller can read.
 	Readable []string
+	// Hint says whether a subscription's stored events are complete.
+	Hint wire.Hint
+}
+
+var hints = map[searchv1.Completeness]wire.Hint{
+	searchv1.Completeness_COMPLETENESS_FINISHED: wire.HintFinish,
+	searchv1.Completeness_COMPLETENESS_MORE:     wire.HintMore,
 }
 
 // Run is like Stored for an existing plan.
@@ -135,6 +143,7 @@ func (e *Executor) Run(
 	case plan.stored:
 		req.Filters = plan.filters
 		req.Paging = plan.paging
+		req.WantCompleteness = plan.subscription && len(plan.presenceFilters) == 0
 	}
 	if plan.subscription {
 		req.Channels = slices.DeleteFunc(slices.Clone(plan.Topics), func(channel string) bool { return channel == "" })
@@ -146,7 +155,7 @@ func (e *Executor) Run(
 	})
 	return Result{
 		Position: first.GetPosition(), More: after != nil && first.GetTruncated(), Events: events,
-		Readable: first.GetReadableChannels(),
+		Readable: first.GetReadableChannels(), Hint: hints[first.GetCompleteness()],
 	}, err
 }
 

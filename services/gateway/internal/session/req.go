@@ -27,7 +27,7 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	}
 	if plan.Empty() {
 		s.unsubscribe(f.SubID)
-		s.conn.SendControl(wsframe.Build(len(f.SubID)+16, func(b []byte) []byte { return wire.AppendEOSE(b, f.SubID) }))
+		s.sendEOSE(f.SubID, wire.HintFinish)
 		return
 	}
 	sub := newSubscription(s, f.SubID, plan)
@@ -238,6 +238,10 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 
 func (s *Session) caller(p *commonv1.Principal) query.Caller {
 	return query.Caller{Community: s.community.ID, Network: s.client.Network(), Principal: p}
+}
+
+func (s *Session) sendEOSE(subID string, hint wire.Hint) {
+	s.conn.SendControl(wsframe.Build(len(subID)+32, func(b []byte) []byte { return wire.AppendEOSEHint(b, subID, hint) }))
 }
 
 func (s *Session) sendCount(subID string, n uint64, hll []byte) {

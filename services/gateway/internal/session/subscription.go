@@ -30,6 +30,7 @@ type subscription struct {
 	cancel       func()      // cancels the running job; nil if there is none
 	registration *live.Registration
 	start        *commonv1.Position // where live delivery starts
+	hint         wire.Hint          // for the EOSE
 	sentEOSE     bool
 	closed       bool
 }
@@ -68,6 +69,7 @@ func (sub *subscription) newRegistration(
 		return nil
 	}
 	sub.start = result.Position
+	sub.hint = result.Hint
 	sub.registration = live.NewRegistration(live.Spec{
 		Community: sub.s.community.ID, Connection: sub.s.id, Filters: plan.Live, Principal: p,
 		After: result.Position, Readable: result.Readable, Target: sub,
@@ -208,5 +210,5 @@ func (sub *subscription) sendEOSE() {
 		return
 	}
 	sub.sentEOSE = true
-	sub.s.conn.SendControl(wsframe.Build(len(sub.id)+16, func(b []byte) []byte { return wire.AppendEOSE(b, sub.id) }))
+	sub.s.sendEOSE(sub.id, sub.hint)
 }

@@ -29,6 +29,7 @@ func All() []suite.Case {
 		suite.Group(50, nip50...),
 		suite.Group(59, nip59...),
 		suite.Group(62, nip62...),
+		suite.Group(67, nip67...),
 		suite.Group(70, nip70...),
 		suite.Group(77, nip77...),
 		suite.Group(86, nip86...),

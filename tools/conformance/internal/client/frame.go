@@ -39,6 +39,8 @@ type Frame struct {
 	// Message is the text of an OK, CLOSED, NOTICE or NEG-ERR, the challenge of an AUTH, or the
 	// payload of a NEG-MSG.
 	Message string
+	// Hints are the NIP-67 hints of an EOSE.
+	Hints []string
 	// Count is the payload of a COUNT.
 	Count CountResult
 	// Malformed is the decoding error, if any. Fields decoded before the error are still set.
@@ -75,7 +77,6 @@ var decoders = map[string]func(*Frame, []json.RawMessage) error{
 		return err
 	},
 	LabelOK:     func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.ID, &f.Accepted, &f.Message) },
-	LabelEOSE:   func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub) },
 	LabelClosed: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub, &f.Message) },
 	LabelNotice: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Message) },
 	LabelAuth:   func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Message) },
@@ -85,6 +86,12 @@ var decoders = map[string]func(*Frame, []json.RawMessage) error{
 			err = errors.New("the count is missing")
 		}
 		return err
+	},
+	LabelEOSE: func(f *Frame, e []json.RawMessage) error {
+		if len(e) == 2 {
+			return decodeElements(e, &f.Sub, &f.Hints)
+		}
+		return decodeElements(e, &f.Sub)
 	},
 	LabelNegMsg: func(f *Frame, e []json.RawMessage) error { return decodeElements(e, &f.Sub, &f.Message) },
 	LabelNegErr: func(f *Frame, e []json.RawMessage) error {

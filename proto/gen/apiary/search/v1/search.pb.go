@@ -24,6 +24,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Completeness says whether a query returned all matching events that the principal can read
+// (NIP-67). Other events never affect it.
+type Completeness int32
+
+const (
+	// COMPLETENESS_UNSPECIFIED means that the query did not find out.
+	Completeness_COMPLETENESS_UNSPECIFIED Completeness = 0
+	// COMPLETENESS_FINISHED means that no other event matches.
+	Completeness_COMPLETENESS_FINISHED Completeness = 1
+	// COMPLETENESS_MORE means that another event matches.
+	Completeness_COMPLETENESS_MORE Completeness = 2
+)
+
+// Enum value maps for Completeness.
+var (
+	Completeness_name = map[int32]string{
+		0: "COMPLETENESS_UNSPECIFIED",
+		1: "COMPLETENESS_FINISHED",
+		2: "COMPLETENESS_MORE",
+	}
+	Completeness_value = map[string]int32{
+		"COMPLETENESS_UNSPECIFIED": 0,
+		"COMPLETENESS_FINISHED":    1,
+		"COMPLETENESS_MORE":        2,
+	}
+)
+
+func (x Completeness) Enum() *Completeness {
+	p := new(Completeness)
+	*p = x
+	return p
+}
+
+func (x Completeness) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Completeness) Descriptor() protoreflect.EnumDescriptor {
+	return file_apiary_search_v1_search_proto_enumTypes[0].Descriptor()
+}
+
+func (Completeness) Type() protoreflect.EnumType {
+	return &file_apiary_search_v1_search_proto_enumTypes[0]
+}
+
+func (x Completeness) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Completeness.Descriptor instead.
+func (Completeness) EnumDescriptor() ([]byte, []int) {
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+}
+
 // ModerationList identifies a NIP-86 list.
 type ModerationList int32
 
@@ -77,11 +131,11 @@ func (x ModerationList) String() string {
 }
 
 func (ModerationList) Descriptor() protoreflect.EnumDescriptor {
-	return file_apiary_search_v1_search_proto_enumTypes[0].Descriptor()
+	return file_apiary_search_v1_search_proto_enumTypes[1].Descriptor()
 }
 
 func (ModerationList) Type() protoreflect.EnumType {
-	return &file_apiary_search_v1_search_proto_enumTypes[0]
+	return &file_apiary_search_v1_search_proto_enumTypes[1]
 }
 
 func (x ModerationList) Number() protoreflect.EnumNumber {
@@ -90,7 +144,7 @@ func (x ModerationList) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ModerationList.Descriptor instead.
 func (ModerationList) EnumDescriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
+	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
 }
 
 // RunQueriesRequest starts a query, acknowledges its responses or cancels it.
@@ -278,9 +332,12 @@ type QueryRequest struct {
 	After *v1.Position `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`
 	// channels are the channels of a subscription that follows the query, at most 5,000. See
 	// QueryResponse.readable_channels. A subscription to live events only sends no filters.
-	Channels      []string `protobuf:"bytes,8,rep,name=channels,proto3" json:"channels,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Channels []string `protobuf:"bytes,8,rep,name=channels,proto3" json:"channels,omitempty"`
+	// want_completeness asks for QueryResponse.completeness, which costs up to one more row per filter.
+	// A resume and a full-text search ignore it.
+	WantCompleteness bool `protobuf:"varint,9,opt,name=want_completeness,json=wantCompleteness,proto3" json:"want_completeness,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *QueryRequest) Reset() {
@@ -353,6 +410,13 @@ func (x *QueryRequest) GetChannels() []string {
 		return x.Channels
 	}
 	return nil
+}
+
+func (x *QueryRequest) GetWantCompleteness() bool {
+	if x != nil {
+		return x.WantCompleteness
+	}
+	return false
 }
 
 // Paging holds a filter's pagination and matching options.
@@ -445,8 +509,10 @@ type QueryResponse struct {
 	// readable_channels is set in the first response. It lists the request's channels that the
 	// principal can read, so that fan-out can later tell a revocation from a hidden channel.
 	ReadableChannels []string `protobuf:"bytes,8,rep,name=readable_channels,json=readableChannels,proto3" json:"readable_channels,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// completeness is set in the first response if the request asked for it.
+	Completeness  Completeness `protobuf:"varint,9,opt,name=completeness,proto3,enum=apiary.search.v1.Completeness" json:"completeness,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *QueryResponse) Reset() {
@@ -505,6 +571,13 @@ func (x *QueryResponse) GetReadableChannels() []string {
 		return x.ReadableChannels
 	}
 	return nil
+}
+
+func (x *QueryResponse) GetCompleteness() Completeness {
+	if x != nil {
+		return x.Completeness
+	}
+	return Completeness_COMPLETENESS_UNSPECIFIED
 }
 
 // ListIDsRequest selects stored events.
@@ -2018,24 +2091,26 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
 	"\bresponse\x18\x02 \x01(\v2\x1f.apiary.search.v1.QueryResponseR\bresponse\x12\x12\n" +
 	"\x04done\x18\x03 \x01(\bR\x04done\x12\x16\n" +
-	"\x06status\x18\x04 \x01(\fR\x06status\"\x9b\x02\n" +
+	"\x06status\x18\x04 \x01(\fR\x06status\"\xc8\x02\n" +
 	"\fQueryRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
 	"\afilters\x18\x03 \x03(\v2\x18.apiary.common.v1.FilterR\afilters\x120\n" +
 	"\x06paging\x18\x04 \x03(\v2\x18.apiary.search.v1.PagingR\x06paging\x120\n" +
 	"\x05after\x18\x05 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12\x1a\n" +
-	"\bchannels\x18\b \x03(\tR\bchannels\"p\n" +
+	"\bchannels\x18\b \x03(\tR\bchannels\x12+\n" +
+	"\x11want_completeness\x18\t \x01(\bR\x10wantCompleteness\"p\n" +
 	"\x06Paging\x12\x19\n" +
 	"\bafter_id\x18\x01 \x01(\fR\aafterId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\rR\x06offset\x12\x1b\n" +
 	"\ttop_level\x18\x03 \x01(\bR\btopLevel\x12\x16\n" +
-	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xaa\x01\n" +
+	"\x06prefix\x18\x04 \x01(\bR\x06prefix\"\xee\x01\n" +
 	"\rQueryResponse\x126\n" +
 	"\bposition\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\bposition\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1c\n" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\x12+\n" +
-	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\"\x9d\x01\n" +
+	"\x11readable_channels\x18\b \x03(\tR\x10readableChannels\x12B\n" +
+	"\fcompleteness\x18\t \x01(\x0e2\x1e.apiary.search.v1.CompletenessR\fcompleteness\"\x9d\x01\n" +
 	"\x0eListIDsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x122\n" +
@@ -2149,7 +2224,11 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\aentries\x18\x01 \x03(\v2!.apiary.search.v1.ModerationEntryR\aentries\"?\n" +
 	"\x0fModerationEntry\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason*\x86\x02\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason*^\n" +
+	"\fCompleteness\x12\x1c\n" +
+	"\x18COMPLETENESS_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15COMPLETENESS_FINISHED\x10\x01\x12\x15\n" +
+	"\x11COMPLETENESS_MORE\x10\x02*\x86\x02\n" +
 	"\x0eModerationList\x12\x1f\n" +
 	"\x1bMODERATION_LIST_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eMODERATION_LIST_BANNED_PUBKEYS\x10\x01\x12#\n" +
@@ -2186,91 +2265,93 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_search_proto_rawDescData
 }
 
-var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_apiary_search_v1_search_proto_goTypes = []any{
-	(ModerationList)(0),              // 0: apiary.search.v1.ModerationList
-	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
-	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
-	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
-	(*DescribeThreadsRequest)(nil),   // 8: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 9: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 10: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 11: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 12: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 13: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 14: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 15: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 16: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 17: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 18: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 19: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 20: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 21: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 22: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 23: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 24: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 25: apiary.search.v1.ModerationEntry
-	nil,                              // 26: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 27: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 28: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 29: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 30: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 31: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 32: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 33: apiary.search.v1.QueryGraphResponse
+	(Completeness)(0),                // 0: apiary.search.v1.Completeness
+	(ModerationList)(0),              // 1: apiary.search.v1.ModerationList
+	(*RunQueriesRequest)(nil),        // 2: apiary.search.v1.RunQueriesRequest
+	(*RunQueriesResponse)(nil),       // 3: apiary.search.v1.RunQueriesResponse
+	(*QueryRequest)(nil),             // 4: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 5: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 6: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 7: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 8: apiary.search.v1.ListIDsResponse
+	(*DescribeThreadsRequest)(nil),   // 9: apiary.search.v1.DescribeThreadsRequest
+	(*DescribeThreadsResponse)(nil),  // 10: apiary.search.v1.DescribeThreadsResponse
+	(*Thread)(nil),                   // 11: apiary.search.v1.Thread
+	(*QueryThreadRequest)(nil),       // 12: apiary.search.v1.QueryThreadRequest
+	(*QueryThreadResponse)(nil),      // 13: apiary.search.v1.QueryThreadResponse
+	(*CountRequest)(nil),             // 14: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 15: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 16: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 17: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 18: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 19: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 20: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 21: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 22: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 23: apiary.search.v1.Agent
+	(*ListModerationRequest)(nil),    // 24: apiary.search.v1.ListModerationRequest
+	(*ListModerationResponse)(nil),   // 25: apiary.search.v1.ListModerationResponse
+	(*ModerationEntry)(nil),          // 26: apiary.search.v1.ModerationEntry
+	nil,                              // 27: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 28: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 29: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 30: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 31: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 32: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 33: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 34: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
-	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
-	27, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	28, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
-	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	29, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	29, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
-	27, // 7: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	28, // 8: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	27, // 9: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	10, // 10: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	27, // 11: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	27, // 12: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	28, // 13: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	26, // 14: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	22, // 15: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	21, // 16: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	0,  // 17: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	25, // 18: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	1,  // 19: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
-	30, // 20: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	31, // 21: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	8,  // 22: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	11, // 23: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	13, // 24: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	6,  // 25: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	15, // 26: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	17, // 27: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	19, // 28: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	23, // 29: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	2,  // 30: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
-	32, // 31: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	33, // 32: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	9,  // 33: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	12, // 34: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	14, // 35: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	7,  // 36: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	16, // 37: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	18, // 38: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	20, // 39: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	24, // 40: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	30, // [30:41] is the sub-list for method output_type
-	19, // [19:30] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	4,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
+	6,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
+	28, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	29, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	5,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
+	30, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	30, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	0,  // 7: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
+	28, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	29, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	28, // 10: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	11, // 11: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	28, // 12: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	28, // 13: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	29, // 14: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	27, // 15: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	23, // 16: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	22, // 17: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	1,  // 18: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
+	26, // 19: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
+	2,  // 20: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	31, // 21: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	32, // 22: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	9,  // 23: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	12, // 24: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	14, // 25: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	7,  // 26: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	16, // 27: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	18, // 28: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	20, // 29: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	24, // 30: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
+	3,  // 31: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	33, // 32: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	34, // 33: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	10, // 34: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	13, // 35: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	15, // 36: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	8,  // 37: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	17, // 38: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	19, // 39: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	21, // 40: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	25, // 41: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
+	31, // [31:42] is the sub-list for method output_type
+	20, // [20:31] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -2285,7 +2366,7 @@ func file_apiary_search_v1_search_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
-			NumEnums:      1,
+			NumEnums:      2,
 			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
