@@ -109,6 +109,16 @@ func TestSearchText_FindsCopiedText(t *testing.T) {
 	})
 }
 
+func TestSearchText_FindsEventsOutsideChat(t *testing.T) {
+	c := newCorpus(t)
+	for word, k := range map[string]nostr.Kind{
+		"note": nostr.KindText, "file": nostr.KindFileMetadata, "issue": nostr.KindGitIssue, "pull": nostr.KindGitPullRequest,
+	} {
+		c.add(t.Context(), t, &nostr.Event{Kind: k, CreatedAt: nostrtest.Epoch, Content: word})
+		require.Equal(t, []string{word}, c.page(t, c.request(word)))
+	}
+}
+
 func TestSearchText_Operators(t *testing.T) {
 	c := newCorpus(t)
 	for h, visibility := range map[string]string{"c1": "open", "c2": "open", "hidden": "private"} {

@@ -99,6 +99,9 @@ func TestGit(t *testing.T) {
 		local.Git("push", writer, "main:ci")
 		local.Fails("repos:read", "fetch", writer)
 		local.Fails("not found", "fetch", with("repos:read", "other"))
+		token, rest, _ := strings.Cut(strings.TrimPrefix(reader, "http://ci:"), "@")
+		local.Git("fetch", "http://"+token+":x-oauth-basic@"+rest)
+		local.Git("fetch", "http://"+token+":@"+rest)
 	})
 
 	t.Run("revocation", func(t *testing.T) {

@@ -56,6 +56,21 @@ func TestDeleteEvent_DoesNotLetMemberDeleteWorkflow(t *testing.T) {
 	require.Equal(t, 1, f.live())
 }
 
+func TestSave_RejectsStepThatCanNeverSucceed(t *testing.T) {
+	for step, want := range map[string]string{
+		"action: send_message, text: x, channel: ops":           "",
+		"action: send_message, text: x, channel: dev":           "only to its own channel",
+		"action: send_message, text: '{{steps.b.output.body}}'": "unknown variable",
+		"action: add_reaction, emoji: x":                        "requires a message_posted",
+	} {
+		_, v := storetest.Check(nostrtest.Event(t, "bob", nostrtest.Kind(nostr.KindWorkflow), nostrtest.Channel("ops"),
+			nostrtest.Tag("d", uuid.NewString()),
+			nostrtest.Content("{name: x, trigger: {on: manual}, steps: [{id: a, "+step+"}]}")))
+		require.Equal(t, want == "", v.Accepted(), "%s: %s", step, v.Message)
+		require.Contains(t, v.Message, want)
+	}
+}
+
 func TestSave_TreatsHiddenIDAsUnused(t *testing.T) {
 	f := newFixture(t)
 	f.MustAccept(f.command("mallory", nostr.KindCreateGroup, "den"))
