@@ -18,6 +18,8 @@ type ChannelOptions struct {
 	Type string
 	// Private hides the channel from non-members.
 	Private bool
+	// UniqueName has the relay reject the name if another channel that the user can see has it.
+	UniqueName bool
 }
 
 // CreateChannel builds a command that creates a channel (NIP-29). Its Receipt has the channel ID.
@@ -26,6 +28,9 @@ func CreateChannel(o ChannelOptions) *nostr.Event {
 	if o.Private {
 		event.Tags = append(event.Tags, nostr.Tag{"private"})
 	}
+	if o.UniqueName {
+		event.Tags = append(event.Tags, nostr.Tag{"unique_name"})
+	}
 	return event
 }
 
@@ -33,6 +38,8 @@ func CreateChannel(o ChannelOptions) *nostr.Event {
 type ChannelUpdate struct {
 	Name, About, Topic, Purpose *string
 	Archived                    *bool
+	// UniqueName is as in [ChannelOptions].
+	UniqueName bool
 }
 
 // UpdateChannel builds a command that changes a channel. Any member can set the topic and purpose.
@@ -49,6 +56,9 @@ func UpdateChannel(channel string, u ChannelUpdate) *nostr.Event {
 	set("purpose", u.Purpose)
 	if u.Archived != nil {
 		set("archived", new(strconv.FormatBool(*u.Archived)))
+	}
+	if u.UniqueName {
+		event.Tags = append(event.Tags, nostr.Tag{"unique_name"})
 	}
 	return event
 }

@@ -125,6 +125,8 @@ type Approval struct {
 	Note      string `json:"note,omitempty"`
 	ExpiresAt int64  `json:"expires_at"`
 	CreatedAt int64  `json:"created_at"`
+	// Excluded holds the hex keys that cannot grant the approval, because they caused the run.
+	Excluded []string `json:"excluded,omitempty"`
 }
 
 // ApprovalList is the response of GET /workflows/{id}/runs/{run}/approvals.

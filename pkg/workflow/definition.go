@@ -142,6 +142,8 @@ type Step struct {
 	// Wait is the duration of a delay or the lifetime of an approval request.
 	Wait          time.Duration
 	ReplyInThread bool
+	// PreventSelfApproval keeps those who caused the run from granting the step's approval.
+	PreventSelfApproval bool
 
 	// text is the action's main argument: text, topic, emoji or message.
 	text, channel, to, from template

@@ -170,6 +170,7 @@ func (s *Step) parseArgs(m *mapping, on TriggerType) {
 		m.require("from", "message")
 		s.text = m.template("message")
 		s.from = field(m, "from", nil, parseApproverTemplate)
+		s.PreventSelfApproval = m.bool("prevent_self_approval", false)
 		s.Wait = m.duration("timeout", day)
 		m.check("timeout", s.Wait > 0, "must be positive")
 	case Delay:

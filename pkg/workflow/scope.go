@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,11 +31,19 @@ type Trigger struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	// AgentReply is the value of the event's kind.AgentReplyTag, if that is an event ID.
 	AgentReply string `json:"agent_reply,omitempty"`
+	// PostedFor is the owner of the workflow that posted the triggering message, if one did.
+	PostedFor string `json:"posted_for,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
 	// Chain is shared by all runs that one original trigger causes. It is nil if the run starts
 	// its own chain.
 	Chain *uuid.UUID `json:"-"`
+}
+
+// Initiators returns the hex keys of the users who caused the trigger. It is empty, but not nil, for
+// a schedule or webhook.
+func (t *Trigger) Initiators() []string {
+	return slices.DeleteFunc([]string{t.Author, t.PostedFor}, func(key string) bool { return key == "" })
 }
 
 // ParseInputs converts a JSON object to trigger inputs. Strings are unquoted, and other values stay

@@ -235,6 +235,7 @@ func TestEntries_FiltersAndPages(t *testing.T) {
 		"from=99":                  nil,
 		"action=user.banned":       {0, 1, 3, 4, 5},
 		"action=event.created":     {2},
+		"exclude=a,user.banned":    {2},
 		"actor=" + member.String(): {1, 4},
 		"object=3":                 {3},
 		"object=%00":               nil,

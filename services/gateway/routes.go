@@ -37,6 +37,8 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 
 	r.Handle("GET /invite/{code}", relay.App.Invite(edge.ServeInvite))
 	r.Handle("POST /api/invites", api.MintInvite)
+	r.Handle("GET /api/invites", api.ListInvites)
+	r.Handle("DELETE /api/invites/{id}", api.RevokeInvite)
 	r.Handle("POST /api/invites/claim", api.ClaimInvite)
 	r.Handle("POST /api/invites/accept-policy", api.AcceptPolicy)
 	r.Handle("GET /api/join-policy", api.JoinPolicy)

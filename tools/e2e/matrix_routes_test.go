@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -195,6 +196,21 @@ var adminRows = []row{
 			return func() bool {
 				return invite.Code != "" && invitee.can(http.MethodPost, "/api/invites/claim", `{"code":"`+invite.Code+`"}`)
 			}
+		},
+	},
+	routeRow("GET /api/invites", "", "", moderate, ""),
+	{
+		name: "revoke an invite", covers: []string{"DELETE /api/invites/{id}"}, needs: moderate,
+		prepare: func(h *holder) func() bool {
+			owner := h.targetOwner()
+			// This invite has the latest expiry, so it is listed first.
+			require.True(h, owner.can(http.MethodPost, "/api/invites", `{"ttl_secs":2592000}`), owner.lastResponse)
+			response, _ := owner.call(http.MethodGet, "/api/invites", "")
+			var list struct {
+				Invites []sdk.OpenInvite `json:"invites"`
+			}
+			require.NoError(h, json.Unmarshal([]byte(response), &list))
+			return func() bool { return h.can(http.MethodDelete, "/api/invites/"+list.Invites[0].ID, "") }
 		},
 	},
 	routeRow("GET /api/media/usage", "", "", moderate, ""),

@@ -51,6 +51,8 @@ func workflowSuite(t *testing.T, c *e2e.Cluster) {
 		"permissions":                          testWorkflowPermissions,
 		"secrets":                              testWorkflowSecrets,
 		"moderation":                           testWorkflowModeration,
+		"community_admin":                      testWorkflowCommunityAdmin,
+		"self_approval":                        testSelfApproval,
 		"cancel":                               testCancelRun,
 		"workflow_run_confinement":             testWorkflowConfinement,
 		"approval_token_is_community_confined": testApprovalConfinement,

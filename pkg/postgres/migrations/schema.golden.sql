@@ -1541,7 +1541,8 @@ CREATE TABLE workflow.approvals (
     decided_by bytea,
     note text DEFAULT ''::text NOT NULL,
     expires_at timestamp with time zone NOT NULL,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    excluded bytea[] DEFAULT '{}'::bytea[] NOT NULL
 );
 
 CREATE VIEW workflow.channel_members AS
@@ -1555,6 +1556,14 @@ CREATE VIEW workflow.channel_members AS
              JOIN ingest.events e ON (((e.community_id = a.community_id) AND (e.created_at = a.created_at) AND (e.id = a.id))))
           WHERE ((a.community_id = m.community_id) AND (a.kind = 0) AND (a.pubkey = m.pubkey))) AS profile
    FROM ingest.channel_members m;
+
+CREATE VIEW workflow.channel_moderators AS
+ SELECT ch.community_id,
+    ch.id AS channel_id,
+    m.pubkey
+   FROM (ingest.channels ch
+     JOIN ingest.community_members m ON (((m.community_id = ch.community_id) AND (m.role = ANY (ARRAY['owner'::text, 'admin'::text])))))
+  WHERE (ch.type <> 'dm'::text);
 
 CREATE VIEW workflow.communities AS
  SELECT communities.id,
@@ -2534,6 +2543,8 @@ GRANT UPDATE(decided_by) ON TABLE workflow.approvals TO apiary_ingest;
 GRANT UPDATE(note) ON TABLE workflow.approvals TO apiary_ingest;
 
 GRANT SELECT ON TABLE workflow.channel_members TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.channel_moderators TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 

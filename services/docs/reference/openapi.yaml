@@ -288,6 +288,38 @@ paths:
                   max_uses: {type: [integer, "null"]}
                   uses_remaining: {type: [integer, "null"]}
         default: {$ref: "#/components/responses/Error"}
+    get:
+      tags: [Invites]
+      summary: List the invites that can still be claimed
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  invites:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        role: {type: string, enum: [member, guest]}
+                        created_by: {$ref: "#/components/schemas/Hex32"}
+                        expires_at: {$ref: "#/components/schemas/UnixTime"}
+                        uses: {type: integer}
+                        max_uses: {type: integer}
+        default: {$ref: "#/components/responses/Error"}
+  /api/invites/{id}:
+    delete:
+      tags: [Invites]
+      summary: Revoke an invite
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+      responses:
+        "200": {description: OK}
+        default: {$ref: "#/components/responses/Error"}
   /api/invites/claim:
     post:
       tags: [Invites]
@@ -376,6 +408,7 @@ paths:
       security: [{nip98: []}, {apiToken: ["audit:read"]}]
       parameters:
         - {name: action, in: query, schema: {type: string}}
+        - {name: exclude, in: query, schema: {type: string}, description: Comma-separated actions to omit.}
         - {name: actor, in: query, schema: {type: string}}
         - {name: object, in: query, schema: {type: string}}
         - {name: channel, in: query, schema: {type: string}}
@@ -1160,6 +1193,7 @@ components:
         step_id: {type: string}
         step_index: {type: integer}
         approver_spec: {type: string}
+        excluded: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
         status: {type: string}
         approver_pubkey: {$ref: "#/components/schemas/Hex32"}
         note: {type: string}

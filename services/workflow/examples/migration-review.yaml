@@ -7,6 +7,7 @@ steps:
   - id: review
     action: request_approval
     from: role:admin
+    prevent_self_approval: true
     message: "Review the migration by {{trigger.author | npub}}."
     timeout: 2d
     on_error: continue

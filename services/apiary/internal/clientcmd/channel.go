@@ -25,14 +25,14 @@ type channelCommands struct {
 type channelCreateCmd struct {
 	sendFlags `embed:""`
 	ID        string `arg:"" optional:"" help:"Channel ID, made of letters, digits, - and _. Default: a random ID."`
-	Name      string `help:"Display name." env:"-" required:""`
+	Name      string `help:"Display name, which no other channel may have." env:"-" required:""`
 	About     string `help:"Description of the channel." env:"-" placeholder:"TEXT"`
 	Type      string `help:"Channel type: stream, forum or workflow." enum:"stream,forum,workflow" default:"stream" env:"-"`
 	Private   bool   `help:"Hide the channel from non-members." env:"-"`
 }
 
 func (c *channelCreateCmd) Run(ctx context.Context, env command.Env) error {
-	opts := sdk.ChannelOptions{ID: c.ID, Name: c.Name, About: c.About, Type: c.Type, Private: c.Private}
+	opts := sdk.ChannelOptions{ID: c.ID, Name: c.Name, About: c.About, Type: c.Type, Private: c.Private, UniqueName: true}
 	return c.create(ctx, env, sdk.CreateChannel(opts))
 }
 
@@ -147,6 +147,7 @@ func (c *channelSetCmd) Run(ctx context.Context, env command.Env) error {
 	if update == (sdk.ChannelUpdate{}) {
 		return command.Usagef("nothing to change; specify --name, --about, --topic, --purpose or --archived")
 	}
+	update.UniqueName = c.Name != nil
 	return c.execute(ctx, env, sdk.UpdateChannel(c.Channel, update), "updated %s", c.Channel)
 }
 

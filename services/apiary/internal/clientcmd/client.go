@@ -40,6 +40,7 @@ type Commands struct {
 	Token     tokenCmd         `cmd:"" help:"Manage API tokens for scripts."`
 	Invite    inviteCmd        `cmd:"" help:"Create an invite code for the community."`
 	Join      joinCmd          `cmd:"" help:"Join the community with an invite code."`
+	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
 	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
 	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`

@@ -10,6 +10,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -33,6 +34,7 @@ const (
 	maxResponseBytes = 128 << 20
 	requestTimeout   = 20 * time.Second
 	defaultPageSize  = 100
+	maxExcluded      = 16
 )
 
 type api struct {
@@ -119,6 +121,12 @@ func (a *api) entries(ctx context.Context, log *store.Log, p *params) (any, erro
 		Limit:  int(p.integer("limit", defaultPageSize, 1, auditlog.MaxPageSize)),
 		Action: p.text("action"), Actor: p.pubkey("actor"), Object: p.text("object"), Channel: p.text("channel"),
 		Since: p.time("since"), Until: p.time("until"),
+	}
+	if exclude := p.text("exclude"); exclude != "" {
+		q.Exclude = strings.Split(exclude, ",")
+	}
+	if len(q.Exclude) > maxExcluded {
+		p.fail(fmt.Sprintf("exclude must list at most %d actions", maxExcluded))
 	}
 	switch p.text("order") {
 	case "", "asc":

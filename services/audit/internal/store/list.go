@@ -29,6 +29,8 @@ type Query struct {
 
 	// Actor is a public key in hex.
 	Action, Actor, Object, Channel string
+	// Exclude lists actions to omit.
+	Exclude []string
 	// Since is inclusive and Until is exclusive.
 	Since, Until time.Time
 }
@@ -37,7 +39,8 @@ type Query struct {
 func (q *Query) byAction() bool { return q.Action != "" && q.Action != auditlog.EventCreated }
 
 func (q *Query) matches(e *auditlog.Entry) bool {
-	return (q.Action == "" || e.Action == q.Action) && (q.Actor == "" || e.Actor == q.Actor) &&
+	return (q.Action == "" || e.Action == q.Action) && !slices.Contains(q.Exclude, e.Action) &&
+		(q.Actor == "" || e.Actor == q.Actor) &&
 		(q.Object == "" || e.ObjectID == q.Object) && (q.Channel == "" || e.Channel == q.Channel) &&
 		(q.Since.IsZero() || !e.Time.Before(q.Since)) && (q.Until.IsZero() || e.Time.Before(q.Until))
 }

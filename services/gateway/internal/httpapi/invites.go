@@ -2,8 +2,10 @@ package httpapi
 
 import (
 	"context"
+	"encoding/hex"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -57,6 +59,41 @@ func (a *API) MintInvite(w http.ResponseWriter, r *http.Request) {
 			invite.GetCode(), invite.GetExpiresAt().AsTime().Truncate(time.Second).Unix(), params.MaxUses, params.MaxUses,
 			req.origin().String() + "/invite/" + url.PathEscape(invite.GetCode()),
 		}, nil
+	})
+}
+
+// ListInvites returns {"invites": [{"id", "role", "created_by", "expires_at", "uses", "max_uses"}]}
+// for the invites that can still be claimed. max_uses is omitted for an unlimited invite.
+func (a *API) ListInvites(w http.ResponseWriter, r *http.Request) {
+	type invite struct {
+		ID        string `json:"id"`
+		Role      string `json:"role"`
+		CreatedBy string `json:"created_by"`
+		ExpiresAt int64  `json:"expires_at"`
+		Uses      uint32 `json:"uses"`
+		MaxUses   uint32 `json:"max_uses,omitempty"`
+	}
+	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
+		resp, err := a.Invites.ListInvites(ctx,
+			&ingestv1.ListInvitesRequest{Community: req.community.ID, Actor: req.PubKey[:]})
+		invites := []invite{}
+		for _, i := range resp.GetInvites() {
+			invites = append(invites, invite{
+				ID: i.GetId(), Role: i.GetRole(), CreatedBy: hex.EncodeToString(i.GetCreatedBy()),
+				ExpiresAt: i.GetExpiresAt().GetSeconds(), Uses: i.GetUses(), MaxUses: i.GetMaxUses(),
+			})
+		}
+		return map[string]any{"invites": invites}, err
+	})
+}
+
+// RevokeInvite deletes the invite with the ID in the path and returns {}.
+func (a *API) RevokeInvite(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
+		_, err := a.Invites.RevokeInvite(ctx, &ingestv1.RevokeInviteRequest{
+			Community: req.community.ID, Actor: req.PubKey[:], Id: strings.ToValidUTF8(r.PathValue("id"), "?"),
+		})
+		return struct{}{}, err
 	})
 }
 

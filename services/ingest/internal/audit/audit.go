@@ -63,6 +63,7 @@ const (
 
 	InviteCreated Action = "invite.created"
 	InviteClaimed Action = "invite.claimed" // the actor became a member
+	InviteRevoked Action = "invite.revoked"
 
 	KindAllowed    Action = "kind.allowed"
 	KindDisallowed Action = "kind.disallowed"

@@ -41,6 +41,7 @@ var unaudited = map[string]string{
 	"AcceptJoinPolicy": "stateless",
 	"GetRelayKey":      "read-only",
 	"GetCursorKey":     "read-only",
+	"ListInvites":      "read-only",
 	"ListTokens":       "read-only",
 	"VerifyToken":      "the authenticated request is audited instead",
 	"SignOverlays":     "stateless",
@@ -109,6 +110,10 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			call(invites.ClaimInvite, &ingestv1.ClaimInviteRequest{Community: f.Community, Pubkey: bob, Code: invite.Code}),
 			"bob", `invite.claimed invite:` + inviteID,
+		},
+		{
+			call(invites.RevokeInvite, &ingestv1.RevokeInviteRequest{Community: f.Community, Actor: owner, Id: inviteID}),
+			"owner", `invite.revoked invite:` + inviteID,
 		},
 		{call(apiTokens.CreateToken, newToken), "bob", `token.created token:\w{16} expires_at=\d+ scopes=repos:read`},
 		{

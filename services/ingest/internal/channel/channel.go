@@ -165,9 +165,18 @@ func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	return nil
 }
 
+// ActingRole returns the role whose powers the actor has. A moderator of the community acts as an
+// owner of every channel that they can see, except conversations (ADR 87).
+func (ch *Channel) ActingRole() Role {
+	if ch.actor.Role.Moderates() && ch.Type != Direct && !ch.hidden() {
+		return RoleOwner
+	}
+	return ch.ActorRole
+}
+
 // canManage reports whether the actor manages the channel or owns an agent that owns it. Owning
 // such an agent does not make a private channel visible.
-func (ch *Channel) canManage() bool { return ch.ActorRole.Manages() || ch.OwnsOwner }
+func (ch *Channel) canManage() bool { return ch.ActingRole().Manages() || ch.OwnsOwner }
 
 // checkWritable rejects commands in missing, hidden and archived channels. Missing and hidden
 // channels get the same verdict.

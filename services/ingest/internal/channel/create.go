@@ -86,6 +86,9 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if ch.Exists {
 		return AlreadyExists, nil
 	}
+	if v, err := checkUniqueName(ctx, tx, c.Name); err != nil || !v.Accepted() {
+		return v, err
+	}
 	if v, err := s.quota.Check(ctx, tx, "channels", Stream, Forum, Workflow); err != nil || !v.Accepted() {
 		return v, err
 	}

@@ -35,7 +35,7 @@ func (*Delete) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
 	}
-	if ch.ActorRole != RoleOwner && !ch.OwnsOwner {
+	if ch.ActingRole() != RoleOwner && !ch.OwnsOwner {
 		return policy.Invalid("only owner can delete group")
 	}
 	return policy.Verdict{}

@@ -83,7 +83,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
 	}
-	if d.reason != (removalReason{}) && !ch.ActorRole.Manages() {
+	if d.reason != (removalReason{}) && !ch.ActingRole().Manages() {
 		// Clients present the reason as a statement by the moderators.
 		return policy.Invalid("only owners/admins may give a moderation reason")
 	}
@@ -96,7 +96,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 		return notDeletable
 	case target.Author == actor:
 		return policy.Verdict{}
-	case rules.Readers == kind.Public && (target.Owned || ch.ActorRole.Manages()):
+	case rules.Readers == kind.Public && (target.Owned || ch.ActingRole().Manages()):
 		return policy.Verdict{}
 	}
 	return notDeletable

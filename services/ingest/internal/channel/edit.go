@@ -262,7 +262,7 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 		return v
 	}
 	switch {
-	case ch.ActorRole == "" && !ch.OwnsOwner:
+	case ch.ActingRole() == "" && !ch.OwnsOwner:
 		return policy.Invalid("not a member")
 	case e.needsManager() && !ch.canManage():
 		return notAuthorized
@@ -286,6 +286,11 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	}
 	if v := edit.Authorize(ch); !v.Accepted() {
 		return v, nil
+	}
+	if edit.Name != nil {
+		if v, err := checkUniqueName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {
+			return v, err
+		}
 	}
 	before := *ch
 	edit.apply(&ch.Spec)

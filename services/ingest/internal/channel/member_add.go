@@ -110,18 +110,19 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	if v := ch.checkWritable(false); !v.Accepted() {
 		return v
 	}
+	actor := ch.ActingRole()
 	switch {
-	case ch.Closed && ch.ActorRole == "":
+	case ch.Closed && actor == "":
 		return policy.NotChannelMember
 	case ch.Type == Direct && ch.TargetRole == "":
 		return fixedMembership
 	case ch.TargetRole == "" && ch.actor.Role == access.RoleGuest:
 		return policy.NotForGuests
-	case ch.TargetRole == "" && ch.ActorRole == RoleGuest:
+	case ch.TargetRole == "" && actor == RoleGuest:
 		return policy.Invalid("guests cannot add members")
-	case ch.TargetRole == "" && ch.ActorRole == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:
+	case ch.TargetRole == "" && actor == RoleBot && (ch.Private || ch.Closed) && p.newRole(ch) == RoleMember:
 		return policy.Invalid("a bot can add only bots and guests to this channel")
-	case ch.TargetRole == "" && p.Role.Manages() && !ch.ActorRole.Manages():
+	case ch.TargetRole == "" && p.Role.Manages() && !actor.Manages():
 		return policy.Invalid("only owners/admins may make others owners/admins")
 	case ch.TargetRole == "" && ch.Members >= MaxMembers:
 		return channelFull
@@ -129,7 +130,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return p.authorizeRole(ch)
 	case p.Role == "" || p.Role == ch.TargetRole:
 		return policy.Verdict{}
-	case !ch.ActorRole.Manages():
+	case !actor.Manages():
 		return policy.Invalid("only owners/admins may change an active member's role")
 	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot demote the last owner — transfer ownership first")
@@ -142,7 +143,7 @@ func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(R
 
 // authorizeRole allows only owners to grant or revoke ownership, and limits the role of an agent.
 func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
-	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActorRole != RoleOwner {
+	if (p.Role == RoleOwner || ch.TargetRole == RoleOwner) && ch.ActingRole() != RoleOwner {
 		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	if ch.capRole(p.Role) != p.Role {

@@ -42,7 +42,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	}
 	owns := ch.OwnsTarget && ch.ActorRole != ""
 	switch {
-	case !ch.ActorRole.Manages() && !owns:
+	case !ch.ActingRole().Manages() && !owns:
 		return notAuthorized
 	case ch.TargetRole == "":
 		return policy.Invalid("target is not an active member")
@@ -50,7 +50,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 		return fixedMembership
 	case ch.targetIsLastOwner():
 		return policy.Invalid("cannot remove the last owner")
-	case ch.TargetRole == RoleOwner && ch.ActorRole != RoleOwner && !owns:
+	case ch.TargetRole == RoleOwner && ch.ActingRole() != RoleOwner && !owns:
 		return policy.Invalid("only owners may grant or revoke ownership")
 	}
 	return policy.Verdict{}

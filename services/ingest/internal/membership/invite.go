@@ -91,7 +91,7 @@ func newInviteCode() string {
 // inviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
 // this links claims to their invite without revealing the code.
 func inviteObject(code string) audit.Object {
-	return audit.Object{Type: "invite", ID: hex.EncodeToString(policy.HashInviteCode(code)[:8])}
+	return audit.Object{Type: "invite", ID: hex.EncodeToString(policy.HashInviteCode(code)[:inviteIDBytes])}
 }
 
 // MintInvite creates an invite to the given role that is valid for ttl and for the given number of

@@ -136,7 +136,7 @@ func (s *InviteServer) AcceptJoinPolicy(
 func inviteError(err error) error {
 	switch {
 	case errors.Is(err, ErrNotModerator):
-		return fault.Wrap(fault.Restricted, "only relay owners and admins can create invites", err)
+		return fault.Wrap(fault.Restricted, "only relay owners and admins can manage invites", err)
 	case errors.Is(err, ErrTooManyInvites):
 		return fault.Wrap(fault.Restricted, fmt.Sprintf("at most %d invites can be open", MaxInvites), err)
 	case errors.Is(err, ErrBanned):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -18,11 +19,15 @@ import (
 
 const maxNoteBytes = 4096
 
-const (
-	// Locks an approval that user $3 can see. Indexes: approvals_pkey, runs_pkey, definitions_pkey.
+var (
+	// Locks an approval that user $3 can see. An exclusion extends to the user's owner and agents.
+	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey.
 	sqlLockApproval = `
 SELECT a.run_id, d.h, a.approver, role,
-    CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END
+    CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END,
+    EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
+        WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, x.key)
+            = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded
 FROM workflow.approvals a
 JOIN workflow.runs r ON r.id = a.run_id
 JOIN workflow.live_definitions d ON d.key = r.definition
@@ -70,9 +75,10 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 		approver workflow.Approver
 		role     string
 		status   workflow.Status
+		excluded bool
 	)
 	err := tx.Conn.QueryRow(ctx, sqlLockApproval, tx.Community, d.ref[:], tx.Actor[:]).
-		Scan(&d.run, &d.channel, &approver, &role, &status)
+		Scan(&d.run, &d.channel, &approver, &role, &status, &excluded)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Invalid("approval not found"), nil
@@ -82,6 +88,8 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 		return policy.Restricted("not the designated approver for this request"), nil
 	case status != workflow.Pending:
 		return policy.Invalid("approval already " + string(status)), nil
+	case excluded && d.outcome == workflow.Granted: // denying it withdraws the request
+		return policy.Restricted("you started this run, so someone else must approve it"), nil
 	}
 	return policy.Response(map[string]any{"status": d.outcome, "run_id": d.run}),
 		tx.Exec(ctx, "record decision", sqlDecide, d.ref[:], d.outcome, tx.Actor[:], tx.Event.Content)

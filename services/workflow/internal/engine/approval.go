@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -19,8 +20,9 @@ WHERE community_id = $1 AND channel_id = $2 AND role = ANY ($3) ORDER BY added_a
 
 	// A conflict means that the transition is stale and will be rolled back.
 	sqlInsertApproval = `
-INSERT INTO workflow.approvals (ref, token, run_id, step_id, step_index, approver, expires_at)
-VALUES (decode($1, 'hex'), $2, $3, $4, $5, $6, $7) ON CONFLICT DO NOTHING`
+INSERT INTO workflow.approvals (ref, token, run_id, step_id, step_index, approver, expires_at, excluded)
+VALUES (decode($1, 'hex'), $2, $3, $4, $5, $6, $7, ARRAY(SELECT decode(key, 'hex') FROM unnest($8::text[]) AS key))
+ON CONFLICT DO NOTHING`
 
 	sqlCancelApproval = `UPDATE workflow.approvals SET status = $2 WHERE run_id = $1 AND status = 'pending'`
 
@@ -49,20 +51,27 @@ func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args
 	r.approval = &workflow.Approval{Token: token, Ref: workflow.ApprovalRef(token).String(), Approver: args.From}
 	r.suspend(workflow.WaitingApproval, time.Now().Add(r.step().Wait))
 	tags := nostr.Tags{{"d", r.approval.Ref}}
-	for _, key := range approvers {
-		tags = append(tags, nostr.Tag{"p", key})
-	}
-	r.emit(nostr.KindApprovalRequested, time.Now(), fields{
+	content := fields{
 		"step_id": r.step().ID, "message": args.Text, "token": token,
 		"approver_spec": args.From, "expires_at": r.WakeAt.Unix(),
-	}, tags...)
+	}
+	if r.step().PreventSelfApproval {
+		r.approval.Excluded = r.trigger.Initiators()
+		content["excluded"] = r.approval.Excluded
+	}
+	for _, key := range approvers {
+		if !slices.Contains(r.approval.Excluded, key) {
+			tags = append(tags, nostr.Tag{"p", key})
+		}
+	}
+	r.emit(nostr.KindApprovalRequested, time.Now(), content, tags...)
 	return nil
 }
 
 // queueApprovalChanges inserts a new approval, or cancels the pending approval of a run that ended.
 func queueApprovalChanges(b *pgx.Batch, r *run) {
 	if a := r.approval; a != nil {
-		b.Queue(sqlInsertApproval, a.Ref, a.Token, r.id, r.step().ID, r.Step, a.Approver, r.WakeAt)
+		b.Queue(sqlInsertApproval, a.Ref, a.Token, r.id, r.step().ID, r.Step, a.Approver, r.WakeAt, a.Excluded)
 	}
 	if r.loadedStatus == workflow.WaitingApproval && r.status.Ended() {
 		b.Queue(sqlCancelApproval, r.id, workflow.Canceled)

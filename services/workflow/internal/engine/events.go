@@ -270,6 +270,12 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 	if id, err := nostr.ParseID(repliedTo); err == nil {
 		t.AgentReply = id.String()
 	}
+	if ev.Kind == nostr.KindChat && ev.Tags.Count(kind.WorkflowTag) > 0 {
+		owner, _ := ev.Tags.First("p") // see Engine.post
+		if key, err := nostr.ParsePubKey(owner); err == nil {
+			t.PostedFor = key.String()
+		}
+	}
 	if src.on == workflow.OnReaction {
 		t.Emoji = ev.Content
 		for tag := range ev.Tags.All("e") {

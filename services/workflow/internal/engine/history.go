@@ -22,7 +22,9 @@ const (
 	// then the oldest, so that a copy cannot take the place of the original.
 	sqlOpenHistory = `
 SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
-    coalesce(workflow.channel_role($1, d.channel_id, $3, true), '') AS role
+    workflow.channel_role($1, d.channel_id, $3, true) AS role,
+    EXISTS (SELECT FROM workflow.channel_moderators m
+        WHERE m.community_id = $1 AND m.channel_id = d.channel_id AND m.pubkey = $3) AS moderates
 FROM workflow.live_definitions d
 WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_id, $3, false) IS NOT NULL
 ORDER BY is_owner DESC, d.created_at LIMIT 1`
@@ -41,7 +43,8 @@ FROM workflow.skips WHERE definition = $1 ORDER BY last_at DESC`
 	sqlApprovals = `
 SELECT token, encode(ref, 'hex'), $2::uuid, run_id, step_id, step_index, approver, status,
     coalesce(encode(decided_by, 'hex'), ''), note,
-    floor(extract(epoch FROM expires_at))::bigint, floor(extract(epoch FROM created_at))::bigint
+    floor(extract(epoch FROM expires_at))::bigint, floor(extract(epoch FROM created_at))::bigint,
+    ARRAY(SELECT encode(key, 'hex') FROM unnest(excluded) AS key)
 FROM workflow.approvals WHERE run_id = $1 ORDER BY step_index`
 )
 
@@ -58,20 +61,25 @@ type History struct {
 	suspended bool
 	isOwner   bool // of the workflow
 	isAdmin   bool // of its channel, and able to write there
+	manages   bool // isAdmin, or a moderator of the community who can write there
 }
 
 // OpenHistory returns ErrNotFound unless user can read the workflow's channel.
 func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID, user nostr.PubKey) (*History, error) {
 	h := &History{engine: e, id: id, user: user, community: community}
-	var role string
+	var role *string // nil if the user cannot write to the channel
+	var moderates bool
 	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).
-		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role)
+		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role, &moderates)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNotFound
 	} else if err != nil {
 		return nil, fmt.Errorf("read workflow: %w", err)
 	}
-	h.isAdmin = workflow.IsAdmin(role)
+	if role != nil {
+		h.isAdmin = workflow.IsAdmin(*role)
+		h.manages = h.isAdmin || moderates
+	}
 	return h, nil
 }
 
@@ -163,7 +171,7 @@ func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list workflow.Ap
 // Cancel cancels a run and returns it. A step that is in flight may still take effect. Canceling a
 // run twice succeeds, but canceling a completed or failed run is a fault.Exists error.
 func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
-	if !h.isOwner && !h.isAdmin {
+	if !h.isOwner && !h.manages {
 		return workflow.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
 	}
 	for {

@@ -41,10 +41,11 @@ func (h *History) State(ctx context.Context) (workflow.State, error) {
 	return state, nil
 }
 
-// Suspend disables the workflow regardless of its definition, or reverses that. It requires a
-// channel admin. While the workflow is suspended, its runs are canceled when they next advance.
+// Suspend disables the workflow regardless of its definition, or reverses that. It requires an
+// admin of the channel or the community. While the workflow is suspended, its runs are canceled when
+// they next advance.
 func (h *History) Suspend(ctx context.Context, suspended bool) error {
-	if !h.isAdmin {
+	if !h.manages {
 		return fault.New(fault.Restricted, "only channel admins may disable or enable a workflow")
 	}
 	action := "workflow.enabled"

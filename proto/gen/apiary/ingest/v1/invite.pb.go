@@ -239,6 +239,299 @@ func (x *MintInviteResponse) GetEvent() []byte {
 	return nil
 }
 
+// ListInvitesRequest is the request for ListInvites.
+type ListInvitesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// actor is the authenticated key, 32 bytes.
+	Actor         []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListInvitesRequest) Reset() {
+	*x = ListInvitesRequest{}
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListInvitesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListInvitesRequest) ProtoMessage() {}
+
+func (x *ListInvitesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListInvitesRequest.ProtoReflect.Descriptor instead.
+func (*ListInvitesRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListInvitesRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *ListInvitesRequest) GetActor() []byte {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+// ListInvitesResponse is the response for ListInvites.
+type ListInvitesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// invites has at most 1,000 entries. It omits an operator's invite for a new owner.
+	Invites       []*OpenInvite `protobuf:"bytes,1,rep,name=invites,proto3" json:"invites,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListInvitesResponse) Reset() {
+	*x = ListInvitesResponse{}
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListInvitesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListInvitesResponse) ProtoMessage() {}
+
+func (x *ListInvitesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListInvitesResponse.ProtoReflect.Descriptor instead.
+func (*ListInvitesResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListInvitesResponse) GetInvites() []*OpenInvite {
+	if x != nil {
+		return x.Invites
+	}
+	return nil
+}
+
+// OpenInvite describes an invite without its code.
+type OpenInvite struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// id is the first 8 bytes of the code's hash in hex, as in the audit log.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// role is the role that the code grants.
+	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	// created_by is the creator's key, 32 bytes.
+	CreatedBy []byte `protobuf:"bytes,3,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	// expires_at is when the code expires.
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// uses is the number of claims so far.
+	Uses uint32 `protobuf:"varint,5,opt,name=uses,proto3" json:"uses,omitempty"`
+	// max_uses limits the number of claims. 0 means unlimited.
+	MaxUses       uint32 `protobuf:"varint,6,opt,name=max_uses,json=maxUses,proto3" json:"max_uses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OpenInvite) Reset() {
+	*x = OpenInvite{}
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OpenInvite) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OpenInvite) ProtoMessage() {}
+
+func (x *OpenInvite) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OpenInvite.ProtoReflect.Descriptor instead.
+func (*OpenInvite) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *OpenInvite) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *OpenInvite) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *OpenInvite) GetCreatedBy() []byte {
+	if x != nil {
+		return x.CreatedBy
+	}
+	return nil
+}
+
+func (x *OpenInvite) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *OpenInvite) GetUses() uint32 {
+	if x != nil {
+		return x.Uses
+	}
+	return 0
+}
+
+func (x *OpenInvite) GetMaxUses() uint32 {
+	if x != nil {
+		return x.MaxUses
+	}
+	return 0
+}
+
+// RevokeInviteRequest is the request for RevokeInvite.
+type RevokeInviteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// actor is the authenticated key, 32 bytes.
+	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	// id is the id of an OpenInvite.
+	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeInviteRequest) Reset() {
+	*x = RevokeInviteRequest{}
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeInviteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeInviteRequest) ProtoMessage() {}
+
+func (x *RevokeInviteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeInviteRequest.ProtoReflect.Descriptor instead.
+func (*RevokeInviteRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RevokeInviteRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *RevokeInviteRequest) GetActor() []byte {
+	if x != nil {
+		return x.Actor
+	}
+	return nil
+}
+
+func (x *RevokeInviteRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// RevokeInviteResponse is the response for RevokeInvite.
+type RevokeInviteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeInviteResponse) Reset() {
+	*x = RevokeInviteResponse{}
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeInviteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeInviteResponse) ProtoMessage() {}
+
+func (x *RevokeInviteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeInviteResponse.ProtoReflect.Descriptor instead.
+func (*RevokeInviteResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{6}
+}
+
 // ClaimInviteRequest is the request for ClaimInvite.
 type ClaimInviteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -256,7 +549,7 @@ type ClaimInviteRequest struct {
 
 func (x *ClaimInviteRequest) Reset() {
 	*x = ClaimInviteRequest{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +561,7 @@ func (x *ClaimInviteRequest) String() string {
 func (*ClaimInviteRequest) ProtoMessage() {}
 
 func (x *ClaimInviteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +574,7 @@ func (x *ClaimInviteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInviteRequest.ProtoReflect.Descriptor instead.
 func (*ClaimInviteRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{2}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClaimInviteRequest) GetCommunity() int64 {
@@ -325,7 +618,7 @@ type ClaimInviteResponse struct {
 
 func (x *ClaimInviteResponse) Reset() {
 	*x = ClaimInviteResponse{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +630,7 @@ func (x *ClaimInviteResponse) String() string {
 func (*ClaimInviteResponse) ProtoMessage() {}
 
 func (x *ClaimInviteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +643,7 @@ func (x *ClaimInviteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimInviteResponse.ProtoReflect.Descriptor instead.
 func (*ClaimInviteResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ClaimInviteResponse) GetOutcome() ClaimOutcome {
@@ -384,7 +677,7 @@ type JoinPolicy struct {
 
 func (x *JoinPolicy) Reset() {
 	*x = JoinPolicy{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +689,7 @@ func (x *JoinPolicy) String() string {
 func (*JoinPolicy) ProtoMessage() {}
 
 func (x *JoinPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[4]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +702,7 @@ func (x *JoinPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinPolicy.ProtoReflect.Descriptor instead.
 func (*JoinPolicy) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{4}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *JoinPolicy) GetTermsMarkdown() string {
@@ -449,7 +742,7 @@ type GetJoinPolicyRequest struct {
 
 func (x *GetJoinPolicyRequest) Reset() {
 	*x = GetJoinPolicyRequest{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +754,7 @@ func (x *GetJoinPolicyRequest) String() string {
 func (*GetJoinPolicyRequest) ProtoMessage() {}
 
 func (x *GetJoinPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[5]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +767,7 @@ func (x *GetJoinPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinPolicyRequest.ProtoReflect.Descriptor instead.
 func (*GetJoinPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{5}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{10}
 }
 
 // GetJoinPolicyResponse is the response for GetJoinPolicy.
@@ -488,7 +781,7 @@ type GetJoinPolicyResponse struct {
 
 func (x *GetJoinPolicyResponse) Reset() {
 	*x = GetJoinPolicyResponse{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -500,7 +793,7 @@ func (x *GetJoinPolicyResponse) String() string {
 func (*GetJoinPolicyResponse) ProtoMessage() {}
 
 func (x *GetJoinPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -513,7 +806,7 @@ func (x *GetJoinPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetJoinPolicyResponse.ProtoReflect.Descriptor instead.
 func (*GetJoinPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{6}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetJoinPolicyResponse) GetPolicy() *JoinPolicy {
@@ -540,7 +833,7 @@ type AcceptJoinPolicyRequest struct {
 
 func (x *AcceptJoinPolicyRequest) Reset() {
 	*x = AcceptJoinPolicyRequest{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +845,7 @@ func (x *AcceptJoinPolicyRequest) String() string {
 func (*AcceptJoinPolicyRequest) ProtoMessage() {}
 
 func (x *AcceptJoinPolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +858,7 @@ func (x *AcceptJoinPolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptJoinPolicyRequest.ProtoReflect.Descriptor instead.
 func (*AcceptJoinPolicyRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AcceptJoinPolicyRequest) GetCommunity() int64 {
@@ -607,7 +900,7 @@ type AcceptJoinPolicyResponse struct {
 
 func (x *AcceptJoinPolicyResponse) Reset() {
 	*x = AcceptJoinPolicyResponse{}
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +912,7 @@ func (x *AcceptJoinPolicyResponse) String() string {
 func (*AcceptJoinPolicyResponse) ProtoMessage() {}
 
 func (x *AcceptJoinPolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_invite_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +925,7 @@ func (x *AcceptJoinPolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptJoinPolicyResponse.ProtoReflect.Descriptor instead.
 func (*AcceptJoinPolicyResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_invite_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AcceptJoinPolicyResponse) GetReceipt() string {
@@ -657,7 +950,27 @@ const file_apiary_ingest_v1_invite_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x129\n" +
 	"\n" +
 	"expires_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x14\n" +
-	"\x05event\x18\x03 \x01(\fR\x05event\"\x85\x01\n" +
+	"\x05event\x18\x03 \x01(\fR\x05event\"H\n" +
+	"\x12ListInvitesRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
+	"\x05actor\x18\x02 \x01(\fR\x05actor\"M\n" +
+	"\x13ListInvitesResponse\x126\n" +
+	"\ainvites\x18\x01 \x03(\v2\x1c.apiary.ingest.v1.OpenInviteR\ainvites\"\xb9\x01\n" +
+	"\n" +
+	"OpenInvite\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
+	"\n" +
+	"created_by\x18\x03 \x01(\fR\tcreatedBy\x129\n" +
+	"\n" +
+	"expires_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x12\n" +
+	"\x04uses\x18\x05 \x01(\rR\x04uses\x12\x19\n" +
+	"\bmax_uses\x18\x06 \x01(\rR\amaxUses\"Y\n" +
+	"\x13RevokeInviteRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
+	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"\x16\n" +
+	"\x14RevokeInviteResponse\"\x85\x01\n" +
 	"\x12ClaimInviteRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06pubkey\x18\x02 \x01(\fR\x06pubkey\x12\x12\n" +
@@ -689,10 +1002,12 @@ const file_apiary_ingest_v1_invite_proto_rawDesc = "" +
 	"\x15CLAIM_OUTCOME_INVALID\x10\x03\x12\x19\n" +
 	"\x15CLAIM_OUTCOME_EXPIRED\x10\x04\x12\x19\n" +
 	"\x15CLAIM_OUTCOME_USED_UP\x10\x05\x12!\n" +
-	"\x1dCLAIM_OUTCOME_POLICY_REQUIRED\x10\x062\x91\x03\n" +
+	"\x1dCLAIM_OUTCOME_POLICY_REQUIRED\x10\x062\xcc\x04\n" +
 	"\rInviteService\x12W\n" +
 	"\n" +
 	"MintInvite\x12#.apiary.ingest.v1.MintInviteRequest\x1a$.apiary.ingest.v1.MintInviteResponse\x12Z\n" +
+	"\vListInvites\x12$.apiary.ingest.v1.ListInvitesRequest\x1a%.apiary.ingest.v1.ListInvitesResponse\x12]\n" +
+	"\fRevokeInvite\x12%.apiary.ingest.v1.RevokeInviteRequest\x1a&.apiary.ingest.v1.RevokeInviteResponse\x12Z\n" +
 	"\vClaimInvite\x12$.apiary.ingest.v1.ClaimInviteRequest\x1a%.apiary.ingest.v1.ClaimInviteResponse\x12`\n" +
 	"\rGetJoinPolicy\x12&.apiary.ingest.v1.GetJoinPolicyRequest\x1a'.apiary.ingest.v1.GetJoinPolicyResponse\x12i\n" +
 	"\x10AcceptJoinPolicy\x12).apiary.ingest.v1.AcceptJoinPolicyRequest\x1a*.apiary.ingest.v1.AcceptJoinPolicyResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
@@ -710,39 +1025,50 @@ func file_apiary_ingest_v1_invite_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_invite_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_invite_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_apiary_ingest_v1_invite_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_apiary_ingest_v1_invite_proto_goTypes = []any{
 	(ClaimOutcome)(0),                // 0: apiary.ingest.v1.ClaimOutcome
 	(*MintInviteRequest)(nil),        // 1: apiary.ingest.v1.MintInviteRequest
 	(*MintInviteResponse)(nil),       // 2: apiary.ingest.v1.MintInviteResponse
-	(*ClaimInviteRequest)(nil),       // 3: apiary.ingest.v1.ClaimInviteRequest
-	(*ClaimInviteResponse)(nil),      // 4: apiary.ingest.v1.ClaimInviteResponse
-	(*JoinPolicy)(nil),               // 5: apiary.ingest.v1.JoinPolicy
-	(*GetJoinPolicyRequest)(nil),     // 6: apiary.ingest.v1.GetJoinPolicyRequest
-	(*GetJoinPolicyResponse)(nil),    // 7: apiary.ingest.v1.GetJoinPolicyResponse
-	(*AcceptJoinPolicyRequest)(nil),  // 8: apiary.ingest.v1.AcceptJoinPolicyRequest
-	(*AcceptJoinPolicyResponse)(nil), // 9: apiary.ingest.v1.AcceptJoinPolicyResponse
-	(*durationpb.Duration)(nil),      // 10: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),    // 11: google.protobuf.Timestamp
+	(*ListInvitesRequest)(nil),       // 3: apiary.ingest.v1.ListInvitesRequest
+	(*ListInvitesResponse)(nil),      // 4: apiary.ingest.v1.ListInvitesResponse
+	(*OpenInvite)(nil),               // 5: apiary.ingest.v1.OpenInvite
+	(*RevokeInviteRequest)(nil),      // 6: apiary.ingest.v1.RevokeInviteRequest
+	(*RevokeInviteResponse)(nil),     // 7: apiary.ingest.v1.RevokeInviteResponse
+	(*ClaimInviteRequest)(nil),       // 8: apiary.ingest.v1.ClaimInviteRequest
+	(*ClaimInviteResponse)(nil),      // 9: apiary.ingest.v1.ClaimInviteResponse
+	(*JoinPolicy)(nil),               // 10: apiary.ingest.v1.JoinPolicy
+	(*GetJoinPolicyRequest)(nil),     // 11: apiary.ingest.v1.GetJoinPolicyRequest
+	(*GetJoinPolicyResponse)(nil),    // 12: apiary.ingest.v1.GetJoinPolicyResponse
+	(*AcceptJoinPolicyRequest)(nil),  // 13: apiary.ingest.v1.AcceptJoinPolicyRequest
+	(*AcceptJoinPolicyResponse)(nil), // 14: apiary.ingest.v1.AcceptJoinPolicyResponse
+	(*durationpb.Duration)(nil),      // 15: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),    // 16: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_invite_proto_depIdxs = []int32{
-	10, // 0: apiary.ingest.v1.MintInviteRequest.ttl:type_name -> google.protobuf.Duration
-	11, // 1: apiary.ingest.v1.MintInviteResponse.expires_at:type_name -> google.protobuf.Timestamp
-	0,  // 2: apiary.ingest.v1.ClaimInviteResponse.outcome:type_name -> apiary.ingest.v1.ClaimOutcome
-	5,  // 3: apiary.ingest.v1.GetJoinPolicyResponse.policy:type_name -> apiary.ingest.v1.JoinPolicy
-	1,  // 4: apiary.ingest.v1.InviteService.MintInvite:input_type -> apiary.ingest.v1.MintInviteRequest
-	3,  // 5: apiary.ingest.v1.InviteService.ClaimInvite:input_type -> apiary.ingest.v1.ClaimInviteRequest
-	6,  // 6: apiary.ingest.v1.InviteService.GetJoinPolicy:input_type -> apiary.ingest.v1.GetJoinPolicyRequest
-	8,  // 7: apiary.ingest.v1.InviteService.AcceptJoinPolicy:input_type -> apiary.ingest.v1.AcceptJoinPolicyRequest
-	2,  // 8: apiary.ingest.v1.InviteService.MintInvite:output_type -> apiary.ingest.v1.MintInviteResponse
-	4,  // 9: apiary.ingest.v1.InviteService.ClaimInvite:output_type -> apiary.ingest.v1.ClaimInviteResponse
-	7,  // 10: apiary.ingest.v1.InviteService.GetJoinPolicy:output_type -> apiary.ingest.v1.GetJoinPolicyResponse
-	9,  // 11: apiary.ingest.v1.InviteService.AcceptJoinPolicy:output_type -> apiary.ingest.v1.AcceptJoinPolicyResponse
-	8,  // [8:12] is the sub-list for method output_type
-	4,  // [4:8] is the sub-list for method input_type
-	4,  // [4:4] is the sub-list for extension type_name
-	4,  // [4:4] is the sub-list for extension extendee
-	0,  // [0:4] is the sub-list for field type_name
+	15, // 0: apiary.ingest.v1.MintInviteRequest.ttl:type_name -> google.protobuf.Duration
+	16, // 1: apiary.ingest.v1.MintInviteResponse.expires_at:type_name -> google.protobuf.Timestamp
+	5,  // 2: apiary.ingest.v1.ListInvitesResponse.invites:type_name -> apiary.ingest.v1.OpenInvite
+	16, // 3: apiary.ingest.v1.OpenInvite.expires_at:type_name -> google.protobuf.Timestamp
+	0,  // 4: apiary.ingest.v1.ClaimInviteResponse.outcome:type_name -> apiary.ingest.v1.ClaimOutcome
+	10, // 5: apiary.ingest.v1.GetJoinPolicyResponse.policy:type_name -> apiary.ingest.v1.JoinPolicy
+	1,  // 6: apiary.ingest.v1.InviteService.MintInvite:input_type -> apiary.ingest.v1.MintInviteRequest
+	3,  // 7: apiary.ingest.v1.InviteService.ListInvites:input_type -> apiary.ingest.v1.ListInvitesRequest
+	6,  // 8: apiary.ingest.v1.InviteService.RevokeInvite:input_type -> apiary.ingest.v1.RevokeInviteRequest
+	8,  // 9: apiary.ingest.v1.InviteService.ClaimInvite:input_type -> apiary.ingest.v1.ClaimInviteRequest
+	11, // 10: apiary.ingest.v1.InviteService.GetJoinPolicy:input_type -> apiary.ingest.v1.GetJoinPolicyRequest
+	13, // 11: apiary.ingest.v1.InviteService.AcceptJoinPolicy:input_type -> apiary.ingest.v1.AcceptJoinPolicyRequest
+	2,  // 12: apiary.ingest.v1.InviteService.MintInvite:output_type -> apiary.ingest.v1.MintInviteResponse
+	4,  // 13: apiary.ingest.v1.InviteService.ListInvites:output_type -> apiary.ingest.v1.ListInvitesResponse
+	7,  // 14: apiary.ingest.v1.InviteService.RevokeInvite:output_type -> apiary.ingest.v1.RevokeInviteResponse
+	9,  // 15: apiary.ingest.v1.InviteService.ClaimInvite:output_type -> apiary.ingest.v1.ClaimInviteResponse
+	12, // 16: apiary.ingest.v1.InviteService.GetJoinPolicy:output_type -> apiary.ingest.v1.GetJoinPolicyResponse
+	14, // 17: apiary.ingest.v1.InviteService.AcceptJoinPolicy:output_type -> apiary.ingest.v1.AcceptJoinPolicyResponse
+	12, // [12:18] is the sub-list for method output_type
+	6,  // [6:12] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_invite_proto_init() }
@@ -756,7 +1082,7 @@ func file_apiary_ingest_v1_invite_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_invite_proto_rawDesc), len(file_apiary_ingest_v1_invite_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

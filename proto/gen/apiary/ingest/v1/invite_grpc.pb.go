@@ -20,6 +20,8 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	InviteService_MintInvite_FullMethodName       = "/apiary.ingest.v1.InviteService/MintInvite"
+	InviteService_ListInvites_FullMethodName      = "/apiary.ingest.v1.InviteService/ListInvites"
+	InviteService_RevokeInvite_FullMethodName     = "/apiary.ingest.v1.InviteService/RevokeInvite"
 	InviteService_ClaimInvite_FullMethodName      = "/apiary.ingest.v1.InviteService/ClaimInvite"
 	InviteService_GetJoinPolicy_FullMethodName    = "/apiary.ingest.v1.InviteService/GetJoinPolicy"
 	InviteService_AcceptJoinPolicy_FullMethodName = "/apiary.ingest.v1.InviteService/AcceptJoinPolicy"
@@ -35,6 +37,12 @@ type InviteServiceClient interface {
 	// MintInvite creates a new code on every call. It returns RESTRICTED if the actor is not an owner
 	// or admin, or if too many codes are active.
 	MintInvite(ctx context.Context, in *MintInviteRequest, opts ...grpc.CallOption) (*MintInviteResponse, error)
+	// ListInvites returns the invites that can still be claimed, latest expiry first. It returns
+	// RESTRICTED if the actor is not an owner or admin.
+	ListInvites(ctx context.Context, in *ListInvitesRequest, opts ...grpc.CallOption) (*ListInvitesResponse, error)
+	// RevokeInvite deletes an invite. It returns RESTRICTED if the actor is not an owner or admin, and
+	// NOT_FOUND if there is no such invite.
+	RevokeInvite(ctx context.Context, in *RevokeInviteRequest, opts ...grpc.CallOption) (*RevokeInviteResponse, error)
 	// ClaimInvite adds a key as a member. An unusable code is reported in the response, not as an
 	// error. It returns BLOCKED for a banned key. It is idempotent.
 	ClaimInvite(ctx context.Context, in *ClaimInviteRequest, opts ...grpc.CallOption) (*ClaimInviteResponse, error)
@@ -59,6 +67,26 @@ func (c *inviteServiceClient) MintInvite(ctx context.Context, in *MintInviteRequ
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(MintInviteResponse)
 	err := c.cc.Invoke(ctx, InviteService_MintInvite_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *inviteServiceClient) ListInvites(ctx context.Context, in *ListInvitesRequest, opts ...grpc.CallOption) (*ListInvitesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListInvitesResponse)
+	err := c.cc.Invoke(ctx, InviteService_ListInvites_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *inviteServiceClient) RevokeInvite(ctx context.Context, in *RevokeInviteRequest, opts ...grpc.CallOption) (*RevokeInviteResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RevokeInviteResponse)
+	err := c.cc.Invoke(ctx, InviteService_RevokeInvite_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +133,12 @@ type InviteServiceServer interface {
 	// MintInvite creates a new code on every call. It returns RESTRICTED if the actor is not an owner
 	// or admin, or if too many codes are active.
 	MintInvite(context.Context, *MintInviteRequest) (*MintInviteResponse, error)
+	// ListInvites returns the invites that can still be claimed, latest expiry first. It returns
+	// RESTRICTED if the actor is not an owner or admin.
+	ListInvites(context.Context, *ListInvitesRequest) (*ListInvitesResponse, error)
+	// RevokeInvite deletes an invite. It returns RESTRICTED if the actor is not an owner or admin, and
+	// NOT_FOUND if there is no such invite.
+	RevokeInvite(context.Context, *RevokeInviteRequest) (*RevokeInviteResponse, error)
 	// ClaimInvite adds a key as a member. An unusable code is reported in the response, not as an
 	// error. It returns BLOCKED for a banned key. It is idempotent.
 	ClaimInvite(context.Context, *ClaimInviteRequest) (*ClaimInviteResponse, error)
@@ -127,6 +161,12 @@ type UnimplementedInviteServiceServer struct{}
 
 func (UnimplementedInviteServiceServer) MintInvite(context.Context, *MintInviteRequest) (*MintInviteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method MintInvite not implemented")
+}
+func (UnimplementedInviteServiceServer) ListInvites(context.Context, *ListInvitesRequest) (*ListInvitesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListInvites not implemented")
+}
+func (UnimplementedInviteServiceServer) RevokeInvite(context.Context, *RevokeInviteRequest) (*RevokeInviteResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RevokeInvite not implemented")
 }
 func (UnimplementedInviteServiceServer) ClaimInvite(context.Context, *ClaimInviteRequest) (*ClaimInviteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ClaimInvite not implemented")
@@ -172,6 +212,42 @@ func _InviteService_MintInvite_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(InviteServiceServer).MintInvite(ctx, req.(*MintInviteRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _InviteService_ListInvites_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListInvitesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InviteServiceServer).ListInvites(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: InviteService_ListInvites_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InviteServiceServer).ListInvites(ctx, req.(*ListInvitesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _InviteService_RevokeInvite_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RevokeInviteRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(InviteServiceServer).RevokeInvite(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: InviteService_RevokeInvite_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(InviteServiceServer).RevokeInvite(ctx, req.(*RevokeInviteRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -240,6 +316,14 @@ var InviteService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "MintInvite",
 			Handler:    _InviteService_MintInvite_Handler,
+		},
+		{
+			MethodName: "ListInvites",
+			Handler:    _InviteService_ListInvites_Handler,
+		},
+		{
+			MethodName: "RevokeInvite",
+			Handler:    _InviteService_RevokeInvite_Handler,
 		},
 		{
 			MethodName: "ClaimInvite",
