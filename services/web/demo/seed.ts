@@ -16,6 +16,7 @@ steps:
     name: Wait for a review
     action: request_approval
     from: any
+    prevent_self_approval: true
     message: Deploy **checkout 2.4.0** to production?
     timeout: 3d
   - id: rollout
@@ -95,6 +96,7 @@ export async function seed(owner: Client) {
     { p: tomas.pubkey },
   );
   const fix = await say(tomas, "general", patch);
+  await owner.publish(Kind.UpdatePins, { h: "general", e: fix });
   const inThread = { e: [fix, "", "reply"] };
   await say(
     scout,

@@ -23,7 +23,7 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
     await button(page, "Run").click();
     await submitDialog(page, "Start run");
     await button(page, "Deny").click();
-    await expect(page.getByRole("listitem")).toContainText(["denied"]);
+    await expect(page.getByRole("main").getByRole("listitem")).toContainText(["denied"]);
     await link(page, "Edit").click();
     await button(page, "Delete").click();
     await submitDialog(page, "Delete workflow");
@@ -54,7 +54,7 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
   });
 
   await test.step("edit a channel and the profile", async () => {
-    await button(page, "Edit channel").click();
+    await chooseFromMenu(button(page, "Channel menu"), "Edit channel");
     await submitDialog(page, "Save", { Name: "lounge" });
     await expect(link(page, "lounge")).toBeVisible();
     const buffer = await page.screenshot({ clip: { x: 0, y: 0, width: 64, height: 64 } });

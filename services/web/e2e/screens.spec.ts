@@ -5,7 +5,7 @@ import AxeBuilder from "@axe-core/playwright";
 import { expect, type Page } from "@playwright/test";
 import { seed } from "../demo/seed";
 import { Kind } from "../src/relay/events";
-import { button, field, link, openAs, submitDialog, test } from "./fixtures";
+import { button, chooseFromMenu, field, link, openAs, submitDialog, test } from "./fixtures";
 
 const desktop = { width: 1360, height: 820 };
 const variants = [
@@ -77,6 +77,13 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   await button(page, "4 members").click();
   await check(page, "dialog", "Add people");
   await page.keyboard.press("Escape");
+  await chooseFromMenu(button(page, "Channel menu"), "Pinned messages");
+  await check(page, "pins", "Go to message");
+  await page.keyboard.press("ControlOrMeta+k");
+  await check(page, "switcher", "Dale Deals");
+  await page.keyboard.press("ControlOrMeta+/");
+  await check(page, "shortcuts", "Show this list");
+  await page.keyboard.press("Escape");
   await link(page, "Search").click();
   await page.getByRole("searchbox").fill("checkout");
   await check(page, "search", "No orders were lost");
@@ -84,6 +91,8 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
     ["Workflows", "workflows", "Daily standup"],
     ["Production deploy", "run", "can decide"],
     ["Edit", "editor", "Valid"],
+    ["Browse channels", "browse", "Everything else"],
+    ["People", "people", "Site reliability"],
     ["Members", "members", "Dale Deals"],
     ["Moderation", "moderation", "Third time"],
     ["Audit log", "audit", "Verified"],
@@ -93,6 +102,10 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
     await link(page, name).click();
     await check(page, screen, readyText);
   }
+  await owner.post("/api/invites", {});
+  await link(page, "Members").click();
+  await page.getByText("Open invites").click();
+  await check(page, "invites", "unlimited");
 });
 
 test("the operator screens are accessible", async ({ operator, newPage }) => {
@@ -104,6 +117,12 @@ test("the operator screens are accessible", async ({ operator, newPage }) => {
     Host: "orchard.localhost",
     "Owner's public key": operator.pubkey,
   });
+  await chooseFromMenu(
+    button(page.getByRole("row", { name: "orchard.localhost" }), "Manage Orchard"),
+    "Archive",
+  );
+  await submitDialog(page, "Archive community", { "Current owner's public key": operator.pubkey });
+  await expect(page.getByRole("row", { name: "orchard.localhost" })).toContainText("Archived");
   await check(page, "communities", "orchard.localhost");
   await link(page, "Services").click();
   await expect(page.getByRole("row", { name: "gateway Healthy" })).toHaveCount(2);

@@ -71,7 +71,7 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
   });
 
   await test.step("search", async () => {
-    await alice.keyboard.press("ControlOrMeta+k");
+    await alice.keyboard.press("ControlOrMeta+Shift+f");
     await alice.getByRole("searchbox").fill("glad");
     await alice.locator("mark", { hasText: "Glad" }).click();
     await expect(alice.getByRole("region", { name: "Thread" }).getByRole("article")).toContainText([
@@ -85,14 +85,19 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await link(alice, "New workflow").click();
     await field(alice, "Definition").press("ControlOrMeta+End");
     await alice.keyboard.insertText("typo: 1");
-    await expect(alice.getByRole("status")).toContainText(/Line 15.*typo/);
+    await expect(alice.getByRole("status")).toContainText(/Line 16.*typo/);
     await alice.keyboard.press("ControlOrMeta+z");
     await button(alice, "Save workflow").click();
     await expect(alice.getByText("No runs yet")).toBeVisible();
     await say(bob, "!deploy api");
-    await button(bob, "Approve").click();
-    await expect(bob.getByText("Approved by Bob")).toBeVisible();
-    await expect(alice.getByRole("listitem")).toContainText([/Completed.*Bob/, "Completed"]);
+    await expect(bob.getByText("someone else must approve it")).toBeVisible();
+    await expect(button(bob, "Approve")).toBeHidden();
+    await button(alice, "Approve").click();
+    await expect(bob.getByText("Approved by Alice")).toBeVisible();
+    await expect(alice.getByRole("main").getByRole("listitem")).toContainText([
+      /Completed.*Alice/,
+      "Completed",
+    ]);
   });
 
   await test.step("report a direct message and ban its author", async () => {

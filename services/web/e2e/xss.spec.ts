@@ -47,6 +47,7 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await mallory.publish(Kind.Edit, { h, e }, markdown);
   await mallory.publish(Kind.Reaction, { h, e }, payload);
   await mallory.publish(Kind.Report, { e: [e, "spam"], p: mallory.pubkey }, payload);
+  await mallory.publish(Kind.UpdatePins, { h, e });
   const d = randomUUID();
   const steps = [{ id: "a", name: payload, action: "request_approval", from: "any", message: payload }];
   await mallory.publish(
@@ -78,12 +79,19 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await message(page, "needle").locator(".author").click();
   await expectInert(page, "[role=dialog]");
   await page.keyboard.press("Escape");
+  for (const name of ["1 member", "1 pinned message", "Jump to…"]) {
+    await button(page, name).click();
+    await expectInert(page, "[role=dialog]");
+    await page.keyboard.press("Escape");
+  }
   await link(page, "Search").click();
   await page.getByRole("searchbox").fill("needle");
   await expectInert(page, "a.card");
   for (const [path, selector] of Object.entries({
     "admin/members": "table",
+    browse: ".listing",
     workflows: "a.card",
+    people: ".listing",
     "admin/audit": "table",
     [`workflows/${d}/runs`]: ".markdown",
     "admin/storage": "table",

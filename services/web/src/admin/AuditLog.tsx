@@ -5,36 +5,18 @@ import useSWR from "swr";
 import useSWRImmutable from "swr/immutable";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { get } from "../relay/http";
-import { useChannels } from "../state/channels";
+import { useAllChannels } from "../state/channels";
 import { useDirectory } from "../state/people";
 import { IconButton, openDialog } from "../ui/actions";
-import { describeError, formatDateTime, humanize } from "../ui/format";
+import { describeError, formatDateTime } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { actionLabel, commonActions, objectLabel, routineActions } from "./auditLabels";
 import { type Entry, verifyEntries } from "./verifyAudit";
 
-/** The filter offers these actions, and any others that are on the current page. */
-const commonActions = [
-  "approval.denied",
-  "approval.granted",
-  "auth.denied",
-  "auth.failed",
-  "blob.uploaded",
-  "channel.created",
-  "channel.deleted",
-  "community.updated",
-  "event.banned",
-  "event.deleted",
-  "invite.claimed",
-  "invite.created",
-  "member.removed",
-  "member.role_changed",
-  "report.resolved",
-  "user.banned",
-  "user.timed_out",
-  "workflow.saved",
-];
+/** The value of the action filter that also shows routineActions. */
+const everything = "*";
 
 /** since and until are local dates, and both are inclusive. */
 const noFilters = { action: "", actor: "", channel: "", since: "", until: "" };
@@ -43,6 +25,8 @@ type Filters = typeof noFilters;
 function entriesPath(filters: Filters, cursor?: number): string {
   const params = {
     ...filters,
+    action: filters.action === everything ? "" : filters.action,
+    exclude: filters.action ? "" : routineActions.join(),
     since: filters.since && new Date(`${filters.since}T00:00`).toJSON(),
     until: filters.until && new Date(`${filters.until}T24:00`).toJSON(),
     cursor: String(cursor ?? ""),
@@ -67,7 +51,9 @@ export function AuditLog() {
   return (
     <Page title="Audit log">
       <FilterBar filters={filters} entries={result.data?.entries ?? []} onChange={applyFilters} />
-      <Async result={result}>{({ entries }) => <Entries entries={entries} />}</Async>
+      <Async result={result}>
+        {({ entries }) => <Entries entries={entries} more={typeof next === "number"} />}
+      </Async>
       <Group justify="end" gap="xs">
         {cursors.length > 0 && (
           <Button variant="default" onClick={() => setCursors(cursors.slice(0, -1))}>
@@ -92,10 +78,17 @@ interface FilterBarProps {
 
 function FilterBar({ filters, entries, onChange }: FilterBarProps) {
   const all = { value: "", label: "All" };
-  const names = new Set(["", filters.action, ...commonActions, ...entries.map(({ action }) => action)]);
-  const actions = [...names].sort().map((value) => (value ? { value, label: humanize(value) } : all));
+  const names = new Set([filters.action, ...commonActions, ...entries.map(({ action }) => action)]);
+  const actions = [
+    { value: "", label: "Changes" },
+    { value: everything, label: "Changes, posts and sign-ins" },
+    ...[...names]
+      .filter((value) => value && value !== everything)
+      .map((value) => ({ value, label: actionLabel(value) }))
+      .sort((a, b) => a.label.localeCompare(b.label)),
+  ];
   const actors = useDirectory().map(({ pubkey, name }) => ({ value: pubkey, label: name }));
-  const channels = (useChannels().data ?? [])
+  const channels = (useAllChannels().data ?? [])
     .filter(({ type }) => type !== "direct")
     .map(({ id, name }) => ({ value: id, label: name }));
   const bind = (name: keyof Filters) => ({
@@ -117,11 +110,11 @@ function FilterBar({ filters, entries, onChange }: FilterBarProps) {
 const openEntry = (entry: Entry) =>
   openDialog(`Entry ${entry.seq}`, <Code block>{JSON.stringify(entry, null, 2)}</Code>);
 
-function Entries({ entries }: { entries: Entry[] }) {
+function Entries({ entries, more }: { entries: Entry[]; more: boolean }) {
   if (entries.length === 0)
     return (
       <Empty icon={ScrollText} title="No matching entries">
-        Try different filters.
+        {more ? "None of the recent entries match. Choose Older to keep looking." : "Try different filters."}
       </Empty>
     );
   return (
@@ -131,7 +124,7 @@ function Entries({ entries }: { entries: Entry[] }) {
         rows={entries}
         rowKey={({ seq }) => seq}
         columns={{
-          Action: ({ action }) => humanize(action),
+          Action: ({ action }) => actionLabel(action),
           Actor: ({ actor }) => (actor ? <Person pubkey={actor} /> : <Text c="dimmed">System</Text>),
           Target: (entry) => <Target {...entry} />,
           Time: ({ time }) => <Text c="dimmed">{formatDateTime(time)}</Text>,
@@ -145,18 +138,24 @@ function Entries({ entries }: { entries: Entry[] }) {
 }
 
 function Target({ object_type: type = "", object_id: id = "", channel, details }: Entry) {
-  if (!type) return <Text c="dimmed">{details?.transport && `via ${details.transport}`}</Text>;
+  if (!type) return null;
   if (type === "channel") return <ChannelLabel id={id} />;
   return (
-    <>
-      {type === "pubkey" ? <Name pubkey={id} /> : humanize(details?.kind ? `kind ${details.kind}` : type)}
+    <span>
+      {type === "pubkey" ? <Name pubkey={id} /> : objectLabel(type, id, details?.kind)}
+      {details?.role && (
+        <Text span c="dimmed">
+          {" "}
+          as {details.role}
+        </Text>
+      )}
       {channel && (
         <Text span c="dimmed">
           {" "}
           in <ChannelLabel id={channel} />
         </Text>
       )}
-    </>
+    </span>
   );
 }
 

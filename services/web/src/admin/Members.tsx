@@ -1,49 +1,57 @@
-import { Button, Menu, NativeSelect, Text, TextInput, UnstyledButton } from "@mantine/core";
-import { Ellipsis, Search, SearchX, UserPlus } from "lucide-react";
+import {
+  Button,
+  Group,
+  Menu,
+  NativeSelect,
+  SegmentedControl,
+  Text,
+  TextInput,
+  UnstyledButton,
+} from "@mantine/core";
+import { Ellipsis, SearchX, UserPlus } from "lucide-react";
 import { useState } from "react";
 import { openProfile } from "../account/profile";
 import { Kind, now } from "../relay/events";
-import { api } from "../relay/http";
 import { publish } from "../relay/socket";
 import { isManager, type Profile, useDirectory, useMyRole, usePeople } from "../state/people";
-import { CopyField, IconButton, openDialog, openForm, showError, showSuccess } from "../ui/actions";
-import { formatDateTime, humanize, plural } from "../ui/format";
+import { IconButton, openForm, showError, showSuccess } from "../ui/actions";
+import { humanize, plural } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
+import { matchNames } from "../ui/match";
+import { NameFilter } from "../ui/NameFilter";
 import { Person } from "../ui/people";
 import { Empty, Status } from "../ui/states";
+import { durations } from "./durations";
+import { Invites, openInvite } from "./Invites";
 
 const maxRows = 100;
 
-const durations = [
-  { value: "3600", label: "1 hour" },
-  { value: "86400", label: "1 day" },
-  { value: "604800", label: "7 days" },
-  { value: "2592000", label: "30 days" },
-];
-
-const inviteRoles = [
-  { value: "member", label: "Member" },
-  { value: "guest", label: "Guest, who sees only the channels they are added to" },
-];
-
 export function Members() {
-  const roles = usePeople((people) => people.roles);
-  const [filter, setFilter] = useState("");
-  const people = useDirectory().filter(({ name }) => name.toLowerCase().includes(filter.toLowerCase()));
+  const count = usePeople(({ roles }) => Object.keys(roles).length);
+  const [tab, setTab] = useState("People");
   const invite = (
     <Button size="xs" leftSection={<UserPlus />} onClick={openInvite}>
       Invite people
     </Button>
   );
   return (
-    <Page title="Members" subtitle={plural(Object.keys(roles).length, "member")} actions={invite}>
-      <TextInput
-        aria-label="Filter by name"
-        placeholder="Filter by name"
-        leftSection={<Search />}
-        value={filter}
-        onChange={(event) => setFilter(event.target.value)}
-      />
+    <Page title="Members" subtitle={plural(count, "member")} actions={invite}>
+      <Group>
+        <SegmentedControl aria-label="View" data={["People", "Open invites"]} value={tab} onChange={setTab} />
+      </Group>
+      {tab === "People" ? <MemberTable /> : <Invites />}
+    </Page>
+  );
+}
+
+function MemberTable() {
+  const roles = usePeople((people) => people.roles);
+  const [filter, setFilter] = useState("");
+  const loaded = usePeople((people) => people.directoryLoaded);
+  const people = matchNames(useDirectory(), filter);
+  return (
+    <>
+      <NameFilter value={filter} onChange={setFilter} />
       {people.length === 0 ? (
         <Empty icon={SearchX} title="No matching names" />
       ) : (
@@ -51,9 +59,10 @@ export function Members() {
           rows={people.slice(0, maxRows)}
           rowKey={({ pubkey }) => pubkey}
           columns={{
-            Name: ({ pubkey }) => (
+            Name: ({ pubkey, event }) => (
               <UnstyledButton display="block" onClick={() => openProfile(pubkey)}>
                 <Person pubkey={pubkey} />
+                {!event && loaded && <MissingProfile role={roles[pubkey]} />}
               </UnstyledButton>
             ),
             Role: ({ pubkey }) => (
@@ -68,7 +77,18 @@ export function Members() {
       {people.length > maxRows && (
         <Text c="dimmed">Filter by name to find the other {people.length - maxRows}.</Text>
       )}
-    </Page>
+    </>
+  );
+}
+
+/** Explains a key without a profile, such as the operator key that owns the all-in-one's community. */
+function MissingProfile({ role }: { role?: string }) {
+  return (
+    <Text size="xs" c="dimmed" pl={34} style={{ whiteSpace: "normal" }}>
+      {role === "owner"
+        ? "Has no profile. This is usually the key of the server's operator."
+        : "Has not set a name yet."}
+    </Text>
   );
 }
 
@@ -155,37 +175,6 @@ function confirmBan({ name, pubkey }: Profile) {
         ["reason", field("reason")],
       ]);
       showSuccess(`${name} was banned.`);
-    },
-  });
-}
-
-function openInvite() {
-  openForm({
-    title: "Invite people",
-    body: (
-      <>
-        <NativeSelect name="role" label="Role" data={inviteRoles} />
-        <NativeSelect name="seconds" label="Expires after" data={durations} defaultValue="604800" />
-        <TextInput name="uses" type="number" min={1} label="Maximum uses" placeholder="No limit" />
-      </>
-    ),
-    submit: "Create link",
-    onSubmit: async (field) => {
-      const options = {
-        role: field("role"),
-        ttl_secs: Number(field("seconds")),
-        max_uses: Number(field("uses")) || undefined,
-      };
-      const invite = await api<{ url: string; expires_at: number }>("POST", "api/invites", options);
-      openDialog(
-        "Share this link",
-        <>
-          <CopyField label="Invite link" value={invite.url} />
-          <Text c="dimmed" mt="sm">
-            It is shown only once and expires {formatDateTime(invite.expires_at)}.
-          </Text>
-        </>,
-      );
     },
   });
 }

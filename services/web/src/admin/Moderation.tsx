@@ -12,6 +12,7 @@ import { formatDateTime, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { refreshOpenReports } from "./openReports";
 
 interface Report {
   id: string;
@@ -34,6 +35,13 @@ interface Case extends Report {
 }
 
 const actionLabels = { delete: "Delete content", timeout: "Time out for a day", ban: "Ban author" };
+
+const outcomes = new Map<string | undefined, string>([
+  ["delete", "The content was deleted."],
+  ["kick", "The author was removed."],
+  ["timeout", "The author was timed out."],
+  ["ban", "The author was banned."],
+]);
 
 export function Moderation() {
   const [tab, setTab] = useState("Open reports");
@@ -65,7 +73,10 @@ async function fetchCases(path: string): Promise<Case[]> {
 }
 
 function Reports({ status }: { status: string }) {
-  const result = useSWR(`moderation/reports?status=${status}`, fetchCases, { refreshInterval: 15_000 });
+  const result = useSWR(`moderation/reports?status=${status}`, fetchCases, {
+    refreshInterval: 15_000,
+    onSuccess: refreshOpenReports,
+  });
   if (result.data?.length === 0)
     return (
       <Empty icon={ShieldCheck} title="All clear">
@@ -121,7 +132,7 @@ function ReportCard({ report, onChange }: { report: Case; onChange(): Promise<un
       </Stack>
       {report.resolved_by && (
         <Text c="dimmed">
-          {humanize(report.status)} by <Name pubkey={report.resolved_by} /> ({report.action})
+          {humanize(report.status)} by <Name pubkey={report.resolved_by} />. {outcomes.get(report.action)}
         </Text>
       )}
       {["open", "escalated"].includes(report.status) && (
@@ -140,7 +151,7 @@ function ReportCard({ report, onChange }: { report: Case; onChange(): Promise<un
 
 function Target({ target, target_kind, message, edit }: Case) {
   if (target_kind === "pubkey") return <Person pubkey={target} />;
-  if (target_kind === "blob") return <Text>File {target}</Text>;
+  if (target_kind === "blob") return <Text title={target}>An uploaded file ({target.slice(0, 8)})</Text>;
   if (!message)
     return <Text c="dimmed">The message was deleted, or is in a channel that you cannot read.</Text>;
   return (

@@ -2,6 +2,7 @@ import { Anchor, Group, Stack, Text } from "@mantine/core";
 import { Check, X } from "lucide-react";
 import { Link } from "wouter";
 import { type Event, isHex32, Kind, parseObject, tagValue } from "../relay/events";
+import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useChannel } from "../state/channels";
 import { useAnnotations } from "../state/messages";
@@ -59,12 +60,15 @@ export interface Approval {
   /** A public key, "any", or "role:" and a channel role. */
   approver_spec: string;
   expires_at: number;
+  /** The users who caused the run and so cannot approve it. */
+  excluded?: string[];
 }
 
 /** The Approve and Deny buttons. The relay checks whether the user may decide. */
 export function Decision({ channel: id, approval }: { channel: string; approval: Approval }) {
   const channel = useChannel(id);
   const spec = approval.approver_spec;
+  const isOwnRequest = approval.excluded?.includes(me());
   const decide = async (kind: number) => {
     await ensureJoined(channel);
     await publish(kind, [["d", approval.approval_ref]]);
@@ -74,11 +78,14 @@ export function Decision({ channel: id, approval }: { channel: string; approval:
       <Text size="xs" c="dimmed">
         {isHex32(spec) ? <Name pubkey={spec} /> : `Any channel ${spec.split(":")[1] ?? "member"}`} can decide
         until {formatDateTime(approval.expires_at)}.
+        {isOwnRequest && " You started this run, so someone else must approve it."}
       </Text>
       <Group gap="xs">
-        <ActionButton variant="filled" leftSection={<Check />} action={() => decide(Kind.Approve)}>
-          Approve
-        </ActionButton>
+        {!isOwnRequest && (
+          <ActionButton variant="filled" leftSection={<Check />} action={() => decide(Kind.Approve)}>
+            Approve
+          </ActionButton>
+        )}
         <ActionButton leftSection={<X />} action={() => decide(Kind.Deny)}>
           Deny
         </ActionButton>

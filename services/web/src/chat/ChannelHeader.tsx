@@ -1,11 +1,15 @@
-import { Button } from "@mantine/core";
-import { LogOut, Pencil, Users } from "lucide-react";
-import { type Channel, ensureJoined, hasJoined, useChannelName } from "../state/channels";
-import { ActionButton, IconButton } from "../ui/actions";
+import { ActionIcon, Button } from "@mantine/core";
+import { Pin, Star, Users } from "lucide-react";
+import { stars } from "../state/channelFlags";
+import { type Channel, ensureJoined, useChannelName } from "../state/channels";
+import { ActionButton, showError } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
+import { Status } from "../ui/states";
 import { ChannelIcon } from "./ChannelLabel";
-import { confirmLeave, openChannelMembers, openEditChannel } from "./channelDialogs";
+import { openChannelMembers } from "./ChannelMembers";
+import { ChannelMenu } from "./ChannelMenu";
+import { openPins } from "./PinnedList";
 
 /** The name, topic and controls above a channel's content. */
 export function ChannelHeader({ channel }: { channel: Channel }) {
@@ -20,23 +24,57 @@ export function ChannelHeader({ channel }: { channel: Channel }) {
 }
 
 function ChannelActions({ channel }: { channel: Channel }) {
-  if (channel.type === "direct" || channel.archived) return null;
-  if (!hasJoined(channel))
-    return <ActionButton action={() => ensureJoined(channel)}>Join channel</ActionButton>;
   const count = Object.keys(channel.members).length;
   return (
     <>
-      <Button
-        size="xs"
-        variant="default"
-        leftSection={<Users />}
-        aria-label={plural(count, "member")}
-        onClick={() => openChannelMembers(channel.id)}
-      >
-        {count}
-      </Button>
-      <IconButton icon={Pencil} label="Edit channel" onClick={() => openEditChannel(channel)} />
-      <IconButton icon={LogOut} label="Leave channel" onClick={() => confirmLeave(channel)} />
+      {channel.archived && <Status tone="warn">Archived</Status>}
+      {!channel.joined && !channel.archived && !channel.closed && (
+        <ActionButton variant="filled" action={() => ensureJoined(channel)}>
+          Join channel
+        </ActionButton>
+      )}
+      {channel.peers.length !== 1 && (
+        <Button
+          size="xs"
+          variant="default"
+          visibleFrom="sm"
+          leftSection={<Users />}
+          aria-label={plural(count, "member")}
+          onClick={() => openChannelMembers(channel.id)}
+        >
+          {count}
+        </Button>
+      )}
+      {channel.pins.length > 0 && (
+        <Button
+          size="xs"
+          variant="default"
+          visibleFrom="sm"
+          leftSection={<Pin />}
+          aria-label={plural(channel.pins.length, "pinned message")}
+          onClick={() => openPins(channel.id)}
+        >
+          {channel.pins.length}
+        </Button>
+      )}
+      {channel.joined && <StarButton id={channel.id} />}
+      <ChannelMenu channel={channel} />
     </>
+  );
+}
+
+function StarButton({ id }: { id: string }) {
+  const starred = stars.use(id);
+  return (
+    <ActionIcon
+      aria-label="Star channel"
+      title="Star channel"
+      aria-pressed={starred}
+      c={starred ? "var(--warn)" : "dimmed"}
+      visibleFrom="sm"
+      onClick={() => stars.set(id, !starred).catch(showError)}
+    >
+      <Star fill={starred ? "var(--accent)" : "none"} />
+    </ActionIcon>
   );
 }

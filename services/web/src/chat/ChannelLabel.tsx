@@ -1,8 +1,10 @@
-import { Hash, Lock } from "lucide-react";
+import { Archive, Hash, Lock, UsersRound } from "lucide-react";
 import { type Channel, useChannel, useChannelName } from "../state/channels";
 import { Avatar } from "../ui/people";
 
 export function ChannelIcon({ channel }: { channel: Channel }) {
+  if (channel.archived) return <Archive />;
+  if (channel.peers.length > 1) return <UsersRound />;
   if (channel.peers[0]) return <Avatar pubkey={channel.peers[0]} size={20} presence />;
   return channel.type === "open" ? <Hash /> : <Lock />;
 }

@@ -4,11 +4,11 @@ import { useDocumentVisibility } from "@mantine/hooks";
 import { Lock, X } from "lucide-react";
 import { useEffect } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { channelPath, useChannel } from "../state/channels";
+import { channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { markRead, useFeed, watch } from "../state/messages";
 import { IconButton } from "../ui/actions";
 import { Header } from "../ui/layout";
-import { Empty } from "../ui/states";
+import { Empty, Loading } from "../ui/states";
 import { ChannelHeader } from "./ChannelHeader";
 import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
@@ -17,6 +17,7 @@ import { MessageList } from "./MessageList";
 /** A channel, with one of its threads beside it if thread is set. */
 export function ChannelView({ id, thread }: { id: string; thread?: string }) {
   const channel = useChannel(id);
+  const loading = useChannelLoading(id);
   const visible = useDocumentVisibility() === "visible";
   const newest = useFeed(id, (feed) => feed.timeline.rows.at(-1)?.created_at);
   useEffect(() => channel && watch(channel.id), [channel]);
@@ -24,6 +25,7 @@ export function ChannelView({ id, thread }: { id: string; thread?: string }) {
     if (visible && newest) markRead(id, newest);
   }, [id, newest, visible]);
 
+  if (loading) return <Loading />;
   if (!channel) {
     return (
       <>

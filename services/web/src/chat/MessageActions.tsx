@@ -4,10 +4,10 @@ import { navigate } from "wouter/use-hash-location";
 import { type Event, Kind, now, tagsNamed, tagValue, threadRoot } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { type Channel, channelPath } from "../state/channels";
-import { isManager } from "../state/people";
+import { type Channel, channelPath, useManages } from "../state/channels";
 import { IconButton, openForm, showSuccess } from "../ui/actions";
 import { humanize } from "../ui/format";
+import { PinButton } from "./Pins";
 import { ReactionPicker } from "./Reactions";
 
 /** The report types of NIP-56. */
@@ -90,14 +90,16 @@ interface ActionsProps {
 /** The toolbar that appears when a message is hovered, tapped or focused. */
 export function MessageActions({ message, edit, reactions, channel, inThread }: ActionsProps) {
   const mine = message.pubkey === me();
+  const manages = useManages(channel);
   const openThread = () => navigate(channelPath(channel.id, threadRoot(message) ?? message.id));
   return (
     <div className="message-actions">
       <ReactionPicker message={message} reactions={reactions} />
       {!inThread && <IconButton icon={MessageSquareReply} label="Reply in thread" onClick={openThread} />}
+      <PinButton channel={channel} id={message.id} />
       {mine && <IconButton icon={Pencil} label="Edit" onClick={() => openEdit(message, edit ?? message)} />}
       {!mine && <IconButton icon={Flag} label="Report" onClick={() => openReport(message)} />}
-      {(mine || isManager(channel.members[me()])) && (
+      {(mine || manages) && (
         <IconButton icon={Trash2} label="Delete" onClick={() => confirmDelete(message)} />
       )}
     </div>

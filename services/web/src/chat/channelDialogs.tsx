@@ -1,15 +1,23 @@
-import { Button, Checkbox, Group, Stack, TextInput } from "@mantine/core";
-import { UserMinus } from "lucide-react";
+import { Checkbox, NativeSelect, TextInput } from "@mantine/core";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { me } from "../relay/session";
-import { publish } from "../relay/socket";
-import { type Channel, changeChannel, channelPath, refreshChannels, useChannel } from "../state/channels";
-import { isManager } from "../state/people";
-import { IconButton, openDialog, openForm, showError, showWarning } from "../ui/actions";
-import { humanize } from "../ui/format";
-import { PeopleField, Person, peopleTags } from "../ui/people";
-import { Status } from "../ui/states";
+import { type Channel, changeChannel, channelPath } from "../state/channels";
+import { byName, useProfiles } from "../state/people";
+import { openForm } from "../ui/actions";
+import { PeopleField, peopleTags } from "../ui/people";
+
+/** Has the relay refuse a name that another channel has, if the user can see that channel. */
+const nameTags = (name: string) => [["name", name], ["unique_name"]];
+
+const privateField = (checked: boolean) => (
+  <Checkbox
+    name="private"
+    label="Private"
+    description="Only people who are added can see it."
+    defaultChecked={checked}
+  />
+);
 
 export function openCreateChannel() {
   openForm({
@@ -18,7 +26,8 @@ export function openCreateChannel() {
       <>
         <TextInput name="name" label="Name" placeholder="general" maxLength={80} required data-autofocus />
         <TextInput name="about" label="Description" placeholder="What is it for?" />
-        <Checkbox name="private" label="Private" description="Only people who are added can see it." />
+        {privateField(false)}
+        <Checkbox name="forum" label="Forum" description="For titled posts with votes, instead of a chat." />
       </>
     ),
     submit: "Create channel",
@@ -26,13 +35,19 @@ export function openCreateChannel() {
       const visibility = field("private") ? "private" : "public";
       const id = await changeChannel(
         Kind.CreateChannel,
-        ["name", field("name")],
+        ...nameTags(field("name")),
         ["about", field("about")],
+        ["channel_type", field("forum") ? "forum" : "stream"],
         [visibility],
       );
       navigate(channelPath(id));
     },
   });
+}
+
+/** Shows the conversation with one person, after creating it if necessary. */
+export async function openConversationWith(pubkey: string) {
+  navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
 }
 
 export function openNewConversation() {
@@ -45,36 +60,119 @@ export function openNewConversation() {
   });
 }
 
-export function openEditChannel(channel: Channel) {
+/** Any member can set the topic. Managers get the other settings too. */
+export function openEditChannel(channel: Channel, manages: boolean) {
+  const isPrivate = channel.type === "private";
+  const topic = channel.topic === channel.about ? "" : channel.topic;
   openForm({
     title: "Edit channel",
     body: (
       <>
-        {isManager(channel.members[me()]) && (
-          <TextInput name="name" label="Name" defaultValue={channel.name} required />
+        {manages && (
+          <TextInput name="name" label="Name" defaultValue={channel.name} maxLength={80} required />
         )}
-        <TextInput name="topic" label="Topic" defaultValue={channel.topic} data-autofocus />
+        <TextInput name="topic" label="Topic" defaultValue={topic} data-autofocus />
+        {manages && <TextInput name="about" label="Description" defaultValue={channel.about} />}
+        {manages && privateField(isPrivate)}
       </>
     ),
     submit: "Save",
     onSubmit: (field) => {
-      const rename = field("name") ? [["name", field("name")]] : [];
-      return changeChannel(Kind.EditChannel, ["h", channel.id], ["topic", field("topic")], ...rename);
+      const tags = [
+        ["h", channel.id],
+        ["topic", field("topic")],
+      ];
+      if (manages) {
+        tags.push(["about", field("about")]);
+        if (field("name") !== channel.name) tags.push(...nameTags(field("name")));
+        if (Boolean(field("private")) !== isPrivate) tags.push([isPrivate ? "public" : "private"]);
+      }
+      return changeChannel(Kind.EditChannel, ...tags);
     },
   });
 }
 
+export const setChannelRole = (channel: Channel, pubkey: string, role: string) =>
+  changeChannel(Kind.AddToChannel, ["h", channel.id], ["p", pubkey], ["role", role]);
+
+function SuccessorField({ candidates }: { candidates: string[] }) {
+  const people = useProfiles(candidates).toSorted(byName);
+  return (
+    <NativeSelect
+      name="successor"
+      label="New owner"
+      description="You are the only owner, so someone must take over."
+      data={[
+        { value: "", label: "Choose a member" },
+        ...people.map(({ pubkey, name }) => ({ value: pubkey, label: name })),
+      ]}
+      required
+    />
+  );
+}
+
+/** A channel needs an owner, so its last owner hands it over or, if alone, archives it. */
 export function confirmLeave(channel: Channel) {
+  const others = Object.keys(channel.members).filter((pubkey) => pubkey !== me());
+  if (others.length === 0)
+    return confirmArchive(channel, "You are its only member, so you cannot leave it. ");
+  const needsSuccessor = !others.some((pubkey) => channel.members[pubkey] === "owner");
   openForm({
     title: `Leave #${channel.name}?`,
-    body: channel.type === "open" ? "You can still read it." : "To return, a member must add you again.",
+    body: (
+      <>
+        {channel.type === "open" ? "You can still read it." : "To return, a member must add you again."}
+        {needsSuccessor && <SuccessorField candidates={others} />}
+      </>
+    ),
     submit: "Leave channel",
     destructive: true,
-    onSubmit: () => changeChannel(Kind.LeaveChannel, ["h", channel.id]),
+    onSubmit: async (field) => {
+      if (needsSuccessor) await setChannelRole(channel, field("successor"), "owner");
+      await changeChannel(Kind.LeaveChannel, ["h", channel.id]);
+      if (channel.type === "private") navigate("/");
+    },
   });
 }
 
-function openAddPeople(channel: Channel) {
+export const setArchived = (channel: Channel, archived: boolean) =>
+  changeChannel(Kind.EditChannel, ["h", channel.id], ["archived", String(archived)]);
+
+export function confirmArchive(channel: Channel, reason = "") {
+  openForm({
+    title: `Archive #${channel.name}?`,
+    body: `${reason}Nobody can post in an archived channel. Its messages stay readable, and you can unarchive it.`,
+    submit: "Archive channel",
+    onSubmit: () => setArchived(channel, true),
+  });
+}
+
+export function confirmDeleteChannel(channel: Channel) {
+  openForm({
+    title: `Delete #${channel.name}?`,
+    body: (
+      <>
+        Its messages and workflows will be deleted for everyone. This cannot be undone.
+        <TextInput
+          name="name"
+          label="Type the channel's name to confirm"
+          autoComplete="off"
+          required
+          data-autofocus
+        />
+      </>
+    ),
+    submit: "Delete channel",
+    destructive: true,
+    onSubmit: async (field) => {
+      if (field("name").replace(/^#/, "") !== channel.name) throw new Error("The name does not match.");
+      await changeChannel(Kind.DeleteChannel, ["h", channel.id]);
+      navigate("/");
+    },
+  });
+}
+
+export function openAddPeople(channel: Channel) {
   openForm({
     title: `Add people to #${channel.name}`,
     body: <PeopleField exclude={Object.keys(channel.members)} />,
@@ -84,41 +182,4 @@ function openAddPeople(channel: Channel) {
         peopleTags(field("people")).map((tag) => changeChannel(Kind.AddToChannel, ["h", channel.id], tag)),
       ),
   });
-}
-
-export const openChannelMembers = (id: string) => openDialog("Channel members", <ChannelMembers id={id} />);
-
-async function removeMember(channel: string, pubkey: string) {
-  const response = await publish(Kind.RemoveFromChannel, [
-    ["h", channel],
-    ["p", pubkey],
-  ]);
-  await refreshChannels();
-  if (response.remaining_agents) {
-    showWarning("This person still has agents in the channel, because someone else added them.");
-  }
-}
-
-function ChannelMembers({ id }: { id: string }) {
-  const channel = useChannel(id);
-  if (!channel) return null;
-  const remove = (pubkey: string) => removeMember(id, pubkey).catch(showError);
-  return (
-    <Stack gap="sm">
-      {Object.entries(channel.members).map(([pubkey, role]) => (
-        <Group key={pubkey} justify="space-between" wrap="nowrap">
-          <Person pubkey={pubkey} />
-          <Group gap="xs" flex="none">
-            {role !== "member" && <Status>{humanize(role)}</Status>}
-            {isManager(channel.members[me()]) && pubkey !== me() && (
-              <IconButton icon={UserMinus} label="Remove from channel" onClick={() => remove(pubkey)} />
-            )}
-          </Group>
-        </Group>
-      ))}
-      <Button variant="default" mt="xs" onClick={() => openAddPeople(channel)}>
-        Add people
-      </Button>
-    </Stack>
-  );
 }

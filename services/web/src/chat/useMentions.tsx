@@ -8,8 +8,8 @@ const maxSuggestions = 6;
 /** Completes @names in a text area. */
 export function useMentions(input: RefObject<HTMLTextAreaElement | null>, setText: (text: string) => void) {
   const id = useId();
-  const people = useDirectory();
   const [prefix, setPrefix] = useState<string>();
+  const people = useDirectory(input.current?.value.includes("@") ?? false);
   const [selected, setSelected] = useState(0);
   const matches =
     prefix === undefined

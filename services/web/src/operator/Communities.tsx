@@ -6,6 +6,7 @@ import { openForm } from "../ui/actions";
 import { formatDateTime, formatNumber, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Async, Empty, Status } from "../ui/states";
+import { CommunityMenu } from "./CommunityMenu";
 
 interface Community {
   community_id: string;
@@ -67,7 +68,7 @@ export function Communities() {
   return (
     <Page title="Communities" actions={create}>
       <Async result={result}>
-        {(pages) => <List communities={pages.flatMap((page) => page.communities)} />}
+        {(pages) => <List communities={pages.flatMap((page) => page.communities)} onChange={result.mutate} />}
       </Async>
       {result.data?.at(-1)?.next && (
         <Button variant="default" onClick={() => result.setSize(result.size + 1)}>
@@ -78,7 +79,7 @@ export function Communities() {
   );
 }
 
-function List({ communities }: { communities: Community[] }) {
+function List({ communities, onChange }: { communities: Community[]; onChange(): Promise<unknown> }) {
   if (communities.length === 0) return <Empty icon={Building2} title="No communities yet" />;
   return (
     <DataTable
@@ -104,6 +105,15 @@ function List({ communities }: { communities: Community[] }) {
         Access: ({ access }) => humanize(access),
         Members: ({ members }) => formatNumber(members),
         Created: ({ created_at }) => formatDateTime(created_at),
+        Actions: (row) =>
+          !row.deleting && (
+            <CommunityMenu
+              id={row.community_id}
+              name={row.name}
+              archived={Boolean(row.archived_at)}
+              onChange={onChange}
+            />
+          ),
       }}
     />
   );

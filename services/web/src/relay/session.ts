@@ -8,6 +8,14 @@ import { type Event, isHex32, now, parseObject } from "./events";
 interface Signer {
   getPublicKey(): Promise<string>;
   signEvent(template: EventTemplate): Promise<Event>;
+  /** Some extensions lack it. */
+  nip44?: Cipher;
+}
+
+/** Encrypts to and decrypts from a public key (NIP-44). */
+interface Cipher {
+  encrypt(pubkey: string, text: string): Promise<string>;
+  decrypt(pubkey: string, payload: string): Promise<string>;
 }
 
 declare global {
@@ -44,6 +52,7 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
     return {
       getPublicKey: async () => getPublicKey(secret),
       signEvent: async (template) => finalizeEvent(template, secret),
+      nip44: localCipher(secret),
     };
   }
   const { BunkerSigner, parseBunkerInput } = await import("nostr-tools/nip46");
@@ -55,7 +64,17 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
     onauth: (url) => url.startsWith("https://") && window.open(url, "_blank", "noopener"),
   });
   if (firstUse) await remote.connect();
-  return remote;
+  return Object.assign(remote, {
+    nip44: { encrypt: remote.nip44Encrypt.bind(remote), decrypt: remote.nip44Decrypt.bind(remote) },
+  });
+}
+
+function localCipher(secret: Uint8Array): Cipher {
+  const apply = (method: keyof Cipher) => async (pubkey: string, data: string) => {
+    const nip44 = await import("nostr-tools/nip44");
+    return nip44[method](data, nip44.getConversationKey(secret, pubkey));
+  };
+  return { encrypt: apply("encrypt"), decrypt: apply("decrypt") };
 }
 
 /** Parses a secret key (nsec or hex) or a NIP-46 bunker URL. */
@@ -89,14 +108,25 @@ addEventListener("storage", () => {
   if ((state?.pubkey ?? "") !== me()) location.reload();
 });
 
-export async function sign(kind: number, tags: string[][], content = "", createdAt = now()): Promise<Event> {
+function currentSigner(): Promise<Signer> {
   const { credentials } = useSession.getState();
   if (!credentials) throw new Error("You are not signed in.");
   signer ??= openSigner(credentials).catch((error) => {
     signer = undefined; // an extension may load after the page
     throw error;
   });
-  const event = await (await signer).signEvent({ kind, tags, content, created_at: createdAt });
+  return signer;
+}
+
+/** Encrypts or decrypts data that only the user reads (NIP-44). */
+export async function cipherForSelf(method: keyof Cipher, data: string): Promise<string> {
+  const { nip44 } = await currentSigner();
+  if (!nip44) throw new Error("Your signing extension cannot encrypt. Update it to use this feature.");
+  return nip44[method](me(), data);
+}
+
+export async function sign(kind: number, tags: string[][], content = "", createdAt = now()): Promise<Event> {
+  const event = await (await currentSigner()).signEvent({ kind, tags, content, created_at: createdAt });
   if (event.pubkey !== me()) throw new Error("Your signer switched accounts. Sign out and sign in again.");
   return event;
 }

@@ -6,6 +6,8 @@ export interface Community {
   name?: string;
   description?: string;
   self?: string;
+  /** restricted_writes is true in a closed community. */
+  limitation?: { restricted_writes?: boolean };
 }
 
 async function fetchCommunity(path: string) {

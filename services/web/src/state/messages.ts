@@ -4,17 +4,14 @@ import { useShallow } from "zustand/shallow";
 import { type Event, Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
-import { refreshChannels } from "./channels";
 import { applyEvents, emptyTimeline, rowKinds, type Timeline } from "./timeline";
 
 /** Unread messages are counted up to this number. */
 export const maxUnread = 100;
 export const typingTimeoutMs = 6000;
 
-const channelStateKinds: number[] = [Kind.Channel, Kind.ChannelMembers];
 const liveKinds = [
   ...rowKinds,
-  ...channelStateKinds,
   Kind.Reaction,
   Kind.Edit,
   Kind.Deletion,
@@ -78,9 +75,7 @@ export function useUnread(channel: string): Event[] {
 
 function receive(channel: string, event: Event) {
   const typing = feedOf(channel).typing.filter(({ pubkey }) => pubkey !== event.pubkey);
-  if (channelStateKinds.includes(event.kind)) {
-    void refreshChannels();
-  } else if (event.kind !== Kind.Typing) {
+  if (event.kind !== Kind.Typing) {
     update(channel, { typing, timeline: applyEvents(feedOf(channel).timeline, [event]) });
   } else if (event.pubkey !== me()) {
     update(channel, { typing: [...typing, event] });
@@ -107,7 +102,6 @@ export function watch(channel: string) {
     onRevoked: () => {
       watched.delete(channel);
       update(channel, emptyFeed);
-      void refreshChannels();
     },
   });
 }

@@ -1,13 +1,17 @@
-import { npubEncode } from "nostr-tools/nip19";
-import { useEffect } from "react";
+import { useEffect, useMemo } from "react";
 import { create } from "zustand";
+import { useShallow } from "zustand/shallow";
 import { type Event, isHex32, Kind, now, parseObject, tagsNamed, tagValue } from "../relay/events";
 import { query } from "../relay/http";
 import { me, useSession } from "../relay/session";
-import { onOnline, publish, subscribe } from "../relay/socket";
+import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
 
 /** The relay's limit on keys per presence query. */
 const maxLookupKeys = 500;
+/** The relay's limit on results per filter. */
+const maxResults = 1000;
+/** How long lookups and updates wait for others to share their request or rendering. */
+const batchDelayMs = 30;
 
 export interface Profile {
   pubkey: string;
@@ -21,6 +25,8 @@ export interface Profile {
 interface People {
   /** Whether the roles have arrived. */
   loaded: boolean;
+  /** Whether useDirectory has loaded the profiles. */
+  directoryLoaded: boolean;
   relayKey: string;
   profiles: Record<string, Profile>;
   online: Record<string, boolean>;
@@ -30,6 +36,7 @@ interface People {
 
 export const usePeople = create<People>(() => ({
   loaded: false,
+  directoryLoaded: false,
   relayKey: "",
   profiles: {},
   online: {},
@@ -40,10 +47,24 @@ export const isManager = (role?: string) => role === "owner" || role === "admin"
 
 export const useMyRole = () => usePeople((state) => state.roles[me()]);
 
+/** Reports whether the user is a guest, who cannot read the member list, or may yet turn out to be. */
+export const useIsGuest = () =>
+  usePeople(({ roles }) => roles[me()] === "guest" || Object.keys(roles).length === 0);
+
+const placeholders = new Map<string, Profile>();
+
+/** Placeholders are cached, because selectors compare profiles by identity. */
 function placeholder(pubkey: string): Profile {
-  if (pubkey === usePeople.getState().relayKey) return { pubkey, name: "Apiary" };
-  return { pubkey, name: isHex32(pubkey) ? `${npubEncode(pubkey).slice(0, 12)}…` : "Unknown" };
+  const key = isHex32(pubkey) ? pubkey : "";
+  const unnamed = key ? `Unnamed ${key.slice(0, 4)}` : "Unknown";
+  const name = key === usePeople.getState().relayKey ? "Apiary" : unnamed;
+  if (placeholders.get(key)?.name !== name) placeholders.set(key, { pubkey: key, name });
+  return placeholders.get(key) as Profile;
 }
+
+/** Returns the profile that is known now, or a placeholder. It loads nothing. */
+export const profileOf = (pubkey: string) =>
+  (isHex32(pubkey) && usePeople.getState().profiles[pubkey]) || placeholder(pubkey);
 
 function parseProfile(event: Event): Profile {
   const fields = parseObject(event.content);
@@ -60,54 +81,95 @@ function parseProfile(event: Event): Profile {
 
 let rolesUpdatedAt = 0;
 
-function receive(event: Event) {
-  const { profiles, online, relayKey } = usePeople.getState();
-  if (event.kind === Kind.Presence) {
-    const pubkey = event.pubkey === relayKey ? tagValue(event, "p") : event.pubkey;
-    usePeople.setState({ online: { ...online, [pubkey]: event.content !== "offline" } });
-  } else if (event.kind === Kind.Members && event.created_at >= rolesUpdatedAt) {
-    rolesUpdatedAt = event.created_at;
-    usePeople.setState({ roles: Object.fromEntries(tagsNamed(event, "member").map((tag) => tag.slice(1))) });
-  } else if (
-    event.kind === Kind.Profile &&
-    event.created_at > (profiles[event.pubkey]?.event?.created_at ?? 0)
-  ) {
-    usePeople.setState({ profiles: { ...profiles, [event.pubkey]: parseProfile(event) } });
+/** Applies events in one update, because every avatar on screen subscribes to the store. */
+function receive(events: Event[]) {
+  const state = usePeople.getState();
+  let { profiles, online, roles } = state;
+  for (const event of events) {
+    if (event.kind === Kind.Presence) {
+      if (online === state.online) online = { ...online };
+      online[event.pubkey === state.relayKey ? tagValue(event, "p") : event.pubkey] =
+        event.content !== "offline";
+    } else if (event.kind === Kind.Members && event.created_at >= rolesUpdatedAt) {
+      rolesUpdatedAt = event.created_at;
+      roles = Object.fromEntries(tagsNamed(event, "member").map((tag) => tag.slice(1)));
+    } else if (
+      event.kind === Kind.Profile &&
+      event.created_at > (profiles[event.pubkey]?.event?.created_at ?? 0)
+    ) {
+      if (profiles === state.profiles) profiles = { ...profiles };
+      profiles[event.pubkey] = parseProfile(event);
+    }
   }
+  usePeople.setState({ profiles, online, roles });
 }
+
+const arrived: Event[] = [];
+const flushArrived = () => receive(arrived.splice(0));
 
 const requested = new Set<string>();
 const queued: string[] = [];
 
 /** Loads a user's profile and presence once. Calls in quick succession share a request. */
 function lookUp(pubkey: string) {
-  if (requested.has(pubkey) || !isHex32(pubkey)) return;
+  if (requested.has(pubkey) || !isHex32(pubkey) || pubkey === usePeople.getState().relayKey) return;
   requested.add(pubkey);
-  if (queued.push(pubkey) === 1) setTimeout(flushLookups, 20);
+  if (queued.push(pubkey) === 1) setTimeout(flushLookups, batchDelayMs);
 }
 
 function flushLookups() {
   while (queued.length > 0) {
     const authors = queued.splice(0, maxLookupKeys);
-    for (const kind of [Kind.Profile, Kind.Presence]) {
-      query({ kinds: [kind], authors }).then((events) => events.forEach(receive), console.warn);
-    }
+    queryStored({ kinds: [Kind.Profile], authors }, { kinds: [Kind.Presence], authors }).then(
+      receive,
+      console.warn, // the lookup is repeated after the next reconnect
+    );
   }
 }
 
 /** Returns a profile for each key, with a placeholder for those that are not known. */
 export function useProfiles(pubkeys: string[]): Profile[] {
-  const profiles = usePeople((state) => state.profiles);
   useEffect(() => pubkeys.forEach(lookUp), [pubkeys]);
-  return pubkeys.map((pubkey) => (isHex32(pubkey) && profiles[pubkey]) || placeholder(pubkey));
+  return usePeople(useShallow(() => pubkeys.map(profileOf)));
 }
 
 export const useProfile = (pubkey: string) => useProfiles([pubkey])[0] as Profile;
 
-/** Returns all members and all other users with a known profile, sorted by name. */
-export function useDirectory(): Profile[] {
-  const { profiles, roles } = usePeople();
-  return useProfiles(Object.keys({ ...roles, ...profiles })).sort((a, b) => a.name.localeCompare(b.name));
+let directoryRequested = false;
+
+async function loadDirectory() {
+  const events = await queryStored({ kinds: [Kind.Profile], limit: maxResults });
+  receive(events);
+  usePeople.setState({ directoryLoaded: true });
+  if (events.length < maxResults) return;
+  const { roles, profiles } = usePeople.getState();
+  for (const pubkey of Object.keys(roles)) if (!profiles[pubkey]) lookUp(pubkey);
+}
+
+/** Orders people or channels by name. */
+export const byName = (a: { name: string }, b: { name: string }) => a.name.localeCompare(b.name);
+
+/**
+ * Returns all members and all other users with a profile, sorted by name. That loads every profile
+ * in the community, so leave enabled false until the list is shown. The result is empty until then.
+ */
+export function useDirectory(enabled = true): Profile[] {
+  const profiles = usePeople((state) => enabled && state.profiles);
+  const roles = usePeople((state) => enabled && state.roles);
+  useEffect(() => {
+    if (!enabled || directoryRequested) return;
+    directoryRequested = true;
+    loadDirectory().catch(() => {
+      directoryRequested = false;
+    });
+  }, [enabled]);
+  return useMemo(
+    () =>
+      Object.keys({ ...roles, ...profiles })
+        .map(profileOf)
+        .sort(byName),
+    [profiles, roles],
+  );
 }
 
 /** Updates the user's profile, keeping the fields that other clients have set. */
@@ -126,9 +188,15 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
 export function syncPeople(relayKey: string) {
   usePeople.setState({ relayKey });
   subscribe({
-    filters: [{ kinds: [Kind.Members] }, { kinds: [Kind.Profile] }, { kinds: [Kind.Presence], limit: 0 }],
-    onEvent: receive,
-    onStart: () => usePeople.setState({ loaded: true }),
+    filters: [{ kinds: [Kind.Members] }, { kinds: [Kind.Profile, Kind.Presence], limit: 0 }],
+    onEvent: (event) => arrived.push(event) === 1 && setTimeout(flushArrived, batchDelayMs),
+    onGap: () => {
+      directoryRequested = false;
+    },
+    onStart: () => {
+      flushArrived();
+      usePeople.setState({ loaded: true });
+    },
   });
   onOnline(() => {
     // Presence changes are not replayed after a reconnect.

@@ -1,3 +1,5 @@
+import { explanations } from "./explanations";
+
 /** A time in Unix seconds or RFC 3339. */
 type Time = number | string;
 
@@ -39,15 +41,11 @@ const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1
 /** Turns an identifier such as "user.timed_out" into "User timed out". */
 export const humanize = (identifier: string) => capitalize(identifier.replace(/[._]/g, " "));
 
-const errorCodes = new Map([
-  ["invite_invalid", "This invite is not valid. Ask an admin for a new link."],
-  ["invite_expired", "This invite has expired. Ask an admin for a new link."],
-  ["invite_exhausted", "This invite has already been used. Ask an admin for a new link."],
-  ["join_policy_not_accepted", "The terms have changed. Reload the page to read them."],
-]);
-
-/** Returns an error's message for display, without its NIP-01 prefix. */
+/** Returns an error's message for display, without its NIP-01 prefix or other protocol text. */
 export function describeError(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
-  return errorCodes.get(message) ?? capitalize(message.replace(/^[a-z-]+: /, ""));
+  const message = (error instanceof Error ? error.message : String(error)).replace(/^[a-z-]+: /, "");
+  const timeout = message.match(/^you are timed out until (\d{1,11})$/)?.[1];
+  if (timeout) return `An admin has timed you out until ${formatDateTime(Number(timeout))}.`;
+  const explanation = explanations.find(([pattern]) => pattern.test(message))?.[1];
+  return explanation ?? capitalize(message.replace(/^actor not authorized: /, "not allowed: "));
 }

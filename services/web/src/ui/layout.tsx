@@ -47,16 +47,35 @@ export function Shell({ title, navigation, footer, children }: ShellProps) {
   );
 }
 
-export function NavItem({
-  to,
-  icon,
-  label,
-  children,
-}: PropsWithChildren<{ to: string; icon: ReactNode; label: string }>) {
-  const [active] = useRoute(`${to}/*?`);
+/** Returns a function that closes the navigation drawer. */
+export function useCloseDrawer() {
   const setDrawer = use(SetDrawer);
+  return () => setDrawer(false);
+}
+
+const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: "nearest" });
+
+interface NavItemProps extends PropsWithChildren {
+  to: string;
+  icon: ReactNode;
+  label: string;
+  tabIndex?: number;
+  /** Dims the item. */
+  quiet?: boolean;
+}
+
+export function NavItem({ to, icon, label, tabIndex, quiet, children }: NavItemProps) {
+  const [active] = useRoute(`${to}/*?`);
   return (
-    <Link to={to} className="nav-item" aria-current={active} onClick={() => setDrawer(false)}>
+    <Link
+      to={to}
+      ref={active ? reveal : undefined}
+      className="nav-item"
+      aria-current={active}
+      data-quiet={quiet}
+      tabIndex={tabIndex}
+      onClick={useCloseDrawer()}
+    >
       {icon}
       <Text span inherit truncate flex={1}>
         {label}
@@ -80,10 +99,10 @@ export function Header({ title, icon, subtitle, actions }: HeaderProps) {
     <header className="pane-header">
       <Burger hiddenFrom="sm" size="sm" aria-label="Open navigation" onClick={() => setDrawer(true)} />
       {icon}
-      <h1>{title}</h1>
-      <Text c="dimmed" truncate flex={1} visibleFrom="sm">
-        {subtitle}
-      </Text>
+      <div className="pane-title">
+        <h1>{title}</h1>
+        {subtitle && <p title={subtitle}>{subtitle}</p>}
+      </div>
       <Group gap="xs" ml="auto" flex="none">
         {actions}
       </Group>
@@ -159,7 +178,7 @@ export function DataTable<T>({ rows, rowKey, columns }: DataTableProps<T>) {
           {rows.map((row) => (
             <Table.Tr key={rowKey(row)}>
               {Object.entries(columns).map(([heading, cell]) => (
-                <Table.Td key={heading} ta={align(heading)}>
+                <Table.Td key={heading} ta={align(heading)} data-label={heading}>
                   {cell(row)}
                 </Table.Td>
               ))}

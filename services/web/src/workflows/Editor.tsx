@@ -9,7 +9,7 @@ import { Kind, now } from "../relay/events";
 import { api } from "../relay/http";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { ensureJoined, useChannel, useChannels } from "../state/channels";
+import { ensureJoined, useAllChannels, useChannel, useManages } from "../state/channels";
 import { isManager } from "../state/people";
 import { CopyField, type Fields, Form, openDialog, openForm, showWarning } from "../ui/actions";
 import { describeError, humanize } from "../ui/format";
@@ -29,6 +29,7 @@ steps:
     name: Ask for approval
     action: request_approval
     from: any
+    prevent_self_approval: true
     message: "Approve {{trigger.text}}?"
   - id: announce
     name: Tell the channel
@@ -42,18 +43,33 @@ async function validate({ source }: { source: string }) {
 }
 
 export default function Editor({ workflow }: { workflow?: Workflow }) {
-  const isAdmin = isManager(useChannel(workflow?.channel ?? "")?.members[me()]);
+  const channel = useChannel(workflow?.channel ?? "");
+  const manages = useManages(channel);
+  const [copying, setCopying] = useState(false);
   const remove = workflow && (
     <Button size="xs" variant="default" onClick={() => confirmDelete(workflow)}>
       Delete
     </Button>
   );
+  if (copying) {
+    return (
+      <Page title="New workflow">
+        <DefinitionForm original={workflow} />
+      </Page>
+    );
+  }
   if (workflow && workflow.event.pubkey !== me()) {
     return (
-      <Page title={workflow.name} actions={isAdmin && remove}>
-        <Text c="dimmed">
-          Only <Name pubkey={workflow.event.pubkey} /> can edit this workflow.
-        </Text>
+      <Page title={workflow.name} actions={manages && remove}>
+        <Group justify="space-between">
+          <Text c="dimmed">
+            Only <Name pubkey={workflow.event.pubkey} /> can edit this workflow, because it runs with their
+            permissions.
+          </Text>
+          <Button size="xs" variant="default" onClick={() => setCopying(true)}>
+            Make a copy
+          </Button>
+        </Group>
         <YamlInput initial={workflow.event.content} />
       </Page>
     );
@@ -61,23 +77,26 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
   return (
     <Page title={workflow ? `Edit ${workflow.name}` : "New workflow"} actions={remove}>
       <DefinitionForm workflow={workflow} />
-      {workflow && isAdmin && <Secrets id={workflow.id} />}
+      {workflow && isManager(channel?.members[me()]) && <Secrets id={workflow.id} />}
     </Page>
   );
 }
 
-function DefinitionForm({ workflow }: { workflow?: Workflow }) {
+/** Edits workflow, or creates one that starts as a copy of original or as the template. */
+function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?: Workflow }) {
   const [id] = useState(() => workflow?.id ?? uuid());
   const [revision] = useState(workflow?.event); // saving fails if a newer one exists
-  const initial = revision?.content ?? template;
+  const initial = revision?.content ?? original?.event.content ?? template;
   const [source, setSource] = useState(initial);
   const [debounced] = useDebouncedValue(source, 400);
   const { data: problems, error } = useSWRImmutable(debounced === source && { source }, validate);
-  const channels = useChannels().data?.filter(({ type, archived }) => type !== "direct" && !archived) ?? [];
+  const channels =
+    useAllChannels(!workflow).data?.filter(({ type, archived }) => type !== "direct" && !archived) ?? [];
+  const current = useChannel(workflow?.channel ?? "");
 
   const save = async (field: Fields) => {
     const channel = workflow?.channel ?? field("channel");
-    await ensureJoined(channels.find(({ id }) => id === channel));
+    await ensureJoined(current ?? channels.find(({ id }) => id === channel));
     const tags = [
       ["d", id],
       ["h", channel],
@@ -94,7 +113,9 @@ function DefinitionForm({ workflow }: { workflow?: Workflow }) {
     <Form submit="Save workflow" button={{ mr: "auto", disabled: Boolean(problems?.length) }} onSubmit={save}>
       {!workflow && (
         <NativeSelect
+          key={Math.min(channels.length, 1)} // the default value applies once the options exist
           name="channel"
+          defaultValue={original?.channel}
           label="Channel"
           maw={320}
           required

@@ -7,8 +7,7 @@ import { Kind } from "../relay/events";
 import { api, get } from "../relay/http";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { useChannel } from "../state/channels";
-import { isManager } from "../state/people";
+import { useChannel, useManages } from "../state/channels";
 import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize, plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
@@ -46,7 +45,7 @@ function openTrigger(workflow: Workflow) {
 /** Shows whether a channel admin has disabled the workflow, and lets admins change that. */
 function Suspension({ workflow }: { workflow: Workflow }) {
   const { data, mutate } = useWorkflowState(workflow.id);
-  const isAdmin = isManager(useChannel(workflow.channel)?.members[me()]);
+  const isAdmin = useManages(useChannel(workflow.channel));
   if (!data) return null;
   const toggle = async () => {
     await api("POST", `workflows/${workflow.id}/${data.suspended ? "enable" : "disable"}`);

@@ -1,8 +1,24 @@
-import { Box, Group, Text, VisuallyHidden } from "@mantine/core";
-import { HardDrive, Plus, ScrollText, Search, Settings, Shield, Users, Workflow } from "lucide-react";
-import type { PropsWithChildren } from "react";
+import "./workspace.css";
+import { Box, Group, Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
+import {
+  Archive,
+  BookUser,
+  Compass,
+  HardDrive,
+  Keyboard,
+  Plus,
+  ScrollText,
+  Search,
+  Settings,
+  Shield,
+  Users,
+  Workflow,
+  Zap,
+} from "lucide-react";
+import { type KeyboardEvent, type PropsWithChildren, type ReactNode, useEffect } from "react";
 import { AccountMenu } from "../account/AccountMenu";
 import { openEditProfile } from "../account/profile";
+import { useOpenReportCount } from "../admin/openReports";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
 import { tagValues } from "../relay/events";
@@ -10,68 +26,179 @@ import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
 import { maxUnread, useUnread } from "../state/messages";
-import { isManager, useMyRole } from "../state/people";
+import { isManager, useIsGuest, useMyRole } from "../state/people";
 import { IconButton } from "../ui/actions";
 import { humanize } from "../ui/format";
-import { NavItem } from "../ui/layout";
+import { NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
+import { modifierKey, openShortcuts, openSwitcher } from "./shortcuts";
+import { noteActivity, useCurrentChannelId, useSidebar } from "./sidebar";
 
-export function Navigation({ channels }: { channels: Channel[] }) {
+export function Navigation() {
   const isAdmin = isManager(useMyRole());
-  const item = (channel: Channel) => <ChannelItem key={channel.id} channel={channel} />;
+  const isGuest = useIsGuest();
+  const { starred, channels, recent, older, archivedCount } = useSidebar();
+  const closeDrawer = useCloseDrawer();
+  const fromDrawer = (open: () => void) => () => {
+    closeDrawer();
+    open();
+  };
   return (
     <>
+      <UnstyledButton className="nav-item" onClick={fromDrawer(openSwitcher)}>
+        <Zap />
+        <Text span inherit flex={1}>
+          Jump to…
+        </Text>
+        <Text span size="xs" c="dimmed" visibleFrom="sm" aria-hidden>
+          {modifierKey()} K
+        </Text>
+      </UnstyledButton>
       <NavItem to="/search" icon={<Search />} label="Search" />
+      <NavItem to="/people" icon={<BookUser />} label="People" />
       <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
-      <Section title="Channels">
-        <IconButton icon={Plus} label="New channel" onClick={openCreateChannel} />
-      </Section>
-      {channels.filter(({ type }) => type !== "direct").map(item)}
-      <Section title="Direct messages">
-        <IconButton icon={Plus} label="New direct message" onClick={openNewConversation} />
-      </Section>
-      {channels.filter(({ type }) => type === "direct").map(item)}
-      {isAdmin && (
-        <>
-          <Section title="Admin" />
-          <NavItem to="/admin/members" icon={<Users />} label="Members" />
-          <NavItem to="/admin/moderation" icon={<Shield />} label="Moderation" />
-          <NavItem to="/admin/audit" icon={<ScrollText />} label="Audit log" />
-          <NavItem to="/admin/storage" icon={<HardDrive />} label="Storage" />
-          <NavItem to="/admin/settings" icon={<Settings />} label="Settings" />
-        </>
+      {starred.length > 0 && (
+        <Section title="Starred">
+          <ChannelList channels={starred} />
+        </Section>
       )}
+      <Section
+        title="Channels"
+        action={
+          !isGuest && <IconButton icon={Plus} label="New channel" onClick={fromDrawer(openCreateChannel)} />
+        }
+      >
+        <ChannelList channels={channels} />
+        {!isGuest && <NavItem to="/browse" icon={<Compass />} label="Browse channels" quiet />}
+        {archivedCount > 0 && (
+          <NavItem to="/archive" icon={<Archive />} label={`Archived (${archivedCount})`} quiet />
+        )}
+      </Section>
+      <Section
+        title="Direct messages"
+        action={
+          !isGuest && (
+            <IconButton icon={Plus} label="New direct message" onClick={fromDrawer(openNewConversation)} />
+          )
+        }
+      >
+        <ChannelList channels={recent} whileUnread={older} />
+      </Section>
+      {isAdmin && <AdminSection />}
+      <UnstyledButton className="nav-item" data-quiet mt="sm" visibleFrom="sm" onClick={openShortcuts}>
+        <Keyboard />
+        Keyboard shortcuts
+      </UnstyledButton>
     </>
   );
 }
 
-function Section({ title, children }: PropsWithChildren<{ title: string }>) {
+function AdminSection() {
+  const reports = useOpenReportCount();
   return (
-    <Group justify="space-between" mt="sm" pl="sm" pr={8} mih={28}>
-      <Text size="xs" fw={600} c="dimmed">
-        {title}
-      </Text>
-      {children}
-    </Group>
+    <Section title="Admin">
+      <NavItem to="/admin/members" icon={<Users />} label="Members" />
+      <NavItem to="/admin/moderation" icon={<Shield />} label="Moderation">
+        {reports > 0 && (
+          <Badge count={reports} label={reports === 1 ? "open report" : "open reports"} urgent />
+        )}
+      </NavItem>
+      <NavItem to="/admin/audit" icon={<ScrollText />} label="Audit log" />
+      <NavItem to="/admin/storage" icon={<HardDrive />} label="Storage" />
+      <NavItem to="/admin/settings" icon={<Settings />} label="Settings" />
+    </Section>
   );
 }
 
-function ChannelItem({ channel }: { channel: Channel }) {
-  const unread = useUnread(channel.id);
-  const urgent = channel.type === "direct" || unread.some((event) => tagValues(event, "p").includes(me()));
+function Section({ title, action, children }: PropsWithChildren<{ title: string; action?: ReactNode }>) {
   return (
-    <NavItem
-      to={channelPath(channel.id)}
-      icon={<ChannelIcon channel={channel} />}
-      label={useChannelName(channel)}
-    >
-      {unread.length > 0 && (
-        <span className="unread" data-urgent={urgent}>
-          {unread.length < maxUnread ? unread.length : `${maxUnread - 1}+`}
-          <VisuallyHidden> unread</VisuallyHidden>
-        </span>
-      )}
-    </NavItem>
+    <section className="nav-section" aria-label={`${title} section`}>
+      <Group justify="space-between" mt="sm" pl="sm" pr={8} mih={28}>
+        <Text size="xs" fw={600} c="dimmed">
+          {title}
+        </Text>
+        {action}
+      </Group>
+      {children}
+    </section>
+  );
+}
+
+function moveFocus(event: KeyboardEvent<HTMLElement>) {
+  const links = [...event.currentTarget.querySelectorAll("a")];
+  const at = links.indexOf(event.target as HTMLAnchorElement);
+  const next = { ArrowUp: at - 1, ArrowDown: at + 1, Home: 0, End: -1 }[event.key];
+  if (next === undefined || event.altKey) return;
+  event.preventDefault();
+  links.at(next % links.length)?.focus();
+}
+
+/** A list that is one tab stop. The arrow keys move within it. */
+function ChannelList({ channels, whileUnread = [] }: { channels: Channel[]; whileUnread?: Channel[] }) {
+  const currentId = useCurrentChannelId();
+  const tabStop = channels.find(({ id }) => id === currentId) ?? channels[0];
+  return (
+    <ul className="nav-section" onKeyDown={moveFocus}>
+      {[...channels, ...whileUnread].map((channel, index) => (
+        <ChannelItem
+          key={channel.id}
+          channel={channel}
+          current={channel.id === currentId}
+          tabStop={channel === tabStop}
+          optional={index >= channels.length}
+        />
+      ))}
+    </ul>
+  );
+}
+
+interface ItemProps {
+  channel: Channel;
+  current: boolean;
+  tabStop: boolean;
+  /** Shows the item only while it is unread or current. */
+  optional: boolean;
+}
+
+function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
+  const events = useUnread(channel.id);
+  const unread = events.length;
+  const mentions = events.filter((event) => tagValues(event, "p").includes(me())).length;
+  const isDirect = channel.type === "direct";
+  const active = current || unread > 0;
+  const shown = active || !optional;
+  const name = useChannelName(shown ? channel : undefined);
+  useEffect(() => {
+    if (isDirect && active) noteActivity(channel.id);
+  }, [isDirect, active, channel.id]);
+  if (!shown) return null;
+  return (
+    <li>
+      <NavItem
+        to={channelPath(channel.id)}
+        icon={<ChannelIcon channel={channel} />}
+        label={name}
+        tabIndex={tabStop ? 0 : -1}
+      >
+        {!channel.joined && (
+          <Text span size="xs" fs="italic">
+            not joined
+          </Text>
+        )}
+        {channel.joined && unread > 0 && (
+          <Badge count={unread} label="unread" urgent={isDirect || mentions > 0} />
+        )}
+      </NavItem>
+    </li>
+  );
+}
+
+function Badge({ count, label, urgent }: { count: number; label: string; urgent: boolean }) {
+  return (
+    <span className="unread" data-urgent={urgent}>
+      {count < maxUnread ? count : `${maxUnread - 1}+`}
+      <VisuallyHidden> {label}</VisuallyHidden>
+    </span>
   );
 }
 

@@ -1,35 +1,26 @@
 import { Button, Group, Loader, Text } from "@mantine/core";
-import { useHotkeys } from "@mantine/hooks";
-import { MessagesSquare } from "lucide-react";
 import { lazy, useEffect } from "react";
-import { Redirect, Route, Switch, useLocation } from "wouter";
+import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { ChannelView } from "../chat/ChannelView";
-import { openCreateChannel } from "../chat/channelDialogs";
 import { Search } from "../chat/Search";
 import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
-import {
-  type Channel,
-  channelPath,
-  channelPollMs,
-  hasJoined,
-  syncChannels,
-  useChannels,
-} from "../state/channels";
+import { type Channel, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
 import { watch } from "../state/messages";
 import { syncPeople } from "../state/people";
 import { describeError } from "../ui/format";
-import { Header, Shell, Welcome } from "../ui/layout";
-import { Async, Empty } from "../ui/states";
+import { Shell, Welcome } from "../ui/layout";
+import { Async } from "../ui/states";
+import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
+import { useShortcuts } from "./shortcuts";
 
 const Admin = lazy(() => import("../admin/Admin"));
+const Browse = lazy(() => import("./Browse"));
+const People = lazy(() => import("./People"));
 const Workflows = lazy(() => import("../workflows/Workflows"));
-
-/** Further channels get an unread count only after they have been opened. */
-const maxWatchedChannels = 200;
 
 let started = false;
 
@@ -44,7 +35,7 @@ function start(relayKey: string) {
 /** The signed-in app on a community's host. */
 export function Workspace({ relayKey }: { relayKey: string }) {
   const { status, reason } = useConnection();
-  const channels = useChannels(channelPollMs);
+  const channels = useChannels();
   useEffect(() => start(relayKey), [relayKey]);
   if (!relayKey)
     return <NoAccess reason="The web app needs a relay key. An operator can set --ingest.relay-key." />;
@@ -60,13 +51,12 @@ export function Workspace({ relayKey }: { relayKey: string }) {
 
 function Screens({ channels }: { channels: Channel[] }) {
   const offline = useConnection(({ status }) => status === "offline");
-  useShortcuts(channels);
+  useShortcuts();
   useEffect(() => {
-    const joinedFirst = channels.toSorted((a, b) => Number(hasJoined(b)) - Number(hasJoined(a)));
-    for (const { id } of joinedFirst.slice(0, maxWatchedChannels)) watch(id);
+    for (const { id } of channels) watch(id);
   }, [channels]);
   return (
-    <Shell title={useCommunityName()} navigation={<Navigation channels={channels} />} footer={<UserButton />}>
+    <Shell title={useCommunityName()} navigation={<Navigation />} footer={<UserButton />}>
       {offline && (
         <Group role="status" justify="center" gap="xs" p={6} bg="var(--highlight)" wrap="nowrap">
           <Loader size={14} />
@@ -80,46 +70,12 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/search" component={Search} />
         <Route path="/workflows/*?" component={Workflows} />
         <Route path="/admin/*" component={Admin} />
-        <Route>
-          <Home channels={channels} />
-        </Route>
+        <Route path="/browse">{() => <Browse />}</Route>
+        <Route path="/archive">{() => <Browse archived />}</Route>
+        <Route path="/people" component={People} />
+        <Route component={Home} />
       </Switch>
     </Shell>
-  );
-}
-
-function useShortcuts(channels: Channel[]) {
-  const [path, navigate] = useLocation();
-  const step = (offset: number) => {
-    const listed = channels.toSorted((a, b) => Number(a.type === "direct") - Number(b.type === "direct"));
-    const current = listed.findIndex(({ id }) => id === path.split("/")[2]);
-    const next = listed.at((current + offset) % listed.length);
-    if (next) navigate(channelPath(next.id));
-  };
-  useHotkeys(
-    [
-      ["mod+K", () => navigate("/search")],
-      ["alt+ArrowUp", () => step(-1)],
-      ["alt+ArrowDown", () => step(1)],
-    ],
-    [],
-  );
-}
-
-function Home({ channels }: { channels: Channel[] }) {
-  const first = channels.find(({ name }) => name === "general") ?? channels[0];
-  if (first) return <Redirect to={channelPath(first.id)} replace />;
-  return (
-    <>
-      <Header title="Welcome" />
-      <Empty
-        icon={MessagesSquare}
-        title="Start the conversation"
-        action={<Button onClick={openCreateChannel}>Create the first channel</Button>}
-      >
-        Channels keep a team, project or topic in one place.
-      </Empty>
-    </>
   );
 }
 

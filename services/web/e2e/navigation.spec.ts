@@ -1,0 +1,106 @@
+import { expect, type Page } from "@playwright/test";
+import { Kind } from "../src/relay/events";
+import { button, composer, field, link, openAs, test } from "./fixtures";
+
+const section = (page: Page, name: string) => page.getByRole("region", { name: `${name} section` });
+const listed = (page: Page, name: string) => section(page, name).getByRole("listitem");
+const title = (page: Page) => page.getByRole("heading", { level: 1 });
+
+async function jump(page: Page, text: string, option: string) {
+  await page.keyboard.press("ControlOrMeta+k");
+  await page.getByRole("combobox").fill(text);
+  await expect(page.getByRole("option", { selected: true })).toContainText(option);
+  await page.keyboard.press("Enter");
+  await expect(title(page)).toHaveText(option);
+  await expect(page.getByRole("dialog")).toBeHidden();
+}
+
+test("the sidebar holds a member's own channels, and the rest can be found", async ({ owner, newPage }) => {
+  const sam = await owner.addMember("Sam");
+  const people = await Promise.all([..."ABCDEFGHIJKL"].map((letter) => owner.addMember(`Person ${letter}`)));
+  await owner.addMember("Zoë Quinn", "Design");
+  for (const h of ["general", "design", "ops", "sales"])
+    await owner.publish(Kind.CreateChannel, { h, name: h });
+  for (const h of ["general", "ops"]) await sam.publish(Kind.JoinChannel, { h });
+  const page = await newPage();
+  const received: string[] = [];
+  page.on("websocket", (socket) =>
+    socket.on("framereceived", ({ payload }) => received.push(String(payload))),
+  );
+  await openAs(page, sam);
+
+  await test.step("only joined channels and the people on screen are loaded", async () => {
+    await expect(listed(page, "Channels")).toHaveText(["general", "ops"]);
+    await expect(page.getByTitle("Account")).toContainText("Sam");
+    expect(received.join()).toContain("ops");
+    expect(received.join()).not.toMatch(/sales|Person/);
+  });
+
+  await test.step("the list is one tab stop, and follows changes", async () => {
+    await expect(listed(page, "Channels").locator("[tabindex='0']")).toHaveText(["general"]);
+    await link(page, "general").press("ArrowDown");
+    await expect(link(page, "ops")).toBeFocused();
+    await page.keyboard.press("Alt+ArrowDown");
+    await expect(title(page)).toHaveText("ops");
+    await owner.publish(Kind.EditChannel, { h: "ops", name: "operations" });
+    await owner.publish(Kind.CreateChannel, { h: "secret", name: "secret", private: [] });
+    await owner.publish(Kind.AddToChannel, { h: "secret", p: sam.pubkey });
+    await expect(listed(page, "Channels")).toHaveText(["general", "operations", "secret"]);
+    await owner.publish(Kind.RemoveFromChannel, { h: "secret", p: sam.pubkey });
+    await expect(listed(page, "Channels")).toHaveText(["general", "operations"]);
+  });
+
+  await test.step("browse and join", async () => {
+    await link(page, "Browse channels").click();
+    await field(page, "Filter by name").fill("#DES");
+    await expect(page.getByRole("main").getByRole("listitem")).toHaveCount(1);
+    await button(page, "Join design").click();
+    await expect(listed(page, "Channels")).toHaveText(["design", "general", "operations"]);
+  });
+
+  await test.step("jump to an unjoined channel and to a person", async () => {
+    await jump(page, "sal", "sales");
+    await expect(link(page, "sales")).toContainText("not joined");
+    await jump(page, "zoe", "Zoë Quinn");
+    await expect(link(page, "sales")).toBeHidden();
+    await expect(listed(page, "Direct messages")).toHaveText(["Zoë Quinn"]);
+  });
+
+  await test.step("only recent conversations are listed", async () => {
+    for (const person of people) await person.publish(Kind.OpenConversation, { p: sam.pubkey });
+    await link(page, "People").click();
+    await field(page, "Filter by name").fill("person l");
+    await button(page, "Message Person L").click();
+    await expect(link(section(page, "Direct messages"), "Person L")).toHaveAttribute("aria-current", "true");
+    await expect(listed(page, "Direct messages")).toHaveCount(10);
+  });
+
+  await test.step("stars follow the user between devices", async () => {
+    await link(page, "operations").click();
+    await button(page, "Star channel").click();
+    await expect(listed(page, "Starred")).toHaveText(["operations"]);
+    const laptop = await openAs(await newPage(), sam);
+    await expect(listed(laptop, "Starred")).toHaveText(["operations"]);
+    await button(laptop, "Star channel").click();
+    await expect(listed(page, "Starred")).toHaveText(["general", "operations"]);
+    await button(page, "Star channel").click();
+    await expect(listed(laptop, "Starred")).toHaveText(["general"]);
+  });
+});
+
+test("a guest is offered only what a guest may do", async ({ owner, newPage }) => {
+  const guest = await owner.addMember("Gus", "", "guest");
+  await owner.addMember("Stranger");
+  await owner.publish(Kind.CreateChannel, { h: "project", name: "project" });
+  const page = await openAs(await newPage(), guest);
+  await expect(page.getByText("You are not in a channel yet")).toBeVisible();
+  await owner.publish(Kind.AddToChannel, { h: "project", p: guest.pubkey });
+  await expect(composer(page)).toBeVisible();
+  await expect(page.getByRole("button", { name: /^New (channel|direct message)/ })).toHaveCount(0);
+  await button(page, "2 members").click();
+  await expect(page.getByRole("dialog").getByRole("listitem")).toHaveCount(2);
+  await expect(button(page, "Add people")).toBeHidden();
+  await page.keyboard.press("Escape");
+  await link(page, "People").click();
+  await expect(page.getByRole("main").getByRole("listitem")).toHaveText([/Gus/]);
+});

@@ -1,0 +1,102 @@
+import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
+import { MailOpen } from "lucide-react";
+import useSWR, { mutate } from "swr";
+import { api, get } from "../relay/http";
+import { CopyField, openDialog, openForm } from "../ui/actions";
+import { formatDateTime, formatNumber, humanize } from "../ui/format";
+import { DataTable } from "../ui/layout";
+import { Person } from "../ui/people";
+import { Async, Empty } from "../ui/states";
+import { durations } from "./durations";
+
+const path = "api/invites";
+
+interface Invite {
+  id: string;
+  role: string;
+  created_by: string;
+  expires_at: number;
+  uses: number;
+  max_uses?: number;
+}
+
+const inviteRoles = [
+  { value: "member", label: "Member" },
+  { value: "guest", label: "Guest, who sees only the channels they are added to" },
+];
+
+/** The invite links that still work. */
+export function Invites() {
+  const result = useSWR(path, get<{ invites: Invite[] }>);
+  if (result.data?.invites.length === 0) {
+    return (
+      <Empty icon={MailOpen} title="No open invites">
+        A link is listed here until it expires, is used up or is revoked.
+      </Empty>
+    );
+  }
+  return (
+    <Async result={result}>
+      {({ invites }) => (
+        <DataTable
+          rows={invites}
+          rowKey={({ id }) => id}
+          columns={{
+            "Created by": ({ created_by }) => <Person pubkey={created_by} />,
+            Role: ({ role }) => humanize(role),
+            Uses: ({ uses, max_uses }) =>
+              `${formatNumber(uses)} of ${max_uses ? formatNumber(max_uses) : "unlimited"}`,
+            Expires: ({ expires_at }) => formatDateTime(expires_at),
+            Actions: (invite) => (
+              <Button size="xs" variant="default" onClick={() => confirmRevoke(invite)}>
+                Revoke
+              </Button>
+            ),
+          }}
+        />
+      )}
+    </Async>
+  );
+}
+
+function confirmRevoke({ id }: Invite) {
+  openForm({
+    title: "Revoke this invite?",
+    body: "The link will stop working. People who have already joined with it remain members.",
+    submit: "Revoke invite",
+    destructive: true,
+    onSubmit: () => api("DELETE", `${path}/${id}`).finally(() => mutate(path)),
+  });
+}
+
+export function openInvite() {
+  openForm({
+    title: "Invite people",
+    body: (
+      <>
+        <NativeSelect name="role" label="Role" data={inviteRoles} />
+        <NativeSelect name="seconds" label="Expires after" data={durations} defaultValue="604800" />
+        <TextInput name="uses" type="number" min={1} label="Maximum uses" placeholder="No limit" />
+      </>
+    ),
+    submit: "Create link",
+    onSubmit: async (field) => {
+      const options = {
+        role: field("role"),
+        ttl_secs: Number(field("seconds")),
+        max_uses: Number(field("uses")) || undefined,
+      };
+      const invite = await api<{ url: string; expires_at: number }>("POST", path, options);
+      void mutate(path);
+      openDialog(
+        "Share this link",
+        <>
+          <CopyField label="Invite link" value={invite.url} />
+          <Text c="dimmed" mt="sm">
+            It is shown only once and expires {formatDateTime(invite.expires_at)}.
+          </Text>
+        </>,
+      );
+    },
+  });
+}

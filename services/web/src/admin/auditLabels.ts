@@ -1,0 +1,87 @@
+import { Kind } from "../relay/events";
+import { humanize } from "../ui/format";
+
+/** These make up most of the log, so they are hidden by default. */
+export const routineActions = ["auth.succeeded", "event.created"];
+
+const actionLabels = new Map(
+  Object.entries({
+    "auth.denied": "Access refused",
+    "auth.failed": "Sign-in failed",
+    "auth.succeeded": "Signed in",
+    "agent.attested": "Agent linked to its owner",
+    "blob.blocked": "File blocked",
+    "blob.deleted": "File deleted",
+    "blob.unblocked": "File unblocked",
+    "blob.uploaded": "File uploaded",
+    "channel_member.joined": "Joined a channel",
+    "channel_member.left": "Left a channel",
+    "channel_member.removed": "Removed from a channel",
+    "channel_member.set": "Channel role assigned",
+    "event.allowed": "Content allowed again",
+    "event.banned": "Content removed",
+    "event.created": "Posted",
+    "event.deleted": "Content deleted",
+    "invite.claimed": "Invite accepted",
+    "kind.allowed": "Content type allowed",
+    "kind.disallowed": "Content type disallowed",
+    "log.gap": "Log entries missing",
+    "log.resigned": "Log signed with a new key",
+    "rate_limit.exceeded": "Too many requests",
+    "user.vanished": "User erased their data",
+  }),
+);
+
+/** The filter offers these actions, and any others that are on the current page. */
+export const commonActions = [
+  ...routineActions,
+  "approval.denied",
+  "approval.granted",
+  "auth.denied",
+  "auth.failed",
+  "blob.uploaded",
+  "channel.created",
+  "channel.deleted",
+  "community.updated",
+  "event.banned",
+  "event.deleted",
+  "invite.claimed",
+  "invite.created",
+  "invite.revoked",
+  "member.removed",
+  "member.role_changed",
+  "report.resolved",
+  "user.banned",
+  "user.timed_out",
+  "workflow.saved",
+];
+
+/** Returns the name of an audit action for display. */
+export const actionLabel = (action: string) => actionLabels.get(action) ?? humanize(action);
+
+const kindLabels = new Map<number, string>([
+  // Most of the app's names for kinds read well, such as "ForumPost".
+  ...Object.entries(Kind).map(([name, kind]): [number, string] => [
+    kind,
+    humanize(name.replace(/\B[A-Z]/g, " $&").toLowerCase()),
+  ]),
+  [Kind.Members, "Member list"],
+  [Kind.Channel, "Channel details"],
+  [Kind.ChannelPins, "Pinned messages"],
+  [Kind.AppData, "Personal settings"],
+  [Kind.RichMessage, "Message"],
+  [Kind.SystemMessage, "Channel notice"],
+]);
+
+const objectLabels = new Map([
+  ["blob", "File"],
+  ["event", "Content"],
+  ["kind", "Content type"],
+]);
+
+/** Describes the target of an audit entry. kind is set if the target is an event. */
+export function objectLabel(type: string, id: string, kind?: string): string {
+  if (kind) return kindLabels.get(Number(kind)) ?? "Other record";
+  if (type === "host" || type === "network") return id;
+  return objectLabels.get(type) ?? humanize(type);
+}

@@ -1,0 +1,85 @@
+import { Menu } from "@mantine/core";
+import {
+  Archive,
+  ArchiveRestore,
+  DoorOpen,
+  EllipsisVertical,
+  Pencil,
+  Pin,
+  Star,
+  StarOff,
+  Trash2,
+  Users,
+} from "lucide-react";
+import { stars } from "../state/channelFlags";
+import { type Channel, useChannelRole } from "../state/channels";
+import { isManager } from "../state/people";
+import { IconButton, showError } from "../ui/actions";
+import { openChannelMembers } from "./ChannelMembers";
+import {
+  confirmArchive,
+  confirmDeleteChannel,
+  confirmLeave,
+  openEditChannel,
+  setArchived,
+} from "./channelDialogs";
+import { openPins } from "./PinnedList";
+
+/** Everything that the user may do with a channel. On phones, it replaces the header's other buttons. */
+export function ChannelMenu({ channel }: { channel: Channel }) {
+  const role = useChannelRole(channel);
+  const starred = stars.use(channel.id);
+  const manages = isManager(role);
+  const editable = channel.type !== "direct" && !channel.archived;
+  return (
+    <Menu width={220}>
+      <Menu.Target>
+        <IconButton icon={EllipsisVertical} label="Channel menu" />
+      </Menu.Target>
+      <Menu.Dropdown>
+        {channel.joined && (
+          <Menu.Item
+            leftSection={starred ? <StarOff /> : <Star />}
+            onClick={() => stars.set(channel.id, !starred).catch(showError)}
+          >
+            {starred ? "Remove star" : "Star"}
+          </Menu.Item>
+        )}
+        <Menu.Item leftSection={<Users />} onClick={() => openChannelMembers(channel.id)}>
+          Members
+        </Menu.Item>
+        <Menu.Item leftSection={<Pin />} onClick={() => openPins(channel.id)}>
+          Pinned messages
+        </Menu.Item>
+        {editable && role && (
+          <Menu.Item leftSection={<Pencil />} onClick={() => openEditChannel(channel, manages)}>
+            Edit channel
+          </Menu.Item>
+        )}
+        {editable && channel.joined && (
+          <Menu.Item leftSection={<DoorOpen />} onClick={() => confirmLeave(channel)}>
+            Leave channel
+          </Menu.Item>
+        )}
+        {editable && manages && (
+          <Menu.Item leftSection={<Archive />} onClick={() => confirmArchive(channel)}>
+            Archive channel
+          </Menu.Item>
+        )}
+        {channel.archived && manages && (
+          <Menu.Item
+            leftSection={<ArchiveRestore />}
+            onClick={() => setArchived(channel, false).catch(showError)}
+          >
+            Unarchive channel
+          </Menu.Item>
+        )}
+        {editable && role === "owner" && (
+          <Menu.Item leftSection={<Trash2 />} data-tone="bad" onClick={() => confirmDeleteChannel(channel)}>
+            Delete channel
+          </Menu.Item>
+        )}
+      </Menu.Dropdown>
+    </Menu>
+  );
+}

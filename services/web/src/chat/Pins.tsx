@@ -1,0 +1,26 @@
+import { Pin, PinOff } from "lucide-react";
+import { Kind } from "../relay/events";
+import { queryStored } from "../relay/socket";
+import { type Channel, changeChannel, useManages } from "../state/channels";
+import { IconButton, showError } from "../ui/actions";
+
+/** Pins or unpins an event. NIP-29 replaces the whole list, so it starts from the relay's copy. */
+async function setPinned(channel: Channel, id: string, pinned: boolean) {
+  const [list] = await queryStored({ kinds: [Kind.ChannelPins], "#d": [channel.id] });
+  const others = (list?.tags ?? []).filter(([name, value]) => (name === "e" || name === "a") && value !== id);
+  await changeChannel(Kind.UpdatePins, ["h", channel.id], ...(pinned ? [["e", id], ...others] : others));
+}
+
+/** Pins or unpins the event with the ID or address. It is hidden from those who may not. */
+export function PinButton({ channel, id }: { channel: Channel; id: string }) {
+  const mayPin = useManages(channel) || channel.type === "direct";
+  const pinned = channel.pins.some(([, value]) => value === id);
+  if (!mayPin || channel.archived) return null;
+  return (
+    <IconButton
+      icon={pinned ? PinOff : Pin}
+      label={pinned ? "Unpin" : "Pin"}
+      onClick={() => setPinned(channel, id, !pinned).catch(showError)}
+    />
+  );
+}

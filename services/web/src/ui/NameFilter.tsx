@@ -1,0 +1,16 @@
+import { TextInput } from "@mantine/core";
+import { Search } from "lucide-react";
+
+/** The text field above a list that matchNames filters. */
+export function NameFilter({ value, onChange }: { value: string; onChange(value: string): void }) {
+  return (
+    <TextInput
+      aria-label="Filter by name"
+      placeholder="Filter by name"
+      leftSection={<Search />}
+      value={value}
+      onChange={(event) => onChange(event.target.value)}
+      data-autofocus
+    />
+  );
+}

@@ -1,0 +1,38 @@
+/** Replacements for those of the relay's errors that are written for the authors of clients. */
+export const explanations: [RegExp, string][] = [
+  [/^invite_invalid/, "This invite is not valid. Ask an admin for a new link."],
+  [/^invite_expired/, "This invite has expired. Ask an admin for a new link."],
+  [/^invite_exhausted/, "This invite has already been used. Ask an admin for a new link."],
+  [/^join_policy_/, "The terms have changed. Reload the page to read them."],
+  [/^(you are )?not a relay member/, "You are not a member of this community."],
+  [/^target is not a relay member/, "This person is not a member of the community."],
+  [/^target is not an active member/, "This person is no longer in the channel."],
+  [/^target is banned/, "This person is banned. Lift the ban under Moderation first."],
+  [/^target's owner is banned/, "This agent's owner is banned. Lift the ban under Moderation first."],
+  [/^target event not found/, "The message no longer exists, or you cannot delete it."],
+  [/^(not a (channel )?member|actor is not an active member)$/, "You are not a member of this channel."],
+  [/^actor not authorized$/, "Only the channel's owners and admins can do this."],
+  [/^only owner can delete group/, "Only an owner can delete the channel."],
+  [/^cannot (remove|demote) the last owner/, "A channel needs an owner. Make someone else an owner first."],
+  [/^channel is archived/, "This channel is archived, so it cannot be changed."],
+  [/^channel not found or invite code/, "A member must add you to this channel."],
+  [
+    /^already a member with another role/,
+    "This person is already a member. Reload the page to see their role.",
+  ],
+  [/^policy:nobody/, "This agent does not let others add it to channels."],
+  [/^policy:owner_only/, "Only this agent's owner can add it to channels."],
+  [/^pubkeys must contain at most/, "A direct message can have up to nine people. Create a channel instead."],
+  [/^reply parent not found/, "The message that you replied to was deleted."],
+  [/^reaction already exists/, "You have already added this reaction."],
+  [/^not the designated approver/, "You are not one of this request's approvers."],
+  [/^conflict: /, "This was changed elsewhere in the meantime. Reload the page and try again."],
+  [
+    /^(kind \d+ is not (accepted|supported)|unknown event kind)/,
+    "This community has turned this feature off.",
+  ],
+  [
+    /^(committed )?difficulty \d+/,
+    "This community requires proof of work, which the web app does not provide.",
+  ],
+];

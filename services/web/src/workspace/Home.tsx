@@ -1,0 +1,48 @@
+import { Button } from "@mantine/core";
+import { MessagesSquare } from "lucide-react";
+import { Redirect } from "wouter";
+import { openCreateChannel } from "../chat/channelDialogs";
+import { type Channel, channelPath, useAllChannels, useChannels } from "../state/channels";
+import { useIsGuest, usePeople } from "../state/people";
+import { Header } from "../ui/layout";
+import { Async, Empty } from "../ui/states";
+
+function firstOf(channels: Channel[] = []): Channel | undefined {
+  const active = channels.filter(({ archived }) => !archived);
+  const named = active.filter(({ type }) => type !== "direct");
+  return named.find(({ name }) => name === "general") ?? named[0] ?? active[0];
+}
+
+/** Opens one of the user's channels or, for a newcomer, one of the community's. */
+export function Home() {
+  const own = firstOf(useChannels().data);
+  const all = useAllChannels(!own);
+  const rolesLoaded = usePeople((people) => people.loaded);
+  const first = own ?? firstOf(all.data);
+  if (first) return <Redirect to={channelPath(first.id)} replace />;
+  return (
+    <>
+      <Header title="Welcome" />
+      <Async result={{ ...all, data: rolesLoaded ? all.data : undefined }}>{() => <NoChannels />}</Async>
+    </>
+  );
+}
+
+function NoChannels() {
+  if (useIsGuest()) {
+    return (
+      <Empty icon={MessagesSquare} title="You are not in a channel yet">
+        As a guest, you see the channels that a member adds you to.
+      </Empty>
+    );
+  }
+  return (
+    <Empty
+      icon={MessagesSquare}
+      title="Start the conversation"
+      action={<Button onClick={openCreateChannel}>Create the first channel</Button>}
+    >
+      Channels keep a team, project or topic in one place.
+    </Empty>
+  );
+}

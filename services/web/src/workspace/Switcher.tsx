@@ -1,0 +1,129 @@
+import { Stack, Text, TextInput } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import { Search } from "lucide-react";
+import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
+import { navigate } from "wouter/use-hash-location";
+import { ChannelIcon } from "../chat/ChannelLabel";
+import { openConversationWith } from "../chat/channelDialogs";
+import { me } from "../relay/session";
+import { type Channel, channelPath, useAllChannels, useChannels } from "../state/channels";
+import { profileOf, useDirectory, useIsGuest } from "../state/people";
+import { showError } from "../ui/actions";
+import { matchNames } from "../ui/match";
+import { Avatar } from "../ui/people";
+
+const maxOptions = 8;
+
+interface Option {
+  id: string;
+  name: string;
+  icon: ReactNode;
+  note?: string;
+  go(): unknown;
+}
+
+function channelOption(channel: Channel): Option {
+  const membership = channel.joined ? undefined : "Not joined";
+  return {
+    id: channel.id,
+    name: channel.peers.map((pubkey) => profileOf(pubkey).name).join(", ") || channel.name,
+    icon: <ChannelIcon channel={channel} />,
+    note: channel.archived ? "Archived" : membership,
+    go: () => navigate(channelPath(channel.id)),
+  };
+}
+
+/** Returns the places to go, in the order that breaks ties between equally good matches. */
+function useOptions(): Option[] {
+  const joined = useChannels().data ?? [];
+  const all = useAllChannels().data ?? joined;
+  const people = useDirectory();
+  const isGuest = useIsGuest();
+  const rank = (channel: Channel) => 2 * Number(channel.archived) + Number(!channel.joined);
+  const known = new Set([me(), ...joined.flatMap(({ peers }) => (peers.length === 1 ? peers : []))]);
+  const strangers = isGuest ? [] : people.filter(({ pubkey }) => !known.has(pubkey));
+  return [
+    ...all.toSorted((a, b) => rank(a) - rank(b)).map(channelOption),
+    ...strangers.map(({ pubkey, name, about }) => ({
+      id: pubkey,
+      name,
+      icon: <Avatar pubkey={pubkey} size={20} presence />,
+      note: about,
+      go: () => openConversationWith(pubkey).catch(showError),
+    })),
+  ];
+}
+
+/** Finds a channel, conversation or person by name. */
+export function Switcher() {
+  const listId = useId();
+  const [query, setQuery] = useState("");
+  // Options keep arriving, so the selection is kept by ID and not by position.
+  const [selectedId, setSelectedId] = useState("");
+  const options = matchNames(useOptions(), query).slice(0, maxOptions);
+  const selected = Math.max(
+    0,
+    options.findIndex(({ id }) => id === selectedId),
+  );
+  const choose = (option?: Option) => {
+    if (!option) return;
+    modals.closeAll();
+    option.go();
+  };
+  const move = (offset: number) => setSelectedId(options.at((selected + offset) % options.length)?.id ?? "");
+  const handleKey = (event: KeyboardEvent) => {
+    if (event.nativeEvent.isComposing) return;
+    if (event.key === "ArrowDown") move(1);
+    else if (event.key === "ArrowUp") move(-1);
+    else if (event.key === "Enter") choose(options[selected]);
+    else return;
+    event.preventDefault();
+  };
+  return (
+    <Stack gap="xs">
+      <TextInput
+        role="combobox"
+        aria-label="Channel or person"
+        aria-expanded={options.length > 0}
+        aria-controls={listId}
+        aria-activedescendant={options.length > 0 ? listId + selected : undefined}
+        placeholder="Type the name of a channel or person"
+        autoComplete="off"
+        leftSection={<Search />}
+        value={query}
+        onChange={(event) => {
+          setQuery(event.target.value);
+          setSelectedId("");
+        }}
+        onKeyDown={handleKey}
+        data-autofocus
+      />
+      <div id={listId} className="switcher" role="listbox" aria-label="Matches" hidden={options.length === 0}>
+        {options.map((option, index) => (
+          <button
+            key={option.id}
+            id={listId + index}
+            type="button"
+            role="option"
+            tabIndex={-1}
+            aria-selected={index === selected}
+            onClick={() => choose(option)}
+          >
+            {option.icon}
+            <Text span truncate flex={1}>
+              <bdi>{option.name}</bdi>
+            </Text>
+            <Text span size="xs" c="dimmed" truncate maw="45%">
+              {option.note}
+            </Text>
+          </button>
+        ))}
+      </div>
+      {options.length === 0 && (
+        <Text role="status" c="dimmed" ta="center" py="md">
+          No channel or person has that name.
+        </Text>
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,76 @@
+import { Group, Kbd, Stack, Text } from "@mantine/core";
+import { useHotkeys } from "@mantine/hooks";
+import { modals } from "@mantine/modals";
+import { Fragment } from "react";
+import { navigate } from "wouter/use-hash-location";
+import { channelPath } from "../state/channels";
+import { openDialog } from "../ui/actions";
+import { Switcher } from "./Switcher";
+import { useCurrentChannelId, useSidebar } from "./sidebar";
+
+/** Returns the label of the key that shortcuts use on this platform. */
+export const modifierKey = () => (/Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl");
+
+/** Keys by action. Mod stands for modifierKey, and spaces separate alternatives. */
+const shortcuts = {
+  "Jump to a channel or person": "Mod+K",
+  "Search messages": "Mod+Shift+F",
+  "Previous or next channel": "Alt+↑ Alt+↓",
+  "Move within a sidebar list": "↑ ↓",
+  "Send the message": "Enter",
+  "Start a new line": "Shift+Enter",
+  "Mention someone": "@",
+  "Close the thread or dialog": "Esc",
+  "Show this list": "Mod+/",
+};
+
+export function openSwitcher() {
+  modals.closeAll();
+  openDialog("Jump to", <Switcher />);
+}
+
+export function openShortcuts() {
+  modals.closeAll();
+  openDialog(
+    "Keyboard shortcuts",
+    <Stack gap="xs">
+      {Object.entries(shortcuts).map(([action, keys]) => (
+        <Group key={action} justify="space-between" wrap="nowrap">
+          <Text>{action}</Text>
+          <Text flex="none">
+            {keys.split(" ").map((key) => (
+              <Fragment key={key}>
+                {" "}
+                <Kbd c="var(--mantine-color-text)">
+                  {key.replace("Mod", modifierKey()).replaceAll("+", " ")}
+                </Kbd>
+              </Fragment>
+            ))}
+          </Text>
+        </Group>
+      ))}
+    </Stack>,
+  );
+}
+
+/** Installs the shortcuts that work on every screen, including in text fields. */
+export function useShortcuts() {
+  const { starred, channels, recent } = useSidebar();
+  const currentId = useCurrentChannelId();
+  const step = (offset: number) => {
+    const listed = [...starred, ...channels, ...recent];
+    const at = listed.findIndex(({ id }) => id === currentId);
+    const next = listed.at(Math.max(-1, at + offset) % listed.length);
+    if (next) navigate(channelPath(next.id));
+  };
+  useHotkeys(
+    [
+      ["mod+K", openSwitcher],
+      ["mod+shift+F", () => navigate("/search")],
+      ["mod+/", openShortcuts],
+      ["alt+ArrowUp", () => step(-1)],
+      ["alt+ArrowDown", () => step(1)],
+    ],
+    [],
+  );
+}
