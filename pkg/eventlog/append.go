@@ -166,7 +166,7 @@ func (c *columns) add(log, offset int32, salt Salt, e Event) {
 	c.bodies = append(c.bodies, Pack(e.JSON))
 
 	from := int32(len(c.tags) + 1)
-	c.tags = appendTagKeys(c.tags, salt, e.Event)
+	c.tags = appendTagKeys(c.tags, salt, &e)
 	if int(from) > len(c.tags) {
 		from = 0
 	}

@@ -41,22 +41,62 @@ type Salt [16]byte
 // IndexKey returns the key of a tag with a single-letter name: the first eight bytes of
 // SHA-256(salt ‖ name ‖ postgres.TagKey(value)).
 func IndexKey(salt Salt, name byte, value string) int64 {
+	return hashKey(salt, name, postgres.TagKey(value))
+}
+
+// EveryoneTag is the name under which a channel's top-level messages that mention everyone in it
+// are indexed. The value is the channel's surrogate key, as 8 big-endian bytes. No filter can use
+// this name.
+const EveryoneTag = '@'
+
+// AttributionTag is the name under which a workflow's message is indexed if it names a user only as
+// its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name.
+const AttributionTag = '~'
+
+// attribution returns the user whom ev names only as the owner of its workflow, if there is one.
+func attribution(ev *nostr.Event) (owner string, ok bool) {
+	if ev.Tags.Count("buzz:workflow") == 0 {
+		return "", false
+	}
+	owner, _ = ev.Tags.First("p")
+	named := 0
+	for tag := range ev.Tags.All("p") {
+		if tag.Value() == owner {
+			named++
+		}
+	}
+	return owner, named == 1
+}
+
+// mentionsEveryone reports whether a tag stands for @channel or @here.
+func mentionsEveryone(tag nostr.Tag) bool {
+	return tag.Key() == "mention" && (tag.Value() == "channel" || tag.Value() == "here")
+}
+
+func hashKey(salt Salt, name byte, value []byte) int64 {
 	input := make([]byte, 0, 256)
 	input = append(input, salt[:]...)
 	input = append(input, name)
-	input = append(input, postgres.TagKey(value)...)
+	input = append(input, value...)
 	sum := sha256.Sum256(input)
 	return int64(binary.BigEndian.Uint64(sum[:]))
 }
 
 // appendTagKeys appends the distinct keys of ev's single-letter tags that have a value. It omits h
-// tags, because queries match the channel_id column.
-func appendTagKeys(keys []int64, salt Salt, ev *nostr.Event) []int64 {
+// tags, because queries match the channel_id column. It adds the keys of [EveryoneTag] and
+// [AttributionTag].
+func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
-	for _, tag := range ev.Tags {
+	for _, tag := range ev.Event.Tags {
 		if len(tag) > 1 && nostr.IsIndexed(tag[0]) && tag[0] != "h" {
 			keys = append(keys, IndexKey(salt, tag[0][0], tag[1]))
 		}
+		if mentionsEveryone(tag) && ev.ChannelID != 0 && !ev.InThread {
+			keys = append(keys, hashKey(salt, EveryoneTag, binary.BigEndian.AppendUint64(nil, uint64(ev.ChannelID))))
+		}
+	}
+	if owner, ok := attribution(ev.Event); ok {
+		keys = append(keys, IndexKey(salt, AttributionTag, owner))
 	}
 	slices.Sort(keys[start:])
 	return keys[:start+len(slices.Compact(keys[start:]))]

@@ -162,7 +162,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
-		Queries: querymux.NewClient(deps.Search),
+		Queries: querymux.NewClient(deps.Search), Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
 	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
@@ -182,6 +182,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
 		Tokens:     ingestv1.NewTokenServiceClient(deps.Ingest),
+		Reads:      ingestv1.NewReadServiceClient(deps.Ingest),
 		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
 	})
 	var app *webapp.App

@@ -25,6 +25,11 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("POST /query", api.AllowToken(api.Query, apitoken.MessagesRead))
 	r.Handle("POST /search", api.AllowToken(api.SearchText, apitoken.MessagesRead))
 	r.Handle("POST /count", api.AllowToken(api.Count, apitoken.MessagesRead))
+	r.Handle("GET /api/ids/{prefix}", api.CompleteID)
+
+	r.Handle("POST /api/history", api.AllowToken(api.History, apitoken.MessagesRead))
+	r.Handle("GET /api/unread", api.AllowToken(api.Unread, apitoken.MessagesRead))
+	r.Handle("POST /api/read", api.AllowToken(api.MarkRead, apitoken.MessagesWrite))
 
 	r.Handle("POST /api/tokens", api.CreateToken)
 	r.Handle("GET /api/tokens", api.ListTokens)

@@ -29,6 +29,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.ModerationService_ServiceDesc.ServiceName,
 				ingestv1.OverlayService_ServiceDesc.ServiceName,
 				ingestv1.PresenceService_ServiceDesc.ServiceName,
+				ingestv1.ReadService_ServiceDesc.ServiceName,
 				ingestv1.TokenService_ServiceDesc.ServiceName,
 				// The operator HTTP API.
 				ingestv1.DirectoryService_CreateCommunity_FullMethodName,

@@ -31,6 +31,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
+	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
@@ -172,6 +173,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)
+		ingestv1.RegisterReadServiceServer(r, &reads.Server{
+			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
+		})
 		ingestv1.RegisterRetentionServiceServer(r, s.retention)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}

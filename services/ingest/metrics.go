@@ -66,6 +66,7 @@ type metrics struct {
 	imported    metric.Int64Counter
 	expired     metric.Int64Counter
 	reminders   metric.Int64Counter
+	readMarks   metric.Int64Counter
 	purged      metric.Int64Counter
 	oldEvents   metric.Int64Counter
 	oldFiles    metric.Int64Counter
@@ -108,6 +109,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		imported:    counter("imported_events", "Events submitted by an import, by outcome."),
 		expired:     counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders:   counter("reminders", "Due reminders that were published (NIP-ER)."),
+		readMarks:   counter("read_marks", "Read positions that moved."),
 		purged:      counter("purged_rows", "Rows purged from deleted communities."),
 		oldEvents:   counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:    counter("retention_files", "Files deleted by retention policies."),

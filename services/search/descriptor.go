@@ -22,7 +22,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		Callers: rpc.Callers{
 			"gateway": {
 				searchv1.SearchService_ServiceDesc.ServiceName, searchv1.ModerationService_ServiceDesc.ServiceName,
-				searchv1.DirectoryService_ListCommunities_FullMethodName,
+				searchv1.DirectoryService_ListCommunities_FullMethodName, searchv1.TimelineService_ServiceDesc.ServiceName,
 			},
 			"fanout": {
 				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.LogService_ServiceDesc.ServiceName,

@@ -28,6 +28,8 @@ const (
 	callHeads      = "heads"
 	callLog        = "log"
 	callList       = "list"
+	callTimeline   = "timeline"
+	callUnread     = "unread"
 )
 
 // rowBuckets are histogram boundaries for events per filter.
@@ -73,7 +75,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		x.drivers[d] = metric.WithAttributeSet(attribute.NewSet(attribute.String("driver", d.String())))
 	}
 	for _, call := range []string{
-		callQuery, callText, callGraph, callCount, callIDs,
+		callQuery, callText, callGraph, callCount, callIDs, callTimeline, callUnread,
 		callResolve, callName, callAccess, callModeration, callHeads, callLog, callList,
 	} {
 		for n := range commonv1.Reason_name {

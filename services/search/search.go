@@ -53,6 +53,7 @@ type Service struct {
 	searchv1.UnimplementedLogServiceServer
 	searchv1.UnimplementedIndexServiceServer
 	searchv1.UnimplementedModerationServiceServer
+	searchv1.UnimplementedTimelineServiceServer
 
 	cfg       Config
 	db        *pgxpool.Pool
@@ -118,6 +119,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterIndexServiceServer(r, s)
 	searchv1.RegisterLogServiceServer(r, s)
 	searchv1.RegisterModerationServiceServer(r, s)
+	searchv1.RegisterTimelineServiceServer(r, s)
 }
 
 // schemaRetryInterval is the delay between schema checks while Postgres is unavailable or not

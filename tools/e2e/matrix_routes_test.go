@@ -37,6 +37,34 @@ var eventRows = []row{
 	queryRow("thread window", "/query", `[{`+channelFilter+`,"#e":["MESSAGE"],"thread_window":true}]`),
 	queryRow("feed", "/query", `[{`+channelFilter+`,"feed_types":["activity"],"limit":100}]`),
 	queryRow("HTTP search", "/search", `{"query":"`+sceneWord+`","channels":["`+sceneChannel+`"]}`),
+	queryRow("thread in arrival order", "/api/history", `{"channel":"`+sceneChannel+`","thread":"MESSAGE"}`),
+	{
+		name: "channel in arrival order", covers: []string{"POST /api/history"}, needs: readData,
+		scope: apitoken.MessagesRead, limitable: true,
+		try: func(h *holder) bool {
+			body := `{"channel":"` + sceneChannel + `","around":"` + h.message.ID.String() + `"}`
+			return h.sees(sceneWord, http.MethodPost, "/api/history", body)
+		},
+	},
+	{
+		name: "complete a short ID", covers: []string{"GET /api/ids/{prefix}"}, needs: readData,
+		try: func(h *holder) bool {
+			id := h.message.ID.String()
+			return h.sees(id, http.MethodGet, "/api/ids/"+id[:9], "")
+		},
+	},
+	{
+		name: "unread messages", covers: []string{"GET /api/unread"}, needs: readData,
+		scope: apitoken.MessagesRead, limitable: true,
+		prepare: func(h *holder) func() bool {
+			h.markUnread()
+			return func() bool { return h.sees(h.reply.ID.String(), http.MethodGet, "/api/unread", "") }
+		},
+	},
+	{
+		name: "mark unread", covers: []string{"POST /api/read"}, needs: readData,
+		scope: apitoken.MessagesWrite, limitable: true, try: (*holder).markUnread,
+	},
 	{
 		name: "channel window", covers: []string{"POST /query"}, needs: readData,
 		scope: apitoken.MessagesRead, limitable: true,
@@ -57,6 +85,13 @@ var eventRows = []row{
 			return h.sees(`"accepted":true`, http.MethodPost, "/events", h.sign(nostr.KindChat, h.inChannel()))
 		},
 	},
+}
+
+// markUnread reports whether the holder can mark the scene's reply unread.
+func (h *holder) markUnread() bool {
+	reply := h.reply.ID.String()
+	return h.sees(reply, http.MethodPost, "/api/read", `{"marks":[{"channel":"`+sceneChannel+`","thread":"`+
+		h.message.ID.String()+`","message":"`+reply+`","unread":true}]}`)
 }
 
 // downloadRow requests the scene's attachment at prefix, its hash and suffix.

@@ -29,7 +29,7 @@ func TestSplit(t *testing.T) {
 // suite runs every case on a cluster.
 func suite(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	for _, tc := range slices.Concat(cases, buzzCases, ruleCases, searchCases, acceptance) {
+	for _, tc := range slices.Concat(cases, readCases, buzzCases, ruleCases, searchCases, acceptance) {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, c) })
 	}
 }

@@ -265,6 +265,10 @@ var standardKinds = []Info{
 	{First: nostr.KindPresence, Name: "Presence", Description: "user presence", Rules: Rules{Sender: WebSocketOnly}},
 	{First: nostr.KindTyping, Name: "Typing", Description: "typing indicator", Rules: Rules{Sender: WebSocketOnly}},
 	{
+		First: nostr.KindReadPositions, Name: "ReadPositions", Description: "notice that read positions moved",
+		Rules: Rules{Scope: Global, Sender: Relay, Readers: Owner, Constraint: OwnP},
+	},
+	{
 		First: nostr.KindLiveGiftWrap, Name: "LiveGiftWrap", Description: "ephemeral gift wrap", Source: "NIP-59",
 		Rules: Rules{Scope: Global, Sender: WebSocketOnly, Readers: Parties, MaxAge: giftWrapAge},
 	},

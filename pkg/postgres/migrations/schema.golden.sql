@@ -452,6 +452,10 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.arrival(created_at bigint, committed_at timestamp with time zone, imported boolean) RETURNS bigint
+    LANGUAGE sql STABLE PARALLEL SAFE
+    RETURN CASE WHEN imported THEN created_at ELSE LEAST(GREATEST((floor(date_part('epoch'::text, committed_at)))::bigint, (created_at - 960)), (created_at + 960)) END;
+
 CREATE FUNCTION ingest.author_key(pubkey bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((('x'::text || encode(substr(pubkey, 1, 8), 'hex'::text)))::bit(64))::bigint;
@@ -466,6 +470,36 @@ $$;
 CREATE FUNCTION ingest.begin_backup() RETURNS void
     LANGUAGE sql
     AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;
+
+CREATE FUNCTION ingest.forget_thread() RETURNS trigger
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    -- Adding 0 keeps the planner from scanning the community's range of the primary key.
+    DELETE FROM ingest.read_positions
+    WHERE root_id = OLD.id AND community_id > 0 AND community_id + 0 = OLD.community_id;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION ingest.has_read(community bigint, reader bytea, message bytea) RETURNS boolean
+    LANGUAGE plpgsql STABLE STRICT
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+    e ingest.events;
+    root bytea := '';
+BEGIN
+    SELECT * INTO e FROM ingest.events WHERE community_id = community AND id = message;
+    IF e.in_thread THEN
+        SELECT root_id INTO root FROM ingest.replies WHERE community_id = community AND id = message;
+    END IF;
+    RETURN EXISTS (SELECT FROM ingest.read_positions p
+        WHERE p.community_id = community AND p.pubkey = reader AND p.channel_id = e.channel_id AND p.root_id = root
+            AND (p.arrived_at, p.seq) >= (ingest.arrival(e.created_at, e.committed_at, e.imported), e.seq));
+END
+$$;
 
 CREATE FUNCTION ingest.index_key(community bigint, name text, value bytea) RETURNS bigint
     LANGUAGE plpgsql STABLE STRICT
@@ -484,6 +518,17 @@ CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
 CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ('\x02'::bytea || id);
+
+CREATE FUNCTION ingest.thread_channel(community bigint, root bytea) RETURNS bigint
+    LANGUAGE plpgsql STABLE STRICT
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    RETURN (SELECT e.channel_id FROM ingest.events e WHERE e.community_id = community AND e.id = (
+        SELECT r.id FROM ingest.replies r
+        WHERE r.community_id = community AND r.root_id = root ORDER BY r.created_at, r.id LIMIT 1));
+END
+$$;
 
 CREATE FUNCTION ingest.unpack(body bytea) RETURNS text
     LANGUAGE plpgsql IMMUTABLE STRICT
@@ -1273,6 +1318,19 @@ CREATE TABLE ingest.reactions (
     id bytea NOT NULL
 );
 
+CREATE TABLE ingest.read_positions (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    arrived_at bigint NOT NULL,
+    seq bigint NOT NULL,
+    rewound_at timestamp with time zone,
+    pubkey bytea NOT NULL,
+    root_id bytea NOT NULL,
+    CONSTRAINT read_positions_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT read_positions_root_id_check CHECK ((octet_length(root_id) = ANY (ARRAY[0, 32])))
+)
+WITH (fillfactor='70');
+
 CREATE TABLE ingest.relay_keys (
     pubkey bytea NOT NULL,
     state text NOT NULL,
@@ -1855,6 +1913,9 @@ ALTER TABLE ONLY ingest.operator_tokens
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
 
+ALTER TABLE ONLY ingest.read_positions
+    ADD CONSTRAINT read_positions_pkey PRIMARY KEY (community_id, pubkey, channel_id, root_id);
+
 ALTER TABLE ONLY ingest.relay_keys
     ADD CONSTRAINT relay_keys_pkey PRIMARY KEY (pubkey);
 
@@ -2027,6 +2088,10 @@ CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
+CREATE INDEX read_positions_rewound ON ingest.read_positions USING btree (community_id, pubkey, rewound_at) WHERE (rewound_at IS NOT NULL);
+
+CREATE INDEX read_positions_timeline ON ingest.read_positions USING btree (root_id, channel_id) WHERE (community_id > 0);
+
 CREATE UNIQUE INDEX relay_keys_current ON ingest.relay_keys USING btree (state) WHERE (state = 'current'::text);
 
 CREATE INDEX reminders_due ON ingest.reminders USING btree (due_at);
@@ -2093,6 +2158,8 @@ CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (sta
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
 CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
+
+CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
 
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
@@ -2184,6 +2251,9 @@ ALTER TABLE ONLY ingest.invites
 
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.read_positions
+    ADD CONSTRAINT read_positions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.report_decisions
     ADD CONSTRAINT report_decisions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -2477,6 +2547,9 @@ GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.read_positions TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.read_positions TO apiary_search;
 
 GRANT SELECT,INSERT,UPDATE ON TABLE ingest.relay_keys TO apiary_ingest;
 

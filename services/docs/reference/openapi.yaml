@@ -8,6 +8,7 @@ security: [{nip98: []}]
 tags:
   - {name: Relay, externalDocs: {url: http-api.md}}
   - {name: Events, externalDocs: {url: http-api.md}}
+  - {name: Reading, externalDocs: {url: read-state.md}}
   - {name: Tokens, externalDocs: {url: http-api.md}}
   - {name: Moderation, externalDocs: {url: http-api.md}}
   - {name: Invites, externalDocs: {url: http-api.md}}
@@ -152,6 +153,87 @@ paths:
                 properties:
                   hits: {type: array, items: {$ref: "#/components/schemas/Hit"}}
                   next_cursor: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /api/ids/{prefix}:
+    get:
+      tags: [Events]
+      summary: Complete a short event ID
+      parameters: [{name: prefix, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{8,64}$"}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema: {type: object, properties: {ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/history:
+    post:
+      tags: [Reading]
+      summary: Read a channel or thread in arrival order
+      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [channel]
+              properties:
+                channel: {type: string}
+                thread: {$ref: "#/components/schemas/Hex32"}
+                before: {$ref: "#/components/schemas/Hex32"}
+                after: {$ref: "#/components/schemas/Hex32"}
+                around: {$ref: "#/components/schemas/Hex32"}
+                limit: {type: integer, maximum: 200, default: 50}
+                kinds: {type: array, maxItems: 32, items: {type: integer}}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  messages: {type: array, items: {$ref: "#/components/schemas/Event"}}
+                  related: {type: array, items: {$ref: "#/components/schemas/Event"}}
+                  has_older: {type: boolean}
+                  has_newer: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /api/unread:
+    get:
+      tags: [Reading]
+      summary: Count unread messages and mentions
+      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      parameters: [{name: channel, in: query, schema: {type: array, maxItems: 100, items: {type: string}}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/UnreadSummary"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/read:
+    post:
+      tags: [Reading]
+      summary: Move read positions
+      security: [{nip98: []}, {apiToken: ["messages:read", "messages:write"]}]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [marks]
+              properties:
+                client: {type: string, maxLength: 64}
+                marks:
+                  type: array
+                  minItems: 1
+                  maxItems: 100
+                  items:
+                    type: object
+                    required: [channel]
+                    properties:
+                      channel: {type: string}
+                      thread: {$ref: "#/components/schemas/Hex32"}
+                      message: {$ref: "#/components/schemas/Hex32"}
+                      unread: {type: boolean}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/UnreadSummary"}}}}
         default: {$ref: "#/components/responses/Error"}
   /api/tokens:
     post:
@@ -1103,6 +1185,22 @@ components:
         snippet:
           type: array
           items: {type: object, properties: {text: {type: string}, match: {type: boolean}}}
+    Unread:
+      type: object
+      properties:
+        channel: {type: string}
+        thread: {$ref: "#/components/schemas/Hex32"}
+        unread: {type: integer, maximum: 100}
+        mentions: {type: integer, maximum: 100}
+        first_unread: {$ref: "#/components/schemas/Hex32"}
+        last_unread: {$ref: "#/components/schemas/Hex32"}
+        mention_ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
+    UnreadSummary:
+      type: object
+      properties:
+        channels: {type: array, items: {$ref: "#/components/schemas/Unread"}}
+        threads: {type: array, items: {$ref: "#/components/schemas/Unread"}}
+        following: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
     Token:
       type: object
       properties:

@@ -59,7 +59,7 @@ var tables = slices.Concat(
 		{name: auditRecords, key: communityID, where: `community_id = $1`, order: "id", omit: []string{"id"}, lingers: true},
 	},
 	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
-		"channel_members", "channel_invites", "deleted_channels",
+		"channel_members", "channel_invites", "deleted_channels", "read_positions",
 		"addresses", "tombstones", "address_tombstones", "vanished",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",

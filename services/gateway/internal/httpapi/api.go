@@ -56,6 +56,7 @@ type Deps struct {
 	Queries         *query.Executor
 	Publisher       *submit.Publisher
 	Tokens          ingestv1.TokenServiceClient
+	Reads           ingestv1.ReadServiceClient
 	Invites         ingestv1.InviteServiceClient
 	Moderation      ingestv1.ModerationServiceClient
 	ModerationLists searchv1.ModerationServiceClient

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -182,6 +183,14 @@ func (a *API) Count(w http.ResponseWriter, r *http.Request) {
 			Count uint64 `json:"count"`
 			HLL   string `json:"hll,omitempty"`
 		}{n, hex.EncodeToString(hll)}, nil
+	})
+}
+
+// CompleteID returns {"ids"}: the readable events whose IDs start with the {prefix} wildcard.
+func (a *API) CompleteID(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
+		ids, err := a.Queries.CompleteID(ctx, req.queryCaller(), strings.ToValidUTF8(r.PathValue("prefix"), "?"))
+		return map[string][]nostr.ID{"ids": ids}, err
 	})
 }
 

@@ -47,6 +47,8 @@ type Deps struct {
 	Queries  *querymux.Client
 	Presence ingestv1.PresenceServiceClient
 	Overlays ingestv1.OverlayServiceClient
+
+	Timelines searchv1.TimelineServiceClient
 }
 
 // Caller identifies the client that a query runs for.

@@ -65,6 +65,11 @@ func TestDelete_RemovesChannelAndSweepsEvents(t *testing.T) {
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "admin"))
 	chat := h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))
 	h.MustAccept(chat)
+	_, err := h.Admin.Exec(t.Context(), `
+INSERT INTO ingest.read_positions (community_id, channel_id, pubkey, root_id, arrived_at, seq)
+SELECT community_id, id + other, sha256(int4send(reader)), '', 0, 0
+FROM ingest.channels, generate_series(0, 1) AS other, generate_series(1, 4) AS reader`)
+	require.NoError(t, err)
 	h.mustReject("only owner can delete group", "bob", nostr.KindDeleteGroup)
 	row := h.mustSend("alice", nostr.KindDeleteGroup)
 	require.Len(t, emitted(t, row, nostr.KindMemberRemoved), 2)
@@ -88,6 +93,7 @@ WHERE e.channel_id IS NULL AND kind NOT IN (44100, 44101)`), "channel events mus
 	for sweep(time.Now().Add(time.Minute)) > 0 {
 	}
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.deleted_channels`))
+	require.Equal(t, 4, h.Count(`SELECT count(*) FROM ingest.read_positions`), "another channel keeps its positions")
 	require.Zero(t, h.Count(`SELECT count(*) FROM ingest.events WHERE id = $1`, chat.Event.ID[:]))
 	require.Zero(t, h.Count(`
 SELECT count(*) FROM ingest.events e

@@ -67,6 +67,12 @@ SELECT community_id, channel_id FROM ingest.deleted_channels WHERE deleted_at < 
 	sqlChannelEvents = `
 SELECT 1::bigint, community_id, body FROM ingest.events WHERE community_id = $1 AND channel_id = $2 LIMIT $3`
 
+	// Positions in threads are deleted with their threads. Index: read_positions_timeline.
+	sqlChannelPositions = `
+DELETE FROM ingest.read_positions WHERE ctid = ANY (ARRAY(
+    SELECT p.ctid FROM ingest.read_positions p
+    WHERE p.root_id = '' AND p.channel_id = $2 AND p.community_id > 0 AND p.community_id + 0 = $1::bigint LIMIT $3))`
+
 	// Index: deleted_channels_pkey.
 	sqlFinishSweep = `DELETE FROM ingest.deleted_channels WHERE community_id = $1 AND channel_id = $2`
 )
@@ -179,8 +185,9 @@ func (s *Store) queryChannels(ctx context.Context, query string, args ...any) ([
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[policy.ChannelKey])
 }
 
-// SweepDeleted erases up to limit events of one channel that was deleted before the given time. It
-// returns the number erased, but at least 1 if it found a channel, so 0 means that no work remains.
+// SweepDeleted erases up to limit events and read positions of one channel that was deleted before
+// the given time. It returns the number erased, but at least 1 if it found a channel, so 0 means that
+// no work remains.
 func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (int, error) {
 	removed := 0
 	var community, channel int64
@@ -190,6 +197,11 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 	}
 	if err == nil {
 		removed, err = s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
+	}
+	if err == nil && removed < limit {
+		var positions int
+		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions, community, channel, limit-removed)
+		removed += positions
 	}
 	if err == nil && removed < limit {
 		_, err = s.db.Pool.Exec(ctx, sqlFinishSweep, community, channel)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
@@ -85,6 +87,21 @@ func (s *Store) readFresh(ctx context.Context, fn readFunc) error {
 		}
 	}
 	return s.readBulk(ctx, func(ctx context.Context, conn *pgx.Conn) error { return fn(ctx, conn, false) })
+}
+
+// Read runs fn, which must be idempotent, on the primary or on a replica that is current. fn's
+// connection has the planner settings of postgres.IndexPlans.
+func (s *Store) Read(ctx context.Context, fn func(ctx context.Context, conn *pgx.Conn) error) error {
+	var refused error // says nothing about the health of the replica
+	err := s.readFresh(ctx, func(ctx context.Context, conn *pgx.Conn, _ bool) error {
+		err := fn(ctx, conn)
+		if fault.ReasonOf(err) == fault.NotFound {
+			refused = err
+			return nil
+		}
+		return err
+	})
+	return cmp.Or(err, refused)
 }
 
 // readReplica tries fn on the replica. It returns false if the caller should use the primary.

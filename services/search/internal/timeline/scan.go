@@ -1,0 +1,93 @@
+// Package timeline reads a channel's top level or a thread in arrival order, and counts what a user
+// has not read (ADR 84).
+//
+// Arrival order is (ingest.arrival, seq), which has no index. An event's arrival is within
+// readstate.Window of its created_at, so each statement scans an index on created_at with that margin
+// and sorts the result.
+package timeline
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/readstate"
+)
+
+// In the SQL fragments, t is a timeline with the columns channel_id and root_id, and e is an event.
+// Every statement takes the community, the reader's keys and the time as $1, $2 and $3.
+const arrival = `ingest.arrival(e.created_at, e.committed_at, e.imported)`
+
+var (
+	window = strconv.Itoa(readstate.Window)
+	// endOfTime is the highest created_at.
+	endOfTime = strconv.FormatInt(eventlog.MaxCreatedAt, 10)
+	// visible checks everything but the channel.
+	visible = access.Unexpired("e", "$3") + ` AND ` + access.NotVanished + ` AND ` + access.InAudience
+)
+
+// Scan directions.
+const (
+	ascending  = "ASC"
+	descending = "DESC"
+)
+
+// scan returns a query for the events of timeline t whose created_at is from low to high, ordered by
+// created_at in the given direction.
+type scan func(low, high, direction string) string
+
+// scanChannel is the scan for a channel's top level. The planner would simplify a comparison of
+// in_thread with a constant, and then prefer events_time on an empty table.
+//
+// Index: events_channel.
+func scanChannel(low, high, direction string) string {
+	return `SELECT e.* FROM ingest.events e
+        WHERE e.community_id = @community AND e.channel_id = t.channel_id AND e.in_thread = (SELECT false)
+            AND e.ord BETWEEN ` + firstOrd(low) + ` AND ` + firstOrd(high) + ` + 1073741823
+        ORDER BY e.ord ` + direction
+}
+
+// scanThread is the scan for a thread.
+//
+// Index: replies_root or replies_newest, events_id.
+func scanThread(low, high, direction string) string {
+	return `SELECT e.* FROM (
+            SELECT k.id FROM ingest.replies k
+            WHERE k.community_id = @community AND k.root_id = t.root_id
+                AND k.created_at BETWEEN ` + low + ` AND ` + high + `
+            ORDER BY k.created_at ` + direction + `, k.id OFFSET 0
+        ) AS k` + lookup("e.id = k.id")
+}
+
+// firstOrd returns the lowest ord of a second, or of the nearest one that can be stored.
+func firstOrd(createdAt string) string {
+	return `(least(greatest(` + createdAt + `, 0), ` + endOfTime + `)::bigint << 30)`
+}
+
+// lookup joins the event that a unique condition selects.
+func lookup(condition string) string {
+	return `
+        CROSS JOIN LATERAL (
+            SELECT * FROM ingest.events e WHERE e.community_id = @community AND ` + condition + ` OFFSET 0
+        ) AS e`
+}
+
+// statement prepends the reader relation and binds the common parameters.
+func statement(rest string) string {
+	return access.Bind(access.ReaderCTE+rest, "$1::bigint", "$2")
+}
+
+// arguments returns the common parameters, followed by rest.
+func arguments(r access.Reader, rest ...any) []any {
+	return append([]any{int64(r.Community), [][]byte{r.Keys[0][:]}, r.Now}, rest...)
+}
+
+// kindArray returns a SQL array of the kinds that count as unread.
+func kindArray() string {
+	var list []string
+	for _, k := range readstate.Kinds() {
+		list = append(list, strconv.Itoa(int(k)))
+	}
+	return `'{` + strings.Join(list, ",") + `}'::integer[]`
+}

@@ -1,0 +1,360 @@
+package e2e_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+var readCases = []testCase{
+	{"unread follows arrival order", testUnreadOrder},
+	{"unread threads and mentions", testUnreadThreads},
+	{"unread counts are capped", testUnreadCap},
+	{"read positions sync privately", testReadSync},
+	{"read positions end with their subject", testReadLifetime},
+	{"history pages in arrival order", testArrivalHistory},
+	{"invalid read requests are rejected", testInvalidReads},
+}
+
+// readFixture is a channel that Sam has joined. Its owner writes, and Sam reads.
+type readFixture struct {
+	*channelFixture
+	sam    *sdk.Client
+	socket *e2e.Client // Sam's
+	top    readstate.Timeline
+}
+
+func newReadFixture(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *readFixture {
+	t.Helper()
+	f := &readFixture{channelFixture: newChannel(t, c, opts...), socket: e2e.Dial(t, c.Gateway(0), user(t, "sam"))}
+	f.top = readstate.Timeline{Channel: f.id}
+	f.sam = f.client("sam")
+	f.say(nostrtest.Tag("mention", "channel")) // before Sam's time
+	f.mustPublish(f.owner, nostr.KindPutUser, f.toSam())
+	return f
+}
+
+func (f *readFixture) client(name string) *sdk.Client {
+	relay := sdk.New(sdk.Config{URL: f.c.Gateway(1), Key: nostrtest.Key(user(f.T, name))})
+	f.Cleanup(relay.Close)
+	return relay
+}
+
+func (f *readFixture) toSam() nostrtest.Option { return pTag(user(f.T, "sam")) }
+
+func (f *readFixture) post(from *e2e.Client, opts ...nostrtest.Option) *nostr.Event {
+	f.Helper()
+	return from.MustPublish(append(opts, nostrtest.Kind(nostr.KindChat), nostrtest.Channel(f.id), unique())...)
+}
+
+func (f *readFixture) say(opts ...nostrtest.Option) *nostr.Event { return f.post(f.owner, opts...) }
+
+func (f *readFixture) thread(root *nostr.Event) readstate.Timeline {
+	return readstate.Timeline{Channel: f.id, Thread: root.ID}
+}
+
+func (f *readFixture) mark(marks ...readstate.Mark) readstate.Summary {
+	f.Helper()
+	summary, err := f.sam.Mark(f.Context(), marks...)
+	require.NoError(f, err)
+	return summary
+}
+
+// requireUnread checks Sam's whole summary. Channels come before threads.
+func (f *readFixture) requireUnread(want ...readstate.Unread) {
+	f.Helper()
+	summary, err := f.sam.Unread(f.Context())
+	require.NoError(f, err)
+	require.Equal(f, want, slices.Concat(summary.Channels, summary.Threads))
+}
+
+// unread describes messages, given in arrival order.
+func (f *readFixture) unread(in readstate.Timeline, messages ...*nostr.Event) readstate.Unread {
+	u := readstate.Unread{
+		Timeline: in, Count: min(len(messages), readstate.MaxCount), MentionIDs: []nostr.ID{},
+		First: messages[0].ID, Last: messages[len(messages)-1].ID,
+	}
+	for _, m := range messages {
+		if m.Tags.Count("p") > 0 || m.Tags.Count("mention") > 0 && in.Thread.IsZero() {
+			u.Mentions++
+			u.MentionIDs = append(u.MentionIDs, m.ID)
+		}
+	}
+	return u
+}
+
+func (f *readFixture) database() *pgx.Conn {
+	conn, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
+	require.NoError(f, err)
+	return conn
+}
+
+func skewed(by time.Duration) nostrtest.Option { return nostrtest.CreatedAt(time.Now().Add(by).Unix()) }
+
+func testUnreadOrder(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	f.requireUnread()
+	early := f.say(skewed(10 * time.Minute))
+	plain := f.say()
+	own := f.post(f.socket, f.toSam())
+	f.mustPublish(f.owner, nostr.KindReaction, eTag(own), f.toSam(), nostrtest.Content("+"))
+	f.requireUnread(f.unread(f.top, early, plain))
+
+	after := f.mark(readstate.Mark{Timeline: f.top, Message: early.ID})
+	require.Equal(t, []readstate.Unread{f.unread(f.top, plain)}, after.Channels)
+	f.mark(readstate.Mark{Timeline: f.top, Message: own.ID})
+	late := f.say(skewed(-10*time.Minute), f.toSam())
+	here := f.say(skewed(-time.Minute), nostrtest.Tag("mention", "here"))
+	f.mark(readstate.Mark{Timeline: f.top, Message: early.ID}) // from a device that is behind
+	f.requireUnread(f.unread(f.top, late, here))
+
+	f.mark(readstate.Mark{Timeline: f.top, Message: plain.ID, Unread: true})
+	f.requireUnread(f.unread(f.top, plain, late, here))
+	f.mustPublish(f.owner, nostr.KindDeletion, eTag(plain))
+	f.requireUnread(f.unread(f.top, late, here))
+	f.mark(readstate.Mark{Timeline: f.top})
+	f.requireUnread()
+	next := f.say()
+	f.requireUnread(f.unread(f.top, next))
+
+	db := f.database()
+	defer db.Close(t.Context())
+	for message, want := range map[nostr.ID]bool{here.ID: true, next.ID: false} {
+		var got bool
+		require.NoError(t, db.QueryRow(t.Context(),
+			`SELECT ingest.has_read(community_id, $1, id) FROM ingest.events WHERE id = $2`,
+			own.PubKey[:], message[:]).Scan(&got))
+		require.Equal(t, want, got)
+	}
+}
+
+func testUnreadThreads(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	started := f.post(f.socket)
+	joined := f.say()
+	named := f.say()
+	other := f.say()
+	f.say(replyTo(joined))
+	f.say(replyTo(named))
+	ignored := f.say(replyTo(other), nostrtest.Tag("mention", "channel"))
+	mine := f.post(f.socket, replyTo(joined))
+	answer := f.say(replyTo(started))
+	nested := f.say(replyTo(mine), skewed(-5*time.Minute))
+	mention := f.say(replyTo(named), f.toSam())
+	more := f.say(replyTo(named))
+	f.mark(readstate.Mark{Timeline: f.top})
+	broadcast := f.say(replyTo(started), nostrtest.Tag("broadcast", "1"))
+	f.requireUnread(f.unread(f.top, broadcast), f.unread(f.thread(named), mention, more),
+		f.unread(f.thread(joined), nested), f.unread(f.thread(started), answer))
+
+	f.mustPublish(f.owner, nostr.KindDeletion, eTag(named))
+	after := f.mark(
+		readstate.Mark{Timeline: f.top}, readstate.Mark{Timeline: f.thread(started)},
+		readstate.Mark{Timeline: f.thread(joined), Message: nested.ID},
+		readstate.Mark{Timeline: f.thread(named), Message: mention.ID},
+		readstate.Mark{Timeline: f.thread(other), Message: ignored.ID, Unread: true},
+	)
+	require.ElementsMatch(t, []nostr.ID{started.ID, joined.ID, named.ID, other.ID}, after.Following)
+	f.requireUnread(f.unread(f.thread(named), more), f.unread(f.thread(other), ignored))
+
+	// Outside the channel, only a personal mention counts.
+	f.mark(readstate.Mark{Timeline: f.thread(named)}, readstate.Mark{Timeline: f.thread(other)})
+	f.mustPublish(f.socket, nostr.KindLeaveRequest)
+	f.say(nostrtest.Tag("mention", "channel"))
+	workflow := nostrtest.Tag("buzz:workflow", "true")
+	f.say(f.toSam(), workflow) // names Sam as the workflow's owner
+	called := f.say(f.toSam(), workflow, f.toSam())
+	f.requireUnread(f.unread(f.top, called))
+}
+
+func testUnreadCap(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	messages := []*nostr.Event{f.say(skewed(-time.Minute)), f.say(f.toSam()), f.say(nostrtest.Tag("mention", "channel"))}
+	for i := range readstate.MaxCount + 10 {
+		messages = append(messages, f.say(skewed(time.Duration(i+1)*time.Second)))
+	}
+	f.requireUnread(f.unread(f.top, messages...))
+}
+
+func testReadSync(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c)
+	updates := sdk.Tagged('p', []string{f.sam.PubKey().String()}, nostr.KindReadPositions)
+	device := f.socket.Subscribe(updates)
+	require.Contains(t, f.owner.RequireRejected(updates), "restricted:")
+	spy := f.owner.Subscribe(nostr.Filter{Tags: updates.Tags, Limit: new(0)})
+	forged := f.owner.Sign(nostrtest.Kind(nostr.KindReadPositions), f.toSam())
+	require.False(t, f.owner.Publish(forged).OK)
+
+	read := readstate.Mark{Timeline: f.top, Message: f.say().ID}
+	unread := readstate.Mark{Timeline: f.top, Message: read.Message, Unread: true}
+	for _, mark := range []readstate.Mark{read, read, unread, read} {
+		f.mark(mark, readstate.Mark{Timeline: readstate.Timeline{Channel: "missing"}})
+	}
+	var moved []readstate.Mark // two ingest replicas can publish in either order
+	for range 3 {
+		var update readstate.Update
+		require.NoError(t, json.Unmarshal([]byte(device.Next().Content), &update))
+		moved = append(moved, update.Marks...)
+	}
+	require.ElementsMatch(t, []readstate.Mark{read, unread, read}, moved)
+	note := f.owner.MustPublish(f.toSam(), unique())
+	require.Equal(t, note.ID, spy.Next().ID)
+}
+
+func testReadLifetime(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c, nostrtest.Tag("private"))
+	db := f.database()
+	defer db.Close(t.Context())
+	positions := func() (n int) {
+		key := f.sam.PubKey()
+		require.NoError(t,
+			db.QueryRow(t.Context(), `SELECT count(*) FROM ingest.read_positions WHERE pubkey = $1`, key[:]).Scan(&n))
+		return n
+	}
+	root := f.say(f.toSam())
+	reply := f.say(replyTo(root))
+	f.mark(readstate.Mark{Timeline: f.top, Message: root.ID, Unread: true})
+
+	f.mustPublish(f.owner, nostr.KindRemoveUser, f.toSam())
+	f.say()
+	require.Empty(t, f.mark(readstate.Mark{Timeline: f.thread(root), Message: reply.ID}).Following)
+	require.Equal(t, 1, positions())
+	f.requireUnread()
+	f.mustPublish(f.owner, nostr.KindPutUser, f.toSam(), unique())
+	f.requireUnread(f.unread(f.top, root), f.unread(f.thread(root), reply))
+
+	f.mark(readstate.Mark{Timeline: f.thread(root)}, readstate.Mark{Timeline: f.thread(reply)})
+	require.Equal(t, 2, positions())
+	f.mustPublish(f.owner, nostr.KindDeletion, eTag(root), eTag(reply))
+	require.Equal(t, 1, positions())
+	f.socket.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
+	require.Zero(t, positions())
+}
+
+// spread rewrites the stored times of messages, as if they had arrived over hours from wrong clocks
+// and imports. It returns their IDs in arrival order.
+func (f *readFixture) spread(messages []*nostr.Event) (ids []nostr.ID) {
+	db := f.database()
+	defer db.Close(f.Context())
+	random := rand.New(rand.NewPCG(1, 2))
+	arrivals := map[nostr.ID]int64{}
+	committed := time.Now().Unix() - 100_000
+	for _, m := range messages {
+		committed += []int64{0, 1, 300, 2000}[random.IntN(4)]
+		created := committed + random.Int64N(1801) - 900
+		imported := random.IntN(6) == 0
+		arrivals[m.ID] = committed
+		if imported {
+			created -= 3000
+			arrivals[m.ID] = created
+		}
+		_, err := db.Exec(f.Context(), `
+WITH reply AS (UPDATE ingest.replies SET created_at = $2 WHERE id = $1)
+UPDATE ingest.events SET created_at = $2, ord = ingest.ord($2, id), committed_at = to_timestamp($3::bigint), imported = $4
+WHERE id = $1`, m.ID[:], created, committed, imported)
+		require.NoError(f, err)
+		ids = append(ids, m.ID)
+	}
+	slices.SortStableFunc(ids, func(a, b nostr.ID) int { return cmp.Compare(arrivals[a], arrivals[b]) })
+	return ids
+}
+
+func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	f := newReadFixture(t, c, nostrtest.Tag("private"))
+	page := func(req readstate.PageRequest) readstate.Page[sdk.Event] {
+		t.Helper()
+		got, err := f.sam.Timeline(t.Context(), req)
+		require.NoError(t, err)
+		return got
+	}
+	idsOf := func(events []sdk.Event) (ids []nostr.ID) {
+		for _, e := range events {
+			ids = append(ids, e.ID)
+		}
+		return ids
+	}
+	root := page(readstate.PageRequest{Timeline: f.top}).Messages[0].Event
+	messages := []*nostr.Event{root}
+	var replies []*nostr.Event
+	for range 15 {
+		messages = append(messages, f.say())
+		replies = append(replies, f.say(replyTo(root)))
+	}
+	reaction := f.owner.MustPublish(nostrtest.Kind(nostr.KindReaction), eTag(root), nostrtest.Content("+"))
+
+	for in, want := range map[readstate.Timeline][]nostr.ID{f.top: f.spread(messages), f.thread(root): f.spread(replies)} {
+		check := func(req readstate.PageRequest, from, to int) {
+			t.Helper()
+			req.Timeline = in
+			req.Limit = 3
+			got := page(req)
+			require.Equal(t, want[max(from, 0):min(to, len(want))], idsOf(got.Messages))
+			require.Equal(t, []bool{from > 0, to < len(want)}, []bool{got.HasOlder, got.HasNewer})
+		}
+		check(readstate.PageRequest{}, len(want)-3, len(want))
+		check(readstate.PageRequest{Around: want[0]}, 0, 3)
+		for i := 1; i < len(want)-1; i += 2 {
+			check(readstate.PageRequest{Before: want[i]}, i-3, i)
+			check(readstate.PageRequest{After: want[i]}, i+1, i+4)
+			check(readstate.PageRequest{Around: want[i]}, i-1, i+2)
+		}
+	}
+
+	require.Equal(t, []nostr.ID{root.ID, reaction.ID}, idsOf(page(readstate.PageRequest{Timeline: f.thread(root)}).Related))
+	related := page(readstate.PageRequest{Timeline: f.top}).Related
+	require.Len(t, related, 2)
+	require.Equal(t, nostr.KindThreadSummary, related[0].Kind)
+	require.Equal(t, reaction.ID, related[1].ID)
+
+	// A channel of one's own gives no access to another one's thread or messages.
+	outsider := f.client("outsider")
+	created, err := outsider.Publish(t.Context(), sdk.CreateChannel(sdk.ChannelOptions{Name: f.id + " outside"}))
+	require.NoError(t, err)
+	own := readstate.Timeline{Channel: created.Channel}
+	for _, req := range []readstate.PageRequest{{Timeline: f.top}, {Timeline: own, Around: root.ID}} {
+		_, err := outsider.Timeline(t.Context(), req)
+		require.ErrorIs(t, err, sdk.ErrNotFound)
+	}
+	own.Thread = root.ID
+	hidden, err := outsider.Timeline(t.Context(), readstate.PageRequest{Timeline: own})
+	require.NoError(t, err)
+	require.Empty(t, slices.Concat(hidden.Messages, hidden.Related))
+}
+
+func testInvalidReads(t *testing.T, c *e2e.Cluster) {
+	t.Helper()
+	id := `"` + nostr.ID{1}.String() + `"`
+	for path, bodies := range map[string][]string{
+		"/api/read": {
+			`{"marks":[]}`, `{"marks":[{"channel":"a b"}]}`, `{"marks":[{"channel":"a","unread":true}]}`,
+			`{"marks":[{"channel":"a"},{"channel":"a"}]}`, `{"marks":[{"channel":"a","message":"12"}]}`,
+		},
+		"/api/history": {`{}`, `{"channel":"a","limit":201}`, `{"channel":"a","before":` + id + `,"after":` + id + `}`},
+	} {
+		for _, body := range bodies {
+			status, response := e2e.Post(t, c.Gateway(0), "localhost", user(t, "sam"), path, body)
+			require.Equal(t, http.StatusBadRequest, status, "%s: %s", body, response)
+		}
+	}
+	status, _ := e2e.Get(t, c.Gateway(0), "localhost", user(t, "sam"), "/api/unread?user=other")
+	require.Equal(t, http.StatusBadRequest, status)
+}
