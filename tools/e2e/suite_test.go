@@ -26,10 +26,15 @@ func TestSplit(t *testing.T) {
 	suite(t, e2e.New(t, e2e.Gateways(2), e2e.Ingests(2), e2e.Fanouts(2), e2e.Searches(2)))
 }
 
-// suite runs every case on a cluster.
+// suite runs every case on a cluster. With -short, it leaves out the cases that repeat the
+// services' own tests of rules, search and Buzz compatibility.
 func suite(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	for _, tc := range slices.Concat(cases, readCases, buzzCases, ruleCases, searchCases, acceptance) {
+	selected := slices.Concat(cases, readCases)
+	if !testing.Short() {
+		selected = slices.Concat(selected, buzzCases, ruleCases, searchCases, acceptance)
+	}
+	for _, tc := range selected {
 		t.Run(tc.name, func(t *testing.T) { tc.run(t, c) })
 	}
 }
