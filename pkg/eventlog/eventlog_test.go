@@ -185,7 +185,7 @@ VALUES ($1, $2, '', $2) RETURNING 1`, banned.Community, ev.ID[:])
 		require.Equal(t, 2, query[int](t, db, `SELECT count(*) FROM ingest.events WHERE id = $1`, ev.ID[:]))
 	})
 
-	t.Run("a reader continues before the entries that a failover lost", func(t *testing.T) {
+	t.Run("a reader cannot continue at a position that a failover lost", func(t *testing.T) {
 		l := newLog(t, db, note("a"), note("b"))
 		send(t, db, logs(l))
 		const old = 7
@@ -193,9 +193,9 @@ VALUES ($1, $2, '', $2) RETURNING 1`, banned.Community, ev.ID[:])
 		resolve := func(history, seq int64) int {
 			return query[int](t, db, `SELECT coalesce(commitlog.resolve($1, $2, $3), -1)`, l.Community, history, seq)
 		}
-		require.Equal(t, 2, resolve(old, 4))
+		require.Equal(t, []int{2, -1}, []int{resolve(old, 2), resolve(old, 4)})
 		send(t, db, logs(with(l, note("c"), note("d"), note("e"))))
-		require.Equal(t, []int{0, 1, 2, 4, -1},
+		require.Equal(t, []int{0, 1, -1, 4, -1},
 			[]int{resolve(0, 0), resolve(old, 1), resolve(old, 4), resolve(history, 4), resolve(old+1, 1)})
 	})
 

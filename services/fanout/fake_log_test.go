@@ -110,17 +110,19 @@ func (s *fakeSearch) ReadLog(
 		s.reads = append(s.reads, after.GetSeq())
 		head := int64(len(l.entries))
 		last, known := l.ended[after.GetHistory()]
+		if after.GetHistory() == l.history {
+			last = head
+			known = true
+		}
+		start := after.GetSeq()
 		switch {
 		case s.logErr != nil:
 			err = s.logErr
 			return
-		case after.GetHistory() == l.history:
-			last = head
-		case !known:
+		case !known || start > last:
 			err = fault.New(fault.NotFound, "")
 			return
 		}
-		start := min(after.GetSeq(), last)
 		upto := min(start+pageEntries, head)
 		out = &searchv1.ReadLogResponse{More: upto < head, Batch: &busv1.LogBatch{
 			After: &commonv1.Position{History: after.GetHistory(), Seq: start},

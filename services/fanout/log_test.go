@@ -90,20 +90,24 @@ func TestFeed_DeliversWithoutNATS(t *testing.T) {
 	g.requireDelivery(e, 1)
 }
 
-func TestFeed_DeliversReusedNumbersAfterFailover(t *testing.T) {
+// A commit whose wait for the standby was canceled is delivered, lost, and then retried.
+func TestFeed_DropsSubscriptionsThatSawLostEvents(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	g := c.follow()
-	for _, e := range c.events("hive", 3) {
-		c.publish(e)
-		g.requireDelivery(e, 1)
-	}
-	c.search.failOver(2)
+	kept := c.search.head(community)
 	e := c.event("hive")
 	c.publish(e)
-	d := g.requireDelivery(e, 1)
+	g.requireDelivery(e, 1)
+	c.search.failOver(1)
+	c.publish(e)
+	g.requireLost(fault.NotFound, 1)
+
+	g.send(subscribe(2, "hive", chats, after(kept)))
+	g.requireAttached(2)
+	d := g.requireDelivery(e, 2)
 	require.Equal(t, int64(2), d.GetHistory())
-	require.Equal(t, int64(2), d.GetEnvelope().GetHeader().GetSeq())
+	require.Equal(t, kept.GetSeq()+1, d.GetEnvelope().GetHeader().GetSeq())
 }
 
 func TestFeed_DropsSubscriptionsWhenGapCannotBeRepaired(t *testing.T) {
@@ -166,7 +170,7 @@ func TestSubscribe_SkipsEventsUpToItsPosition(t *testing.T) {
 	g.requireDelivery(e, 1, 2)
 }
 
-func TestSubscribe_RewindsPositionLostInFailover(t *testing.T) {
+func TestSubscribe_RejectsPositionLostInFailover(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	c.search.commit(c.events("hive", 3)...)
@@ -175,10 +179,10 @@ func TestSubscribe_RewindsPositionLostInFailover(t *testing.T) {
 	g := c.follow()
 	g.send(subscribe(2, "hive", chats, after(lost)))
 	g.requireAttached(2)
-	g.requireCaughtUp(2)
+	g.requireLost(fault.NotFound, 2)
 	e := c.event("hive")
 	c.publish(e)
-	g.requireDelivery(e, 1, 2)
+	g.requireDelivery(e, 1)
 }
 
 func TestSubscribe_UnknownHistoryAffectsNoOtherSubscription(t *testing.T) {

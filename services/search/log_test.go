@@ -108,17 +108,18 @@ func TestReadLog(t *testing.T) {
 		require.Equal(t, rawJSON(events[2]), raws)
 		require.False(t, resp.GetMore())
 	})
-	t.Run("continues where a lost history ended", func(t *testing.T) {
+	t.Run("continues an earlier history unless the position was lost", func(t *testing.T) {
 		community := db.Community(t, "open")
 		events := nostrtest.Filler(t, "alice", 3)
 		db.Insert(t, community, events...)
-		after := &commonv1.Position{History: 5, Seq: 3}
-		_, err := s.ReadLog(t.Context(), &searchv1.ReadLogRequest{Community: int64(community), After: after})
-		require.Equal(t, fault.NotFound, fault.ReasonOf(err))
+		lost := &searchv1.ReadLogRequest{Community: int64(community), After: &commonv1.Position{History: 5, Seq: 3}}
+		_, err := s.ReadLog(t.Context(), lost)
+		require.Equal(t, fault.NotFound, fault.ReasonOf(err), "unknown history")
 		db.Exec(t, `INSERT INTO commitlog.histories VALUES ($1, 5, 2)`, community)
-		resp, raws := read(t, community, after)
+		_, err = s.ReadLog(t.Context(), lost)
+		require.Equal(t, fault.NotFound, fault.ReasonOf(err), "lost position")
+		_, raws := read(t, community, &commonv1.Position{History: 5, Seq: 2})
 		require.Equal(t, rawJSON(events[2]), raws)
-		require.EqualValues(t, 2, resp.GetBatch().GetAfter().GetSeq())
 	})
 }
 

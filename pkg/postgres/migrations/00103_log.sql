@@ -207,17 +207,16 @@ BEGIN
 END
 $$;
 
--- Returns the seq after which a reader at the position (history, seq) continues, or NULL if the log
--- does not know that history. The result is lower than seq if a failover lost the entries in between.
--- On a standby, it is also lower while the standby lags.
+-- Returns seq if a reader can continue at the position (history, seq). It returns NULL if the log
+-- does not know that history, or if a failover lost the position.
 CREATE FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) RETURNS bigint
 LANGUAGE plpgsql STABLE STRICT SET enable_seqscan = off AS $$
 BEGIN
     RETURN coalesce(
-        (SELECT least(resolve.seq, h.seq) FROM commitlog.heads h
-            WHERE h.community_id = community AND h.history = resolve.history),
-        (SELECT least(resolve.seq, h.last_seq) FROM commitlog.histories h
-            WHERE h.community_id = community AND h.history = resolve.history));
+        (SELECT resolve.seq FROM commitlog.heads h
+            WHERE h.community_id = community AND h.history = resolve.history AND h.seq >= resolve.seq),
+        (SELECT resolve.seq FROM commitlog.histories h
+            WHERE h.community_id = community AND h.history = resolve.history AND h.last_seq >= resolve.seq));
 END
 $$;
 -- +goose StatementEnd

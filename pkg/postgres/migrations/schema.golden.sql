@@ -445,10 +445,10 @@ CREATE FUNCTION commitlog.resolve(community bigint, history bigint, seq bigint) 
     AS $$
 BEGIN
     RETURN coalesce(
-        (SELECT least(resolve.seq, h.seq) FROM commitlog.heads h
-            WHERE h.community_id = community AND h.history = resolve.history),
-        (SELECT least(resolve.seq, h.last_seq) FROM commitlog.histories h
-            WHERE h.community_id = community AND h.history = resolve.history));
+        (SELECT resolve.seq FROM commitlog.heads h
+            WHERE h.community_id = community AND h.history = resolve.history AND h.seq >= resolve.seq),
+        (SELECT resolve.seq FROM commitlog.histories h
+            WHERE h.community_id = community AND h.history = resolve.history AND h.last_seq >= resolve.seq));
 END
 $$;
 

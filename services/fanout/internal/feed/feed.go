@@ -119,7 +119,7 @@ func (f *feed) receive(ctx context.Context, m message) {
 		return
 	}
 	if batch.GetAfter() != nil {
-		f.apply(ctx, positionOf(batch.GetAfter()), &batch, false)
+		f.apply(ctx, &batch, false)
 	}
 	f.behind = f.behind || !f.position.reached(positionOf(batch.GetUpto()))
 }

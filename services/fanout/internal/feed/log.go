@@ -26,37 +26,30 @@ func (p position) reached(q position) bool { return p.history == q.history && p.
 
 // span is the range of the log that a batch holds.
 type span struct {
-	// from is the position that the batch continues. Its seq exceeds after if a failover lost the
-	// entries in between.
-	from  position
-	after int64
-	upto  position
+	from, upto position
 	// read is true if the batch was read from the log. Its headers then have the time of that read.
 	read bool
 }
 
-// start returns the seq after which a reader at p needs the span's entries. It returns false if the
-// span does not continue p. Only the log can tell what a number of an earlier history means.
-func (r *span) start(p position) (int64, bool) {
-	if p == r.from {
-		return r.after, true
-	}
-	return p.seq, p.history == r.upto.history && r.after <= p.seq && p.seq < r.upto.seq
+// continues reports whether the span holds the entries that follow p. Only the log can tell what a
+// number of an earlier history means.
+func (r *span) continues(p position) bool {
+	return p == r.from || p.history == r.upto.history && r.from.seq <= p.seq && p.seq < r.upto.seq
 }
 
 // advance returns the position of a reader at p that has received the span's entries up to seq.
 func (r *span) advance(p position, seq int64) position {
-	if start, ok := r.start(p); ok && start <= seq {
+	if r.continues(p) && p.seq <= seq {
 		return position{r.upto.history, seq}
 	}
 	return p
 }
 
-// apply delivers a batch that continues from, and advances every position in its range. It returns
-// false if it stopped early, so that the rest must be read from the log.
-func (f *feed) apply(ctx context.Context, from position, batch *busv1.LogBatch, read bool) (complete bool) {
-	r := &span{from: from, after: batch.GetAfter().GetSeq(), upto: positionOf(batch.GetUpto()), read: read}
-	if _, ok := r.start(f.position); !ok && len(f.catchingUp) == 0 {
+// apply delivers a batch and advances every position in its range. It returns false if it stopped
+// early, so that the rest must be read from the log.
+func (f *feed) apply(ctx context.Context, batch *busv1.LogBatch, read bool) (complete bool) {
+	r := &span{from: positionOf(batch.GetAfter()), upto: positionOf(batch.GetUpto()), read: read}
+	if !r.continues(f.position) && len(f.catchingUp) == 0 {
 		return true
 	}
 	end := r.upto.seq
@@ -83,8 +76,7 @@ func (f *feed) wants(s *subscription, r *span, seq int64) bool {
 	if !s.caughtUp {
 		p = s.position
 	}
-	start, ok := r.start(p)
-	return ok && seq > start
+	return r.continues(p) && seq > p.seq
 }
 
 // read fetches the page after p.
@@ -107,12 +99,12 @@ func (f *feed) repair(ctx context.Context) {
 		return err
 	})
 	if err == nil {
-		f.behind = !f.apply(ctx, f.position, page.GetBatch(), true) || page.GetMore()
+		f.behind = !f.apply(ctx, page.GetBatch(), true) || page.GetMore()
 		return
 	}
 	if fault.ReasonOf(err) == fault.NotFound {
 		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
-			return s.caughtUp || s.position.history == f.position.history
+			return s.caughtUp || s.position.reached(f.position)
 		})
 	}
 	// The others can try again with a feed that starts at one of their positions.
@@ -154,11 +146,11 @@ func (f *feed) catchUp(ctx context.Context, s *subscription) {
 	switch {
 	case fault.ReasonOf(err) == fault.NotFound:
 		f.dropWhere(ctx, fault.NotFound, "the log does not know the position", func(s *subscription) bool {
-			return !s.caughtUp && s.position.history == from.history
+			return !s.caughtUp && s.position.reached(from)
 		})
 	case err != nil:
 		f.dropWhere(ctx, fault.Overloaded, "reading the log failed", func(s *subscription) bool { return !s.caughtUp })
-	case f.apply(ctx, from, page.GetBatch(), true) && !page.GetMore():
+	case f.apply(ctx, page.GetBatch(), true) && !page.GetMore():
 		// The page ends at the head. If the feed is elsewhere, it is the one that must move.
 		f.behind = f.position != positionOf(page.GetBatch().GetUpto())
 	}

@@ -97,7 +97,7 @@ func (s *Store) Heads(ctx context.Context, communities []int64) (heads map[int64
 }
 
 // Log returns the page of a community's log that follows after, without access checks, and whether
-// the log continues. It fails with NotFound if the community or the position's history is unknown.
+// the log continues. It fails with NotFound if the log does not have the position.
 func (s *Store) Log(
 	ctx context.Context, community tenant.ID, after eventlog.Position,
 ) (batch *busv1.LogBatch, more bool, err error) {
@@ -122,7 +122,7 @@ func (s *Store) Log(
 			upto = unread - 1
 		}
 		batch = &busv1.LogBatch{
-			After:     &commonv1.Position{History: after.History, Seq: *h.start},
+			After:     after.Proto(),
 			Upto:      &commonv1.Position{History: h.History, Seq: upto},
 			Envelopes: envelopes,
 		}

@@ -72,7 +72,7 @@ var errStandby = errors.New("database is a standby; queries require the primary"
 type head struct {
 	Start
 	standby bool
-	// start is the seq after which the requested position continues, or nil if it is unknown.
+	// start is the seq of the requested position, or nil if the log does not have it.
 	start *int64
 }
 

@@ -100,32 +100,28 @@ func Run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	builds := slices.DeleteFunc(slices.Clone(all), func(c *candidate) bool { return c.peer })
-	if err := round(ctx, "statements", builds, data, (*candidate).countStatements); err != nil {
-		return err
-	}
+	failures := []error{round(ctx, "statements", builds, data, (*candidate).countStatements)}
 	for i := range *runs {
-		if err := round(ctx, fmt.Sprint("run ", i+1), all, data.last(*events), (*candidate).measureSpeed); err != nil {
-			return err
-		}
+		err := round(ctx, fmt.Sprint("run ", i+1), all, data.last(*events), (*candidate).measureSpeed)
+		failures = append(failures, err)
 	}
 	if *runs > 0 {
-		if err := round(ctx, "small channels", builds, data.last(*events), (*candidate).measureSmallChannels); err != nil {
-			return err
-		}
+		err := round(ctx, "small channels", builds, data.last(*events), (*candidate).measureSmallChannels)
+		failures = append(failures, err)
 	}
 	if *large > 0 {
-		if err := round(ctx, "large run", all, data.last(*large), (*candidate).measureStorage); err != nil {
-			return err
-		}
+		failures = append(failures, round(ctx, "large run", all, data.last(*large), (*candidate).measureStorage))
 	}
-	return report(out, all, before, after)
+	return errors.Join(errors.Join(failures...), report(out, all, before, after))
 }
 
-// round runs a workload once against a new instance of each candidate.
+// round runs a workload once against a new instance of each candidate, and returns the failures of
+// those that are not peers. One failure does not prevent the other measurements.
 func round(
 	ctx context.Context, name string, all []*candidate, d *dataset,
 	workload func(*candidate, context.Context, *relay, *dataset) error,
 ) error {
+	var failures []error
 	for _, c := range all {
 		fmt.Fprintf(os.Stderr, "bench: %s, %s\n", name, c.name)
 		runCtx, cancel := context.WithTimeout(ctx, runTimeout)
@@ -134,15 +130,16 @@ func round(
 			err = errors.Join(workload(c, runCtx, r, d), r.stop())
 		}
 		cancel()
-		if err != nil && (!c.peer || ctx.Err() != nil) {
-			return fmt.Errorf("%s: %w", c.name, err)
+		if err == nil {
+			continue
 		}
-		if err != nil {
-			fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", c.name, err)
-			c.failed++
+		fmt.Fprintf(os.Stderr, "bench: %s failed: %v\n", c.name, err)
+		c.failed++
+		if !c.peer {
+			failures = append(failures, fmt.Errorf("%s, %s: %w", name, c.name, err))
 		}
 	}
-	return nil
+	return errors.Join(failures...)
 }
 
 func (c *candidate) record(values map[string]float64) {

@@ -18,8 +18,11 @@ const (
 	margin = 500 * time.Millisecond
 )
 
-// revokedPrefix starts the CLOSED message for a removed reader.
-const revokedPrefix = "restricted:"
+// Prefixes of the CLOSED messages for a removed reader and a lagged subscription.
+const (
+	revokedPrefix = "restricted:"
+	laggedPrefix  = "error: lagged"
+)
 
 // Report summarizes a run. The package documentation defines its terms.
 type Report struct {
@@ -156,9 +159,14 @@ func (c *check) period(s *Subscription, p *Period, r access, firstArrival map[in
 	}
 }
 
-// closeExplained reports whether the reader was removed during the period. The CLOSED is legitimate
-// even if the reader has since been added back.
+// closeExplained reports whether the database was rewound or the reader was removed during the
+// period. The CLOSED is legitimate even if the reader has since been added back.
 func (c *check) closeExplained(p *Period, r access) bool {
+	if strings.HasPrefix(p.message, laggedPrefix) {
+		return slices.ContainsFunc(c.log.faults, func(f *fault) bool {
+			return f.action == Rewind && f.from <= p.closed && p.requested <= f.until
+		})
+	}
 	return strings.HasPrefix(p.message, revokedPrefix) && slices.ContainsFunc(r.changes, func(ch change) bool {
 		return !ch.member && ch.sent <= p.closed && p.requested <= ch.acked
 	})

@@ -281,6 +281,25 @@ func TestCheck_ClosedSubscriptions(t *testing.T) {
 	s.require(violations{closes: 1}, 20) // the removal preceded the REQ
 }
 
+// The database is rewound from 5 to 6.
+func TestCheck_RewindExplainsLaggedOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		requested, closed float64
+		closes            int
+	}{
+		"closed before":   {requested: 1, closed: 4, closes: 1},
+		"open during":     {requested: 1, closed: 7},
+		"requested after": {requested: 7, closed: 8, closes: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTimeline(t)
+			s.faults = append(s.faults, &fault{action: Rewind, from: sec(5), until: sec(6)})
+			s.period(s.Subscribe("bob", "lobby", false), c.requested).Closed("error: lagged, resubscribe", sec(c.closed))
+			s.require(violations{closes: c.closes}, 20)
+		})
+	}
+}
+
 // The fault hits gateway-1 from 5 to 6. It never explains a disconnect from gateway-2.
 func TestCheck_Disconnects(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -41,9 +41,10 @@
 //
 // # Unexplained closes
 //
-// Only the reader's removal explains a CLOSED after EOSE. "Lagged" is always a violation, because
-// no scenario destroys the data needed to resume. A CLOSED before EOSE is ignored, and the client
-// retries. A disconnect is explained only if that connection's gateway was killed or stopped.
+// The reader's removal explains a CLOSED after EOSE. "Lagged" is a violation unless the database was
+// rewound during the period, because nothing else destroys the data needed to continue. A CLOSED
+// before EOSE is ignored, and the client retries. A disconnect is explained only if that connection's
+// gateway was killed or stopped.
 //
 // # Pauses
 //

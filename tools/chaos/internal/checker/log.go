@@ -13,11 +13,12 @@ const never = time.Duration(1<<63 - 1)
 // Action is a type of injected fault.
 type Action string
 
-// Kill and Leave close the process's connections. Other does not.
+// Only Kill and Leave close the process's connections.
 const (
-	Kill  Action = "kill"  // SIGKILL
-	Leave Action = "leave" // SIGTERM
-	Other Action = "other" // pause, network fault or process start
+	Kill   Action = "kill"   // SIGKILL
+	Leave  Action = "leave"  // SIGTERM
+	Rewind Action = "rewind" // failover or restore that may lose delivered events
+	Other  Action = "other"  // pause, network fault or process start
 )
 
 // Log records one run. It and its Subscriptions and Periods are safe for concurrent use. The lock

@@ -73,6 +73,14 @@ func (r *run) mark(at *time.Duration) step {
 	}
 }
 
+// rewind returns a step that tells the checker that s may lose events that were already delivered.
+func (r *run) rewind(s step) step {
+	return func(ctx context.Context) error {
+		defer r.log.BeginFault(checker.Rewind, "postgres")()
+		return s(ctx)
+	}
+}
+
 // startLoad starts the publishers, which run until the script returns.
 func (r *run) startLoad(ctx context.Context) error {
 	r.background.Go(func() error { return r.clients.Run(ctx) })
@@ -87,14 +95,14 @@ func (r *run) syncFailover(ctx context.Context) error {
 		return err
 	}
 	r.background.Go(func() error { return r.clients.PublishOne(context.WithoutCancel(ctx)) })
-	return steps(ctx, sleep(2*CommitTimeout), r.startLoad, pg.Crash, pg.Failover, sleep(steadyTime))
+	return steps(ctx, sleep(2*CommitTimeout), r.startLoad, pg.Crash, r.rewind(pg.Failover), sleep(steadyTime))
 }
 
 // asyncFailover loses a membership change, so that the next removal reuses its ACL version.
 func (r *run) asyncFailover(ctx context.Context) error {
 	pg := r.Cluster.Pair
 	return steps(ctx, r.startLoad, r.mark(&r.rewindFrom), pg.CutReplication, pg.MakeAsynchronous,
-		r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil), pg.Failover,
+		r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil), r.rewind(pg.Failover),
 		r.clients.RemoveSubscriber, sleep(steadyTime))
 }
 
@@ -123,7 +131,7 @@ func (r *run) restore(ctx context.Context) error {
 		return err
 	}
 	err = steps(ctx, r.clients.AddIdleMember, sleep(steadyTime), pg.Crash, r.mark(&r.rewindUntil),
-		func(ctx context.Context) error { return pg.Restore(ctx, dump) }, r.clients.RemoveSubscriber)
+		r.rewind(func(ctx context.Context) error { return pg.Restore(ctx, dump) }), r.clients.RemoveSubscriber)
 	if err != nil {
 		return err
 	}
