@@ -44,12 +44,18 @@ func (r *relay) dialHost(ctx context.Context, host string, keys ...*nostr.Secret
 }
 
 // idleCPU waits until background work such as indexing has finished, and returns the CPU time that
-// the relay and its database have used.
+// the relay and its database have used. A relay with 20,000 subscriptions may never fall below 5% of
+// a core, so three seconds below 20% count as idle too.
 func (r *relay) idleCPU(ctx context.Context) (time.Duration, error) {
 	const interval = time.Second
+	quiet := 0
 	for last := -interval; ; {
 		used, err := monitor.TreeCPU(r.pid)
-		if err != nil || used-last < interval/20 {
+		quiet++
+		if used-last >= interval/5 {
+			quiet = 0
+		}
+		if err != nil || used-last < interval/20 || quiet == 3 {
 			return used, err
 		}
 		last = used
