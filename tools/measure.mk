@@ -80,6 +80,9 @@ chaos/delivery: postgres build nats-server #: The default: kill, freeze and part
 chaos/ha: postgres build nats-server #: Failovers, a restore and a frozen writer (needs pgbouncer; ONLY)
 	@bin/chaos --ha --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --audits 1 --spares 0 --only '$(ONLY)' $(ARGS)
 
+chaos/stalls: postgres build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
+	@unshare --mount bin/chaos stalls --only '$(ONLY)'
+
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 

@@ -173,6 +173,7 @@ func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
 
 func (i *Instance) addReporter(d Descriptor, h Host) {
 	r := clusterstatus.NewReporter(d.Name, i.env.Bus)
+	r.AllInOne = h.EmbeddedNATS != nil
 	r.Health = h.Health
 	r.Metrics = h.Metrics
 	r.Stats = d.Stats

@@ -18,6 +18,8 @@ const (
 	errorSkew = 30 * time.Second
 )
 
+const restartRemedy = "Look for the cause in the log of apiary serve, and restart it."
+
 // Finding is a problem and its remedy.
 type Finding = statusv1.Finding
 
@@ -67,16 +69,27 @@ func CheckSkew(remote, local string, skew time.Duration) []*Finding {
 		"Synchronize both hosts with NTP."))
 }
 
-func dependencyRemedy(name string) string {
+// dependencyRemedy returns the advice for a failed check. The all-in-one has no peers or NATS
+// servers to check, and usually runs its own Postgres.
+func dependencyRemedy(name string, allInOne bool) string {
 	switch name {
 	case "postgres":
+		if allInOne {
+			return "Free disk space in the data directory. If --postgres.url is set, check that server instead."
+		}
 		return "Check --postgres.url, and that the primary is running with free disk space and a connected standby."
 	case "nats":
-		return "Check that a majority of the NATS servers are running with free disk space, and accept this service."
+		if allInOne {
+			return restartRemedy
+		}
+		return "Check that a majority of the NATS servers are running, and accept this service."
 	case "relay-key":
 		return "Give all ingest replicas the current --ingest.relay-key, and set --gateway.relay-pubkey to its public key."
 	case "object-store":
 		return "Check the --media.s3.* settings and that the bucket exists, or that the data directory is readable."
+	}
+	if allInOne {
+		return restartRemedy
 	}
 	return fmt.Sprintf("Check that %s is running at --%[1]s.targets and lists the caller in --auth.trusted-keys.", name)
 }

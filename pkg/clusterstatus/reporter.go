@@ -57,6 +57,8 @@ type Probe func(ctx context.Context) ([]*Finding, error)
 type Reporter struct {
 	statusv1.UnimplementedStatusServiceServer
 
+	// AllInOne selects the advice for a process that embeds its dependencies.
+	AllInOne bool
 	// Health, if set, supplies the state and the cached results of Checks.
 	Health *admin.Health
 	// Metrics, if set, supplies the values for Stats.
@@ -177,7 +179,7 @@ func (r *Reporter) diagnose(ctx context.Context) []*Finding {
 	for i, name := range checks {
 		wg.Go(func() {
 			if err := r.Checks[name](ctx); err != nil {
-				down[i] = label(name, Error(err.Error(), dependencyRemedy(name)))
+				down[i] = label(name, Error(err.Error(), dependencyRemedy(name, r.AllInOne)))
 			}
 		})
 	}

@@ -6,16 +6,25 @@ import (
 	"io"
 	"io/fs"
 	"iter"
+	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/apiary-relay/apiary/pkg/stall"
 )
 
-const maxS3Attempts = 3
+const (
+	maxS3Attempts = 3
+	// stallTimeout is how long a request may make no progress.
+	stallTimeout = 15 * time.Second
+	probeTimeout = 5 * time.Second
+)
 
-// S3 is a Store that uses an S3-compatible bucket. Create one with [New].
+// S3 is a Store that uses an S3-compatible bucket. Create one with [New]. A request fails
+// after 15 seconds without progress, and at once while the server is known to be stalled.
 type S3 struct {
 	client *minio.Client
 	bucket string
@@ -30,13 +39,44 @@ func newS3(cfg Config) (*S3, error) {
 	if cfg.AccessKey.IsSet() {
 		creds = credentials.NewStaticV4(cfg.AccessKey.Reveal(), cfg.SecretKey.Reveal(), "")
 	}
+	transport, err := guardedTransport(endpoint)
+	if err != nil {
+		return nil, fmt.Errorf("configure S3 client: %w", err)
+	}
 	client, err := minio.New(endpoint.Host, &minio.Options{
 		Creds: creds, Secure: endpoint.Scheme == "https", Region: cfg.Region, MaxRetries: maxS3Attempts,
+		Transport: transport,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("configure S3 client: %w", err)
 	}
 	return &S3{client: client, bucket: cfg.Bucket}, nil
+}
+
+// guardedTransport returns a transport that dials through a stall.Guard. Any response to the probe
+// will do, so it needs no credentials.
+func guardedTransport(endpoint *url.URL) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	transport.IdleConnTimeout = stallTimeout / 2 // an idle connection is also waiting in a read
+	unguarded := transport.Clone()
+	unguarded.DisableKeepAlives = true
+	transport.DialContext = stall.NewGuard(transport.DialContext, stallTimeout, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+		defer cancel()
+		request, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint.String(), http.NoBody)
+		if err != nil {
+			return err
+		}
+		response, err := unguarded.RoundTrip(request)
+		if err != nil {
+			return err
+		}
+		return response.Body.Close()
+	}).Dial
+	return transport, nil
 }
 
 // Put implements Store. It sends a single request, because an interrupted multipart upload would

@@ -23,6 +23,7 @@ const (
 	codeReadOnly            = "25006"
 	codeDiskFull            = "53100"
 	codeIOError             = "58030"
+	codeInternal            = "XX000"
 )
 
 func code(err error) string {
@@ -66,11 +67,13 @@ func IsUnavailable(err error) bool {
 	if err == nil {
 		return false
 	}
-	if c := code(err); c != "" {
-		// 08: connection; 53: out of resources; 57P: shutting down or starting up.
-		return strings.HasPrefix(c, "08") || strings.HasPrefix(c, "53") || strings.HasPrefix(c, "57P")
-	}
 	var connect *pgconn.ConnectError
+	if c := code(err); c != "" {
+		// 08: connection; 53: out of resources; 57P: shutting down or starting up; 58: I/O. A new session
+		// that cannot write its cache file on a full disk fails with an internal error.
+		return strings.HasPrefix(c, "08") || strings.HasPrefix(c, "53") || strings.HasPrefix(c, "57P") ||
+			strings.HasPrefix(c, "58") || c == codeInternal && errors.As(err, &connect)
+	}
 	var network net.Error
 	return errors.As(err, &connect) || errors.As(err, &network) || pgconn.SafeToRetry(err) ||
 		errors.Is(err, ErrHistoryChanged) ||

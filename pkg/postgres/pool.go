@@ -16,7 +16,12 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/stall"
 )
+
+// responseGrace is how much longer than the statement timeout a client waits for a response. The
+// server cannot enforce that timeout while it is frozen, and does not apply it to a commit.
+const responseGrace = 5 * time.Second
 
 // Config configures a connection pool.
 type Config struct {
@@ -72,6 +77,9 @@ type PoolOptions struct {
 // reachable; standbys are skipped. Writable pools override synchronous_commit = off so that commits
 // are durable. The caller must close the pool.
 //
+// A call fails if the server is silent for five seconds longer than the statement timeout, and at
+// once while the server is known to be stalled. IsUnavailable reports true for both.
+//
 // The server may be behind a transaction pooler, so callers must not rely on session state such as
 // SET, LISTEN or session-level advisory locks.
 func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, error) {
@@ -94,6 +102,9 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsStandby
 	} else if pc.ConnConfig.ValidateConnect == nil {
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
+	}
+	if cfg.StatementTimeout > 0 {
+		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace) //nolint:contextcheck // probes outlive ctx
 	}
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }
 	keepOpen := pc.ConnConfig.OnPgError
@@ -119,4 +130,17 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		}
 	}
 	return pool, nil
+}
+
+// guardConnections makes cfg dial through a stall.Guard. The probe connects like the pool does,
+// which includes a query, so it also sees through a pooler.
+func guardConnections(cfg *pgx.ConnConfig, timeout time.Duration) {
+	unguarded := cfg.Config.Copy()
+	cfg.DialFunc = stall.NewGuard(cfg.DialFunc, timeout, func() error {
+		conn, err := pgconn.ConnectConfig(context.Background(), unguarded)
+		if err != nil {
+			return err
+		}
+		return conn.Close(context.Background())
+	}).Dial
 }

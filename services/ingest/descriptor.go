@@ -67,7 +67,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			cfg.Shared = env.Shared
 			s, err := New(*cfg, Deps{
-				DB: database.Pool(env), Bus: env.Bus, Draining: env.Draining,
+				DB: database.Pool(env), Writable: database.Writable(env), Bus: env.Bus, Draining: env.Draining,
 				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 			if err != nil {

@@ -62,6 +62,8 @@ type Deps struct {
 	Tracer trace.Tracer
 	// DB is a pool with the role Role. The caller closes it after Run has returned.
 	DB *pgxpool.Pool
+	// Writable, if set, fails while a commit is known to be unable to finish.
+	Writable func() error
 	// Bus is the NATS connection. The caller closes it after Run has returned.
 	Bus *bus.Bus
 	// Draining is closed to reject new submissions and end the Publish streams. May be nil.
@@ -193,7 +195,7 @@ func (s *Service) buildQueues(deps Deps) {
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, OnPurgePending: s.vanished.fire,
+		Store: s.store, Writable: deps.Writable, OnPurgePending: s.vanished.fire,
 		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.recordCommit, Tracer: deps.Tracer, Log: s.sampledLog,
 		ObserveCached: func(ctx context.Context, events int) { s.metrics.cached.Add(ctx, int64(events)) },
 	}

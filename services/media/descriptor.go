@@ -24,14 +24,15 @@ func Describe(cfg *Config) boot.Descriptor {
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Agents: ingestv1.NewAgentServiceClient(env.Peers["ingest"]),
-				Relay:   ingestv1.NewRelayServiceClient(env.Peers["ingest"]),
-				DataDir: env.DataDir, Log: env.Log, Meter: env.Meter,
+				Relay:    ingestv1.NewRelayServiceClient(env.Peers["ingest"]),
+				Writable: database.Writable(env), DataDir: env.DataDir, Log: env.Log, Meter: env.Meter,
 			})
 			if err != nil {
 				return nil, err
 			}
 			env.Checks["object-store"] = s.checkObjectStore
 			env.Status.Probes["object-store"] = s.probeObjectStore
+			env.Status.Probes["disk"] = s.probeDisk
 			env.Status.Settings["media.s3.bucket"] = cfg.S3.Bucket
 			return s, nil
 		},

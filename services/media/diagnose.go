@@ -4,15 +4,47 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/datadir"
 )
 
 // probeDir holds the temporary objects of probeObjectStore.
 const probeDir = "healthcheck"
+
+const diskRemedy = "Free disk space or enlarge the volume. To limit growth, set quotas and a retention period."
+
+// watchDisk records the free space of the data directory, which in the all-in-one also holds
+// Postgres. It logs a warning when the space becomes low.
+func (s *Service) watchDisk(ctx context.Context) error {
+	space, err := datadir.ReadSpace(s.dataDir)
+	if err != nil {
+		return err
+	}
+	s.diskFree.Record(ctx, space.Free)
+	if space.Low() && !s.diskLow {
+		s.log.LogAttrs(ctx, slog.LevelWarn, "the disk is almost full; free space or enlarge the volume",
+			slog.String("path", s.dataDir), slog.Int64("free_bytes", space.Free))
+	}
+	s.diskLow = space.Low()
+	return nil
+}
+
+// probeDisk is a clusterstatus.Probe that warns before the data directory's disk is full.
+func (s *Service) probeDisk(context.Context) ([]*clusterstatus.Finding, error) {
+	space, err := datadir.ReadSpace(s.dataDir)
+	if err != nil || !space.Low() {
+		return nil, err
+	}
+	problem := fmt.Sprintf("the disk of %s has only %d MiB free", s.dataDir, space.Free>>20)
+	return []*clusterstatus.Finding{clusterstatus.Warning(problem, diskRemedy)}, nil
+}
 
 // checkObjectStore reports a wrong bucket or credentials without writing anything.
 func (s *Service) checkObjectStore(ctx context.Context) error {
@@ -27,7 +59,11 @@ func (s *Service) probeObjectStore(ctx context.Context) ([]*clusterstatus.Findin
 	if err := s.checkObjectStore(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.roundTrip(ctx, probeDir+"/"+rand.Text()); err != nil {
+	err := s.roundTrip(ctx, probeDir+"/"+rand.Text())
+	if errors.Is(err, syscall.ENOSPC) {
+		return []*clusterstatus.Finding{clusterstatus.Error(err.Error(), diskRemedy)}, nil
+	}
+	if err != nil {
 		return []*clusterstatus.Finding{clusterstatus.Error(err.Error(),
 			"Allow s3:PutObject, s3:GetObject and s3:DeleteObject on the bucket, or make the data directory writable.",
 		)}, nil

@@ -37,12 +37,14 @@ import (
 // jobInterval is the delay between runs of a maintenance job.
 const jobInterval = 30 * time.Second
 
-// Deps holds the service's dependencies. All are required.
+// Deps holds the service's dependencies. All but Writable are required.
 type Deps struct {
 	// DB is a pool on the primary that uses Role.
 	DB     *pgxpool.Pool
 	Agents ingestv1.AgentServiceClient
 	Relay  ingestv1.RelayServiceClient
+	// Writable fails while a commit is known to be unable to finish.
+	Writable func() error
 	// DataDir holds uploads in progress, the Git cache and, without an S3 bucket, the stored files.
 	DataDir string
 	Log     *slog.Logger
@@ -56,6 +58,10 @@ type Service struct {
 	catalog         *catalog.Catalog
 	git             *git.Server
 	stored, garbage metric.Int64Gauge
+
+	dataDir  string
+	diskFree metric.Int64Gauge
+	diskLow  bool // owned by watchDisk
 }
 
 // New builds the service. It succeeds even if Postgres or S3 is unreachable.
@@ -71,16 +77,16 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create upload spool: %w; set --data to a writable directory", err)
 	}
-	s := &Service{log: deps.Log, catalog: &catalog.Catalog{
-		DB: deps.DB, Objects: objects, KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota,
-		MaxRepositorySize: cfg.Git.MaxRepoSize,
+	s := &Service{log: deps.Log, dataDir: deps.DataDir, catalog: &catalog.Catalog{
+		DB: deps.DB, Writable: deps.Writable, Objects: objects,
+		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
 	}}
 	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog, deps.Log)
 	if err != nil {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}
 	checker := members.New(s.catalog, deps.Agents)
-	var errs [4]error
+	var errs [5]error
 	s.blobs, errs[0] = server.New(cfg.Config, server.Deps{
 		Catalog: s.catalog, Spool: uploads, Members: checker, Log: deps.Log, Meter: deps.Meter,
 	})
@@ -91,6 +97,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.git, errs[3] = git.New(cfg.Git, git.Deps{
 		Catalog: s.catalog, Cache: cache, Members: checker, Relay: deps.Relay, Log: deps.Log, Meter: deps.Meter,
 	})
+	s.diskFree, errs[4] = deps.Meter.Int64Gauge("apiary_media_disk_free", metric.WithUnit("By"),
+		metric.WithDescription("Free space on the disk of the data directory."))
 	return s, errors.Join(errs[:]...)
 }
 
@@ -109,6 +117,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	defer func() { _ = s.git.Cache.Close() }()
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	wg.Go(func() { s.runJob(ctx, "disk", s.watchDisk) })
 	wg.Go(func() { s.runJob(ctx, "garbage", s.collect) })
 	wg.Go(func() { s.runJob(ctx, "deleted-repositories", s.catalog.DeleteOrphans) })
 	wg.Go(func() { s.runJob(ctx, "repack", s.git.Maintain) })

@@ -5,6 +5,7 @@
 //	chaos --ha [--only NAME]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //	chaos alerts
+//	chaos stalls [--only NAME]
 //	chaos workflow [--runs 500] [--burst]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
@@ -16,6 +17,8 @@
 // Use it during a rolling update or while scaling.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
+//
+// "chaos stalls" freezes dependencies and fills the disk; see package stalls.
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
 //
@@ -64,6 +67,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "alerts":
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "stalls":
+		do, err = stallsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "watch":
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -14,6 +15,13 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/recent"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+)
+
+const (
+	sqlSynchronous = `SELECT pg_catalog.current_setting('synchronous_standby_names') <> ''`
+	// standbyStall is the wait after which the standby counts as down. A check that had less time left
+	// proves nothing.
+	standbyStall = 2 * time.Second
 )
 
 // Connector implements boot.Connector. It is also the configuration struct for the postgres.*
@@ -65,11 +73,22 @@ func OpenStandby(env *boot.Env, url config.Secret) (standby *pgxpool.Pool, err e
 	return standby, err
 }
 
+// Writable returns a function that fails while commits are known to be waiting for a synchronous
+// standby. Services call it to refuse a client's write at once. Such a write would time out, and
+// stay visible although a failover can lose it. postgres.IsTimeout reports true for the error.
+func Writable(env *boot.Env) func() error {
+	if pool, ok := env.DB.(*checkedPool); ok {
+		return pool.standbyError.Get
+	}
+	return nil
+}
+
 // checkedPool extends Ping to cover writes.
 type checkedPool struct {
 	*pgxpool.Pool
 	readOnly     bool
 	storageError recent.Error
+	standbyError recent.Error
 	cfg          postgres.Config
 	standby      *pgxpool.Pool // set by OpenStandby
 }
@@ -86,7 +105,12 @@ func (p *checkedPool) Close() {
 // statement recently had a storage error. A probe could not detect a full disk, because small
 // writes reuse allocated space.
 func (p *checkedPool) Ping(ctx context.Context) error {
-	if err := p.Pool.Ping(ctx); err != nil {
+	conn, err := p.Acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Release()
+	if err := conn.Ping(ctx); err != nil {
 		return err
 	}
 	if err := p.storageError.Get(); err != nil {
@@ -95,8 +119,25 @@ func (p *checkedPool) Ping(ctx context.Context) error {
 	if p.readOnly {
 		return nil
 	}
-	if _, err := p.Exec(ctx, postgres.ReplicationBarrier); err != nil {
-		return fmt.Errorf("wait for synchronous replication: %w", err)
+	return p.checkStandby(ctx, conn)
+}
+
+// checkStandby waits for the synchronous standby, if there is one, and updates standbyError.
+func (p *checkedPool) checkStandby(ctx context.Context, conn *pgxpool.Conn) error {
+	var synchronous bool
+	if err := conn.QueryRow(ctx, sqlSynchronous).Scan(&synchronous); err != nil {
+		return err
 	}
+	start := time.Now()
+	if synchronous {
+		if _, err := conn.Exec(ctx, postgres.ReplicationBarrier); err != nil {
+			err = fmt.Errorf("wait for synchronous replication: %w", err)
+			if errors.Is(err, context.DeadlineExceeded) && time.Since(start) >= standbyStall {
+				p.standbyError.Set(err)
+			}
+			return err
+		}
+	}
+	p.standbyError.Set(nil)
 	return nil
 }

@@ -147,7 +147,7 @@ func start(ctx context.Context, cfg Config, dir *datadir.Dir, installed []Binari
 	}
 	return &Cluster{
 		url: socketURL(socketDir, cfg.Database), dir: dir, cleanup: cleanup,
-		supervisor: supervise(ctx, server, restart, cfg.Log),
+		supervisor: supervise(ctx, server, pgdata, restart, cfg.Log),
 	}, nil
 }
 

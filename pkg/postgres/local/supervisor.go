@@ -8,6 +8,9 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/datadir"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
 const (
@@ -15,12 +18,16 @@ const (
 	stableUptime = 10 * time.Second
 	// maxCrashes is the number of consecutive crashes after which the server is still restarted.
 	maxCrashes = 5
+	// minFreeSpace is what crash recovery needs, in bytes: two WAL segments.
+	minFreeSpace = 32 << 20
 )
 
 // supervisor runs a goroutine that restarts the server after a crash. It closes done when the
-// server shuts down cleanly, a restart fails, maxCrashes is exceeded, or stop is called.
+// server shuts down cleanly, a restart fails, maxCrashes is exceeded, or stop is called. A full
+// disk is none of these: the supervisor waits until there is space again.
 type supervisor struct {
 	restart func(context.Context) (*process, error) // nil disables restarts
+	pgdata  string
 	log     *slog.Logger
 	ctx     context.Context // for restarts; canceled by stop
 	cancel  context.CancelFunc
@@ -33,9 +40,10 @@ type supervisor struct {
 }
 
 func supervise(
-	ctx context.Context, server *process, restart func(context.Context) (*process, error), log *slog.Logger,
+	ctx context.Context, server *process, pgdata string, restart func(context.Context) (*process, error),
+	log *slog.Logger,
 ) *supervisor {
-	s := &supervisor{restart: restart, log: log, done: make(chan struct{}), server: server}
+	s := &supervisor{restart: restart, pgdata: pgdata, log: log, done: make(chan struct{}), server: server}
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go s.loop(server)
 	return s
@@ -52,11 +60,20 @@ func (s *supervisor) loop(server *process) {
 		}
 		crashes++
 		s.err = exitError(server)
-		if s.restart == nil || server.err == nil || crashes > maxCrashes || s.ctx.Err() != nil {
+		if s.restart == nil || server.err == nil {
+			return
+		}
+		if s.awaitSpace() {
+			crashes = 0
+		}
+		if crashes > maxCrashes || s.ctx.Err() != nil {
 			return
 		}
 		s.log.LogAttrs(s.ctx, slog.LevelWarn, "postgres crashed, restarting", slog.Any("error", server.err))
 		next, err := s.restart(s.ctx)
+		for err != nil && s.awaitSpace() {
+			next, err = s.restart(s.ctx)
+		}
 		if err != nil {
 			s.err = errors.Join(s.err, err)
 			return
@@ -65,6 +82,24 @@ func (s *supervisor) loop(server *process) {
 		server = next
 		if !s.replace(server) {
 			server.stop(s.ctx) // stop was called during the restart
+		}
+	}
+}
+
+// awaitSpace waits while the disk is too full for a restart. It reports whether the disk was full
+// and now has space.
+func (s *supervisor) awaitSpace() bool {
+	for waited := false; ; waited = true {
+		space, err := datadir.ReadSpace(s.pgdata)
+		if err != nil || space.Free >= minFreeSpace {
+			return waited
+		}
+		if !waited {
+			s.log.LogAttrs(s.ctx, slog.LevelError, "postgres stopped on a full disk; free 32 MiB to restart it",
+				slog.String("path", s.pgdata))
+		}
+		if !lifecycle.Sleep(s.ctx, time.Second) {
+			return false
 		}
 	}
 }

@@ -73,7 +73,7 @@ func (p *Process) start(ctx context.Context) error {
 
 // Restart stops the process gracefully and starts it with the same data. It changes PID.
 func (p *Process) Restart(ctx context.Context) error {
-	if err := p.terminate(ctx); err != nil {
+	if err := p.Shutdown(ctx); err != nil {
 		return err
 	}
 	return p.start(ctx)
@@ -85,10 +85,11 @@ func (p *Process) Alive() bool { return p.supervisor.Statuses()[0].PID != 0 }
 // Stop sends SIGTERM and waits for the process to exit. It ignores the exit status, and fails if it
 // has to kill the process after a minute. It ignores the cancellation of ctx. Call it once.
 func (p *Process) Stop(ctx context.Context) error {
-	return errors.Join(p.terminate(ctx), p.release()) //nolint:contextcheck // the process has exited
+	return errors.Join(p.Shutdown(ctx), p.release()) //nolint:contextcheck // the process has exited
 }
 
-func (p *Process) terminate(ctx context.Context) error {
+// Shutdown is like Stop, but keeps the files until Stop is called.
+func (p *Process) Shutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), processStopTimeout)
 	defer cancel()
 	p.supervisor.Stop(ctx)

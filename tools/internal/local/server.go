@@ -33,15 +33,21 @@ type Server struct {
 // StartServer runs "apiary serve" with extra flags and waits until the default community exists. It
 // pins the server like StartProcess.
 func StartServer(ctx context.Context, cpu int, binary string, flags ...string) (*Server, error) {
+	dir, err := TempDir()
+	if err != nil {
+		return nil, err
+	}
+	return StartServerIn(ctx, dir, cpu, binary, flags...)
+}
+
+// StartServerIn is like StartServer, but takes ownership of dir, which must come from TempDir. The
+// data is in its subdirectory "data".
+func StartServerIn(ctx context.Context, dir string, cpu int, binary string, flags ...string) (*Server, error) {
 	addr, err := topology.ReserveAddress(ctx)
 	if err != nil {
 		return nil, err
 	}
 	admin, err := topology.ReserveAddress(ctx)
-	if err != nil {
-		return nil, err
-	}
-	dir, err := TempDir()
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +84,7 @@ func (s *Server) Command(ctx context.Context, args ...string) error {
 
 // Stop is like Process.Stop, but also fails unless the server exits cleanly. It removes the data.
 func (s *Server) Stop(ctx context.Context) error {
-	err := errors.Join(s.terminate(ctx), s.supervisor.ExitError(s.spec.Name))
+	err := errors.Join(s.Shutdown(ctx), s.supervisor.ExitError(s.spec.Name))
 	return errors.Join(err, s.release()) //nolint:contextcheck // the process has exited
 }
 

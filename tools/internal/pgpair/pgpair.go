@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -123,6 +124,42 @@ func (p *Pair) CutReplication(ctx context.Context) error {
 		return err
 	}
 	return p.await(ctx, `NOT EXISTS (SELECT FROM pg_stat_replication)`)
+}
+
+// SignalPrimary sends sig to every process of the primary. It works only on Linux.
+func (p *Pair) SignalPrimary(sig syscall.Signal) error { return p.signal(p.primary, sig) }
+
+// SignalStandby is like SignalPrimary for the standby.
+func (p *Pair) SignalStandby(sig syscall.Signal) error { return p.signal(1-p.primary, sig) }
+
+// signal starts with the postmaster, so that no new child escapes a SIGSTOP.
+func (p *Pair) signal(i int, sig syscall.Signal) error {
+	lockFile, err := os.ReadFile(filepath.Join(p.dir(i), "data", "postmaster.pid"))
+	if err != nil {
+		return err
+	}
+	postmaster, _, _ := strings.Cut(string(lockFile), "\n")
+	if err := kill(postmaster, sig); err != nil {
+		return err
+	}
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%s/task/%[1]s/children", postmaster))
+	if err != nil {
+		return err
+	}
+	for child := range strings.FieldsSeq(string(children)) {
+		if err := kill(child, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return err
+		}
+	}
+	return nil
+}
+
+func kill(pid string, sig syscall.Signal) error {
+	n, err := strconv.Atoi(pid)
+	if err != nil {
+		return err
+	}
+	return syscall.Kill(n, sig)
 }
 
 // MakeAsynchronous lets the primary commit without its standby until Failover.

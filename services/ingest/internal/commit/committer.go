@@ -30,6 +30,9 @@ type commitFunc func(context.Context, []*policy.Candidate) (events.Result, error
 // Committer flushes batches of events that are stored in Postgres. It is safe for concurrent use.
 type Committer struct {
 	Store Store
+	// Writable, if set, fails while a commit is known to be unable to finish. The batch is then
+	// rejected with a retryable error.
+	Writable func() error
 	// OnPurgePending, if set, is called when a vanish request needs background cleanup. It must not
 	// block.
 	OnPurgePending func()
@@ -97,6 +100,11 @@ func (c *Committer) flushCached(ctx context.Context, batch []Item) (rest []Item)
 }
 
 func (c *Committer) call(ctx context.Context, batch []Item, commit commitFunc) (result events.Result, err error) {
+	if c.Writable != nil {
+		if err := c.Writable(); err != nil {
+			return events.Result{}, err
+		}
+	}
 	candidates := make([]*policy.Candidate, len(batch))
 	for i, it := range batch {
 		candidates[i] = it.Candidate()

@@ -39,6 +39,8 @@ func RedactHashes(err error) error {
 type Catalog struct {
 	DB      *pgxpool.Pool
 	Objects objstore.Store
+	// Writable, if set, fails while a commit is known to be unable to finish.
+	Writable func() error
 	// KeyQuota and CommunityQuota limit the stored bytes. Zero is unlimited.
 	KeyQuota, CommunityQuota int64
 	// MaxRepositorySize limits the stored bytes of a Git repository.
@@ -171,7 +173,7 @@ func (c *Catalog) change(ctx context.Context, u User, record *busv1.AuditRecord,
 
 // locked runs fn in a transaction that excludes other changes to the community's blobs.
 func (c *Catalog) locked(ctx context.Context, community tenant.ID, fn func(pgx.Tx) error) error {
-	return postgres.InTx(ctx, c.DB, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+	return c.inTx(ctx, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SELECT media.lock_community($1)`, community); err != nil {
 			return err
 		}
@@ -195,4 +197,14 @@ func notFound(err error) error {
 		return ErrNotFound
 	}
 	return err
+}
+
+// inTx runs fn in a READ COMMITTED transaction, unless its commit is known to be unable to finish.
+func (c *Catalog) inTx(ctx context.Context, fn func(pgx.Tx) error) error {
+	if c.Writable != nil {
+		if err := c.Writable(); err != nil {
+			return err
+		}
+	}
+	return postgres.InTx(ctx, c.DB, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, fn)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 const (
@@ -48,7 +47,7 @@ func (c *Catalog) Collect(ctx context.Context) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, collectLease)
 	defer cancel()
 	var keys []string
-	err := postgres.InTx(ctx, c.DB, pgx.TxOptions{}, func(tx pgx.Tx) (err error) {
+	err := c.inTx(ctx, func(tx pgx.Tx) (err error) {
 		rows, _ := tx.Query(ctx, sqlLeaseGarbage, collectLease, batchSize) // CollectRows reports the error
 		keys, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		return err

@@ -17,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
 const (
@@ -134,7 +133,7 @@ func (c *Catalog) Write(ctx context.Context, u User, b *Blob, data io.Reader, th
 
 // reserve records an object before it is written, so that it is collected after a crash.
 func (c *Catalog) reserve(ctx context.Context, objectKey string) error {
-	return postgres.InTx(ctx, c.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
+	return c.inTx(ctx, func(tx pgx.Tx) error {
 		_, err := tx.Exec(ctx, sqlReserve, objectKey, reservationTTL)
 		return err
 	})

@@ -1,0 +1,195 @@
+// Package stalls checks that clients get responses while a dependency is frozen or the disk is full,
+// and that service returns afterward without a restart.
+//
+// Clients connect, publish, query, upload, download, push and fetch throughout each scenario.
+//
+//   - A request is hung if it gets no response, not even an error, within the documented 30 seconds.
+//   - A write is missed if it was acknowledged but cannot be read at the end. So is a message that a
+//     subscription neither received nor was closed for.
+//   - An operation has not recovered if it does not succeed within a minute after the fault.
+package stalls
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"text/tabwriter"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/topology"
+)
+
+const (
+	// deadline is documented in the section "Deadlines" of the limits page.
+	deadline = 30 * time.Second
+	// faultTime exceeds the deadline, so that the end of a fault cannot rescue a hung request.
+	faultTime    = deadline + 10*time.Second
+	recoveryTime = time.Minute
+)
+
+// Config configures Run.
+type Config struct {
+	// Cluster needs the binaries, the data directory and the logs.
+	Cluster local.Config
+	// S3Server is the path of versitygw.
+	S3Server string
+	// Only lists the scenarios to run, separated by commas. If it is empty, all are run.
+	Only string
+}
+
+type scenario struct {
+	name         string
+	inject, heal func() error
+}
+
+type result struct {
+	Scenarios    int `json:"scenarios"`
+	Hung         int `json:"hung"`
+	Missed       int `json:"missed"`
+	NotRecovered int `json:"not_recovered"`
+}
+
+type suite struct {
+	Config
+	table *tabwriter.Writer
+	total result
+}
+
+// Run runs the scenarios and prints a table and the totals. It must run as root, to mount a small
+// file system.
+func Run(ctx context.Context, cfg Config, out io.Writer) error {
+	s := &suite{Config: cfg, table: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
+	fmt.Fprintln(s.table, "SCENARIO\tOPERATION\tREQUESTS\tFAILED\tHUNG\tSLOWEST\tRECOVERED AFTER\tLAST ERROR")
+	err := errors.Join(s.freezeDependencies(ctx), s.fillDisk(ctx))
+	fmt.Fprint(s.table, "RESULT ")
+	err = errors.Join(err, s.table.Flush(), json.NewEncoder(out).Encode(s.total))
+	switch {
+	case err != nil:
+		return err
+	case s.total.Scenarios == 0:
+		return errors.New("unknown scenario; available: postgres, standby, nats, object-store, disk")
+	case s.total != result{Scenarios: s.total.Scenarios}:
+		return errors.New("requests hung, were missed or did not recover")
+	}
+	return nil
+}
+
+func (s *suite) selected(name string) bool {
+	return s.Only == "" || slices.Contains(strings.Split(s.Only, ","), name)
+}
+
+// freezeDependencies runs the scenarios that need a replicated cluster with an S3 server.
+func (s *suite) freezeDependencies(ctx context.Context) (err error) {
+	if !slices.ContainsFunc([]string{"postgres", "standby", "nats", "object-store"}, s.selected) {
+		return nil
+	}
+	store, err := s.startObjectStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Stop(ctx)) }()
+	s.Cluster.HA = true
+	cluster, err := local.Start(ctx, s.Cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
+	freeze := func(name string, signal func(syscall.Signal) error) scenario {
+		return scenario{name, func() error { return signal(syscall.SIGSTOP) }, func() error { return signal(syscall.SIGCONT) }}
+	}
+	eachNode := func(do func(string) error) func() error {
+		return func() error { return errors.Join(do("nats-1"), do("nats-2"), do("nats-3")) }
+	}
+	return s.run(ctx, cluster.Plan.Gateways[0].Address,
+		freeze("postgres", cluster.Pair.SignalPrimary),
+		freeze("standby", cluster.Pair.SignalStandby),
+		scenario{"nats", eachNode(cluster.Pause), eachNode(cluster.Resume)},
+		freeze("object-store", func(sig syscall.Signal) error { return syscall.Kill(store.PID, sig) }))
+}
+
+// startObjectStore starts an S3 server and configures the cluster to use it.
+func (s *suite) startObjectStore(ctx context.Context) (*local.Process, error) {
+	address, err := topology.ReserveAddress(ctx)
+	if err != nil {
+		return nil, err
+	}
+	root := filepath.Join(s.Cluster.Data, "s3")
+	if err := os.MkdirAll(filepath.Join(root, "media"), 0o700); err != nil {
+		return nil, err
+	}
+	s.Cluster.Environment = []string{
+		"APIARY_MEDIA_S3_BUCKET=media", "APIARY_MEDIA_S3_ENDPOINT=http://" + address,
+		"APIARY_MEDIA_S3_ACCESS_KEY=access", "APIARY_MEDIA_S3_SECRET_KEY=secret",
+	}
+	return local.StartProcess(ctx, local.AnyCPU, address, s.S3Server,
+		"--quiet", "--port", address, "--access", "access", "--secret", "secret", "posix", root)
+}
+
+// run runs the selected scenarios against the relay at address.
+func (s *suite) run(ctx context.Context, address string, scenarios ...scenario) error {
+	for _, sc := range scenarios {
+		if !s.selected(sc.name) {
+			continue
+		}
+		s.Cluster.Log.InfoContext(ctx, "running scenario", "name", sc.name)
+		if err := s.execute(ctx, address, sc); err != nil {
+			return fmt.Errorf("%s: %w", sc.name, err)
+		}
+	}
+	return nil
+}
+
+func (s *suite) execute(ctx context.Context, address string, sc scenario) error {
+	u, err := newUser(ctx, address, filepath.Join(s.Cluster.Data, "git-"+sc.name))
+	if err != nil {
+		return fmt.Errorf("prepare the client: %w", err)
+	}
+	defer u.close()
+	load := startLoad(ctx, u.operations())
+	defer load.stop()
+	if !load.awaitSuccess(ctx) {
+		return fmt.Errorf("requests failed before the fault: %w", load.lastErrors())
+	}
+	if err := sc.inject(); err != nil {
+		return errors.Join(err, sc.heal())
+	}
+	lifecycle.Sleep(ctx, faultTime)
+	if err := sc.heal(); err != nil {
+		return err
+	}
+	load.awaitSuccess(ctx)
+	load.stop()
+	for _, op := range load.operations {
+		recovered := op.recoveredAfter.Round(100 * time.Millisecond).String()
+		if !op.recovered {
+			recovered = "never"
+			s.total.NotRecovered++
+		}
+		s.total.Hung += op.hung
+		fmt.Fprintf(s.table, "%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", sc.name, op.name, op.requests, op.failed, op.hung,
+			op.slowest.Round(100*time.Millisecond), recovered, lastLine(op.lastError))
+	}
+	missed, err := u.countMissed(ctx)
+	s.total.Missed += missed
+	s.total.Scenarios++
+	return err
+}
+
+// lastLine returns the end of an error's text, where its cause is.
+func lastLine(err error) string {
+	const width = 70
+	if err == nil {
+		return ""
+	}
+	text := strings.Join(strings.Fields(err.Error()), " ")
+	return text[max(len(text)-width, 0):]
+}
