@@ -201,7 +201,7 @@ audit:
 
 # -- Stores and serves uploaded files.
 media:
-  # -- Resource requests and limits. Decoding an image of the maximum size can take 800 MB,
+  # -- Resource requests and limits. Image decoders can take 700 MB,
   # and git processes up to 1.5 GiB.
   resources:
     requests: {cpu: 100m, memory: 256Mi}

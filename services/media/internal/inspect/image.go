@@ -20,11 +20,6 @@ const (
 	// maxViewablePixels protects clients from decompression bombs. It is over twice the size of the
 	// largest phone photos, and such an image needs 2 GiB to display.
 	maxViewablePixels = 1 << 29
-	// maxJPEGScans limits decoding time, because each progressive scan visits every pixel.
-	maxJPEGScans = 64
-	// maxDecoders limits concurrent decoding. Pixels alone do not bound memory: a tiny WebP image can
-	// need over 100 MB for its Huffman trees or data partitions.
-	maxDecoders = 4
 	// thumbnailSize is the maximum width and height of a thumbnail.
 	thumbnailSize = 320
 	// blurhashSize is the maximum width and height of the image that a blurhash is computed from.
@@ -42,36 +37,46 @@ func (in *Inspector) inspectImage(ctx context.Context, file *io.SectionReader, i
 	}
 	c, err := parseContainer(file, info.Type)
 	info.Width, info.Height = c.orientation.size(header.Width, header.Height)
-	if err != nil || pixels > in.maxPixels || info.Type == typeJPEG && c.pixelBlocks > maxJPEGScans {
+	if err != nil {
 		return nil, nil // the file is stored without a preview
 	}
 
-	weight := max(pixels, in.maxPixels/maxDecoders)
-	if err := in.decoding.Acquire(ctx, weight); err != nil {
+	if err := in.decoders.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	defer in.decoding.Release(weight)
+	defer in.decoders.Release(1)
 	var encoded io.Reader = rewind(file)
 	if info.Type == typeJPEG {
 		// Like libjpeg, complete a slightly short final scan with zeros.
 		encoded = io.MultiReader(io.LimitReader(encoded, c.start), io.LimitReader(zeros{}, 1<<10),
 			strings.NewReader(jpegEnd))
 	}
+	p, err := in.render(ctx, encoded, c.orientation, decoderCPU)
+	info.Blurhash = p.Blurhash
+	return p.Thumbnail, err
+}
+
+// preview is empty if an image has none.
+type preview struct {
+	Thumbnail []byte `json:"thumbnail"` // JPEG
+	Blurhash  string `json:"blurhash"`
+}
+
+// render decodes an image without any limit.
+func render(encoded io.Reader, o orientation) preview {
 	decoded, _, err := image.Decode(encoded)
 	if err != nil {
-		return nil, nil // browsers display more than Go decodes, such as animated WebP
+		return preview{} // browsers display more than Go decodes, such as animated WebP
 	}
 	// The fast first pass bounds the cost of the second, which removes the aliasing.
 	small := shrink(shrink(decoded, 4*thumbnailSize, draw.ApproxBiLinear), thumbnailSize, draw.BiLinear)
-	small = c.orientation.apply(small)
-	if info.Blurhash, err = blurhash.Encode(4, 3, shrink(small, blurhashSize, draw.BiLinear)); err != nil {
-		return nil, fmt.Errorf("compute blurhash: %w", err)
-	}
+	small = o.apply(small)
+	hash, err := blurhash.Encode(4, 3, shrink(small, blurhashSize, draw.BiLinear))
 	var thumbnail bytes.Buffer
-	if err := jpeg.Encode(&thumbnail, small, nil); err != nil {
-		return nil, fmt.Errorf("encode thumbnail: %w", err)
+	if err != nil || jpeg.Encode(&thumbnail, small, nil) != nil {
+		return preview{}
 	}
-	return thumbnail.Bytes(), nil
+	return preview{Thumbnail: thumbnail.Bytes(), Blurhash: hash}
 }
 
 // shrink scales src down to fit a square of the given size, on a white background.

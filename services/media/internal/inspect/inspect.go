@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gabriel-vasile/mimetype"
 	"golang.org/x/sync/semaphore"
@@ -60,19 +61,20 @@ func CanInspect(mediaType string) bool { return mediaType == typeMP4 || parsers[
 
 // Inspector measures media files. It is safe for concurrent use.
 type Inspector struct {
-	maxPixels int64
-	decoding  *semaphore.Weighted // pixels being decoded
+	decoders *semaphore.Weighted
+	render   func(ctx context.Context, encoded io.Reader, o orientation, cpu time.Duration) (preview, error)
 }
 
-// New returns an Inspector that creates thumbnails for images of up to maxPixels. To bound memory
-// use, the same limit applies to the sum of all images that are being decoded.
-func New(maxPixels int64) *Inspector {
-	return &Inspector{maxPixels: maxPixels, decoding: semaphore.NewWeighted(maxPixels)}
+// New returns an Inspector that decodes two images at a time. It decodes each in a copy of the running
+// program, which may use 5 seconds of CPU time and, on Linux, 256 MiB of memory.
+func New() *Inspector {
+	return &Inspector{decoders: semaphore.NewWeighted(maxDecoders), render: renderInChild}
 }
 
 // Inspect completes info, which must come from Detect, as far as it can read the file. It returns a
-// JPEG thumbnail if it can decode the file. A damaged file is not an error, because viewers tolerate
-// more than Go's decoders do. It returns ErrTooLarge for an image that no browser displays.
+// JPEG thumbnail if it can decode the file within the limits. A damaged file is not an error, because
+// viewers tolerate more than Go's decoders do. It returns ErrTooLarge for an image that no browser
+// displays.
 func (in *Inspector) Inspect(ctx context.Context, file *io.SectionReader, info *Info) (thumbnail []byte, err error) {
 	switch {
 	case info.Type == typeMP4:

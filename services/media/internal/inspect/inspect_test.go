@@ -20,8 +20,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const testMaxPixels = 1e6
-
 // testFiles returns the contents of the files that match pattern. See testdata/generate.py.
 func testFiles(tb testing.TB, pattern string) map[string][]byte {
 	tb.Helper()
@@ -42,11 +40,19 @@ func section(data []byte) *io.SectionReader {
 	return io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 }
 
+// inspect decodes in this process, which is faster and lets the fuzzer see the decoders.
 func inspect(t *testing.T, data []byte) (Info, []byte, error) {
 	t.Helper()
+	in := New()
+	in.render = func(_ context.Context, encoded io.Reader, o orientation, _ time.Duration) (preview, error) {
+		if header, _, _ := image.DecodeConfig(section(data)); header.Width*header.Height > 1e6 {
+			return preview{}, nil
+		}
+		return render(encoded, o), nil
+	}
 	info, err := Detect(section(data))
 	require.NoError(t, err)
-	thumbnail, err := New(testMaxPixels).Inspect(t.Context(), section(data), &info)
+	thumbnail, err := in.Inspect(t.Context(), section(data), &info)
 	return info, thumbnail, err
 }
 
@@ -105,8 +111,8 @@ func TestInspect_ToleratesShortJPEGScan(t *testing.T) {
 
 func TestInspect_SmallImageWaitsForDecoder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		in := New(testMaxPixels)
-		require.True(t, in.decoding.TryAcquire(testMaxPixels-1000))
+		in := New()
+		require.True(t, in.decoders.TryAcquire(maxDecoders))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := in.Inspect(ctx, section(animation(1, 1)), &Info{Type: "image/gif"})
@@ -134,24 +140,6 @@ func TestInspect_RejectsDecompressionBomb(t *testing.T) {
 	binary.BigEndian.PutUint32(bomb[29:], crc32.ChecksumIEEE(bomb[12:29]))
 	_, _, err := inspect(t, bomb)
 	require.ErrorIs(t, err, ErrTooLarge)
-}
-
-func TestInspect_DoesNotDecodeExpensiveImages(t *testing.T) {
-	progressive := testFiles(t, "*")["orientation2.jpg"]
-	lastScan := progressive[bytes.LastIndex(progressive, []byte{0xff, jpegSOS}) : len(progressive)-2]
-	for name, data := range map[string][]byte{
-		"pixels": animation(1001, 1),
-		"scans":  slices.Concat(progressive[:len(progressive)-2], bytes.Repeat(lastScan, maxJPEGScans)),
-	} {
-		info, err := Detect(section(data))
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel() // fails the wait for a decoder
-		thumbnail, err := New(testMaxPixels).Inspect(ctx, section(data), &info)
-		require.NoError(t, err, name)
-		require.Empty(t, thumbnail, name)
-		require.NotZero(t, info.Width, name)
-	}
 }
 
 func TestInspect_AcceptsEveryTruncation(t *testing.T) {

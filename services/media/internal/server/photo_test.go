@@ -83,7 +83,7 @@ func TestMedia_RejectsUnstrippedFileWithoutFallback(t *testing.T) {
 }
 
 func TestUpload_StoresFilesThatGetNoPreview(t *testing.T) {
-	f := newFixture(t, func(f *fixture) { f.cfg.MaxPixels = 50_000_000 })
+	f := newFixture(t)
 	photo := sample(t, "orientation1.jpg")
 	frame := image.NewPaletted(image.Rect(0, 0, 1, 1), color.Palette{color.Black})
 	var recording bytes.Buffer

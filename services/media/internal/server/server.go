@@ -30,7 +30,6 @@ import (
 // Config holds the settings of the HTTP endpoints.
 type Config struct {
 	MaxBlobSize int64         `help:"Maximum size of an uploaded file, up to 5GiB." default:"500MiB" type:"size"`
-	MaxPixels   int64         `help:"Maximum width times height of an image that gets a thumbnail. Decoding can take 16 bytes of memory per pixel." default:"50000000"`
 	AllowTypes  []string      `help:"Media types to accept, such as image/* or application/pdf." default:"*/*"`
 	DenyTypes   []string      `help:"Media types to reject even if they are allowed. The default lists executables and installers." default:"application/vnd.microsoft.portable-executable,application/x-elf,application/x-executable,application/x-sharedlib,application/x-mach-binary,application/x-ms-installer,application/vnd.android.package-archive" advanced:""`
 	MaxUploads  int           `help:"Maximum number of concurrent uploads per replica. A community may use half, an IP address a quarter, and a key an eighth." default:"128" min:"8" advanced:""`
@@ -75,7 +74,7 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 	}
 	s := &server{
 		Deps: deps, cfg: cfg, mirrorClient: mirrorClient,
-		inspector: inspect.New(cfg.MaxPixels),
+		inspector: inspect.New(),
 		slots: &uploadSlots{
 			maxUploads: cfg.MaxUploads, maxBytes: deps.Spool.Size(), shares: map[any]*share{},
 			minShareBytes: 2 * cfg.MaxBlobSize, // stripping metadata makes a copy
