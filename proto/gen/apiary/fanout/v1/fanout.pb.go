@@ -607,7 +607,7 @@ type Watermark struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// position can move backward after a database failover.
+	// position is the last entry that the node has processed.
 	Position *v1.Position `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// caught_up lists the handles that have just caught up. Each is listed once. Until then, a handle's
 	// position is that of its own last delivery.

@@ -33,7 +33,7 @@ type LogServiceClient interface {
 	// ReadHeads returns where logs end. It uses one statement.
 	ReadHeads(ctx context.Context, in *ReadHeadsRequest, opts ...grpc.CallOption) (*ReadHeadsResponse, error)
 	// ReadLog returns the next page of a log. It fails with NOT_FOUND if the community does not exist
-	// or does not know the position's history.
+	// or does not have the position, which a failover may have lost.
 	ReadLog(ctx context.Context, in *ReadLogRequest, opts ...grpc.CallOption) (*ReadLogResponse, error)
 }
 
@@ -75,7 +75,7 @@ type LogServiceServer interface {
 	// ReadHeads returns where logs end. It uses one statement.
 	ReadHeads(context.Context, *ReadHeadsRequest) (*ReadHeadsResponse, error)
 	// ReadLog returns the next page of a log. It fails with NOT_FOUND if the community does not exist
-	// or does not know the position's history.
+	// or does not have the position, which a failover may have lost.
 	ReadLog(context.Context, *ReadLogRequest) (*ReadLogResponse, error)
 	mustEmbedUnimplementedLogServiceServer()
 }
