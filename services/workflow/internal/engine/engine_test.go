@@ -184,6 +184,19 @@ func TestHandleEvents_StartsOneRunPerNewEvent(t *testing.T) {
 	require.Len(t, f.runIDs(), 1)
 }
 
+func TestHandleEvents_SkipsStaleAndExpiredEvents(t *testing.T) {
+	f := newFixture(t)
+	community := f.create("on: message_posted", postStep).Community
+	f.exec(`UPDATE workflow.definitions SET created_at = now() - interval '1 year'`)
+	f.deliver(community, "stale", time.Now().Add(-21*24*time.Hour))
+	f.deliver(community, "expired", time.Now(), nostrtest.Tag("expiration", "2000"))
+	require.Empty(t, f.runIDs())
+	require.Equal(t, []string{"stale"}, column[string](f, `SELECT reason FROM workflow.skips`))
+
+	f.deliver(community, "late", time.Now().Add(-24*time.Hour))
+	require.Len(t, f.runIDs(), 1)
+}
+
 func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
 	f := newFixture(t)
 	f.triggerTime = limit.NewKeyed[int64](0, 0, 0)
