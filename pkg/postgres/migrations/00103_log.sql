@@ -37,7 +37,7 @@ CREATE INDEX events_time ON ingest.events (community_id, ord) WHERE ord IS NOT N
 CREATE INDEX events_kind ON ingest.events (community_id, kind, ord) WHERE kind IS NOT NULL AND ord IS NOT NULL;
 CREATE INDEX events_author ON ingest.events (community_id, author_key, ord) WHERE author_key IS NOT NULL;
 CREATE INDEX events_channel ON ingest.events (community_id, channel_id, in_thread, ord) WHERE channel_id IS NOT NULL;
-CREATE INDEX events_expiry ON ingest.events (expires_at) WHERE expires_at IS NOT NULL;
+CREATE INDEX events_expiry ON ingest.events (community_id, expires_at) WHERE expires_at IS NOT NULL;
 CREATE UNIQUE INDEX events_id ON ingest.events (community_id, id) WHERE id IS NOT NULL;
 
 -- Finds events by tag. It has one row for each element of events.tag_keys.

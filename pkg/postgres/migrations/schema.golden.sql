@@ -2074,7 +2074,7 @@ CREATE INDEX events_author ON ingest.events USING btree (community_id, author_ke
 
 CREATE INDEX events_channel ON ingest.events USING btree (community_id, channel_id, in_thread, ord) WHERE (channel_id IS NOT NULL);
 
-CREATE INDEX events_expiry ON ingest.events USING btree (expires_at) WHERE (expires_at IS NOT NULL);
+CREATE INDEX events_expiry ON ingest.events USING btree (community_id, expires_at) WHERE (expires_at IS NOT NULL);
 
 CREATE UNIQUE INDEX events_id ON ingest.events USING btree (community_id, id) WHERE (id IS NOT NULL);
 

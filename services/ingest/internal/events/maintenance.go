@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,10 +15,13 @@ import (
 const (
 	sqlNow = `SELECT clock_timestamp()`
 
-	// Index: events_expiry.
+	// Looks at each community, so that the backlog of one does not hide the others. Index: events_expiry.
 	sqlExpiredCommunities = `
-SELECT DISTINCT community_id
-FROM (SELECT community_id FROM ingest.events WHERE expires_at <= $1 ORDER BY expires_at LIMIT $2) AS expired`
+SELECT c.id FROM ingest.communities c
+CROSS JOIN LATERAL (
+    SELECT expires_at FROM ingest.events WHERE community_id = c.id AND expires_at <= $1 ORDER BY expires_at LIMIT 1
+) AS oldest
+ORDER BY oldest.expires_at LIMIT $2`
 
 	// Index: events_expiry.
 	sqlExpired = `
@@ -69,13 +73,11 @@ func (s *Store) SweepExpired(ctx context.Context, now time.Time, limit int) (int
 	}
 	removed := 0
 	for _, community := range communities {
-		n, err := s.EraseSelected(ctx, community, sqlExpired, now.Unix(), community, limit)
+		n, eraseErr := s.EraseSelected(ctx, community, sqlExpired, now.Unix(), community, limit)
 		removed += n
-		if err != nil {
-			return removed, err
-		}
+		err = errors.Join(err, eraseErr)
 	}
-	return removed, nil
+	return removed, err
 }
 
 // EraseSelected erases the events that query returns as (ordinal, community_id, body) rows, and

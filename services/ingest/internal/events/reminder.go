@@ -29,15 +29,16 @@ USING unnest($1::bigint[], $2::bigint[], $3::bytea[]) AS q (community_id, due_at
 WHERE r.community_id = q.community_id AND r.due_at = q.due_at AND r.id = q.id`
 
 	// Returns the communities with due reminders, most overdue first. Archived communities are
-	// skipped.
-	// Indexes: reminders_due, communities_pkey.
+	// skipped. If anything is due, it looks at each community, so that the backlog of one does not hide
+	// the others.
+	// Indexes: reminders_due, reminders_pkey.
 	sqlRemindCommunities = `
-SELECT community_id FROM (
-    SELECT r.community_id, r.due_at FROM ingest.reminders r
-    WHERE r.due_at <= $1
-        AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = r.community_id AND c.archived_at IS NULL)
-    ORDER BY r.due_at LIMIT $2) AS due
-GROUP BY community_id ORDER BY min(due_at)`
+SELECT c.id FROM ingest.communities c
+CROSS JOIN LATERAL (
+    SELECT due_at FROM ingest.reminders WHERE community_id = c.id AND due_at <= $1 ORDER BY due_at, id LIMIT 1
+) AS oldest
+WHERE c.archived_at IS NULL AND (SELECT min(due_at) FROM ingest.reminders) <= $1
+ORDER BY oldest.due_at LIMIT $2`
 
 	// Returns due reminders. size includes $5 bytes of envelope overhead, and is 0 if the event is
 	// deleted, expired or vanished. body is NULL in that case, and also once the running total exceeds

@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -104,13 +105,11 @@ func (s *Store) SweepVanished(ctx context.Context, limit int) (int, error) {
 	}
 	removed := 0
 	for _, v := range list {
-		n, err := s.eraseLocked(ctx, v.community, func(b *pgx.Batch, found func(storedEvent)) {
+		n, eraseErr := s.eraseLocked(ctx, v.community, func(b *pgx.Batch, found func(storedEvent)) {
 			v.queue(b, found, func() {})
 		})
 		removed += n
-		if err != nil {
-			return removed, err
-		}
+		err = errors.Join(err, eraseErr)
 	}
-	return removed, nil
+	return removed, err
 }
