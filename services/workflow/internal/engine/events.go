@@ -28,6 +28,10 @@ const (
 	// alone is not enough, because each run can post 50 messages that each trigger 49 workflows.
 	maxChainRuns = 100
 
+	// maxEventAge is how long after its commit an event can start a run. Stored events never leave the
+	// log, so the backlog after an outage or a restore can have any age.
+	maxEventAge = 7 * 24 * time.Hour
+
 	// turnLength is the time after which a community commits its runs and lets others have a turn.
 	turnLength = 250 * time.Millisecond
 
@@ -214,6 +218,9 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		return s.wakeApproval(ctx, s.tx, ev.DTag())
 	}
 	start := time.Now()
+	if at, ok := ev.Expiration(); ok && at <= start.Unix() { // hidden, but not yet deleted
+		return nil
+	}
 	if _, ok := s.triggerTime.Allow(src.community, 1, start); !ok {
 		return errOverShare
 	}
@@ -231,6 +238,8 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 		reason := loopReason(w, t, origin, chainRuns)
 		switch {
 		case m.Time.Before(w.CreatedAt): // the event predates the workflow
+		case start.Sub(m.Time) > maxEventAge:
+			_ = s.skip(w, t, errTooOld)
 		case reason != nil:
 			_ = s.skip(w, t, reason)
 		default:

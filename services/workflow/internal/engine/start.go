@@ -69,6 +69,7 @@ var (
 	errLoop        = &failure{Code: "loop", Message: "the trigger came from this workflow or from a chain of 3 runs"}
 	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
 	errNoMatch     = &failure{Code: "filter_false", Message: "the event did not match the trigger's filter or emoji"}
+	errTooOld      = &failure{Code: "stale", Message: "the event was committed more than 7 days ago"}
 )
 
 // starter starts runs for a batch of triggers. It defers admissions and skip records to flush, so
