@@ -3,6 +3,7 @@ package events
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -11,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -24,18 +24,23 @@ DELETE FROM ingest.events WHERE ctid = ANY (ARRAY(
         SELECT e.ctid FROM ingest.events e WHERE e.community_id = q.community_id AND e.id = q.id OFFSET 0
     ) AS e))`
 
-	// Expires the events of kinds $3 that refer to the given events. That hides them immediately, and
-	// SweepExpired erases them in pages, however many there are. The whole key comes from d, or the
-	// planner could join q first and scan all of the community's events.
-	// Indexes: event_tags_key, events_pkey.
+	// Expires the events of kinds $3 that refer to those of the given events that no longer exist. That
+	// hides them immediately, and SweepExpired erases them. Their number has no limit, so it takes 100
+	// of each kind, and erasing those expires the next 100. The whole key comes from d, or the planner
+	// could join q first and scan all of the community's events.
+	// Indexes: events_id, event_tags_key, events_pkey.
 	sqlExpireDependents = `
 UPDATE ingest.events e SET expires_at = 1
-FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, value)
+FROM unnest($1::bigint[], $2::bytea[]) AS q (community_id, id)
+CROSS JOIN unnest($3::integer[]) AS k (kind)
 CROSS JOIN LATERAL (
     SELECT t.community_id, t.seq FROM ingest.event_tags t
-    WHERE t.key = ingest.index_key(q.community_id, 'e', q.value) AND t.community_id = q.community_id
-        AND t.kind = ANY ($3::integer[])
-    OFFSET 0
+    WHERE t.key = ingest.index_key(q.community_id, 'e', ingest.tag_key(q.id)) AND t.community_id = q.community_id
+        AND t.kind = k.kind
+        AND NOT EXISTS (SELECT FROM ingest.events x WHERE x.community_id = q.community_id AND x.id = q.id OFFSET 0)
+        AND (SELECT x.expires_at FROM ingest.events x WHERE x.community_id = t.community_id AND x.seq = t.seq)
+            IS DISTINCT FROM 1
+    LIMIT 100
 ) AS d
 WHERE e.community_id = d.community_id AND e.seq = d.seq`
 
@@ -57,6 +62,7 @@ type storedEvent struct {
 	channel   string       // the h tag, if it assigns the event to a channel
 	address   *address     // nil unless the event is replaceable or addressable
 	reaction  *reactionRow // nil unless the event is a reaction with a target
+	target    *nostr.ID    // what an event of policy.DependentKinds refers to
 	message   bool         // the event can be part of a thread
 	dueAt     int64        // a reminder's due time, or 0
 
@@ -77,6 +83,9 @@ func newStoredEvent(community int64, ev *nostr.Event) storedEvent {
 	}
 	if r, ok := policy.ReactionOf(ev); ok {
 		st.reaction = &reactionRow{r, community, ev.PubKey, ev.ID}
+	}
+	if slices.Contains(policy.DependentKinds, ev.Kind) {
+		st.target = policy.FirstReference(ev)
 	}
 	if ev.Kind == nostr.KindReminder {
 		// A reminder with a malformed time was never scheduled.
@@ -129,16 +138,10 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	communities := make([]int64, len(list))
 	ids := make([][]byte, len(list))
 	a := newAddressColumns(0)
-	var referable [][]byte // e tag keys of the events in channels
-	var referableIn []int64
 	var addressed [][]byte
 	for i, st := range list {
 		communities[i] = st.community
 		ids[i] = bytesOf(st.id)
-		if st.channel != "" && withAddresses {
-			referable = append(referable, postgres.TagKey(st.id.String()))
-			referableIn = append(referableIn, st.community)
-		}
 		if st.address != nil {
 			a.add(*st.address)
 			addressed = append(addressed, ids[i])
@@ -147,12 +150,35 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 	if withAddresses && len(addressed) > 0 {
 		b.Queue(sqlEraseAddresses, a.communities, a.kinds, a.pubkeys, a.ds, addressed)
 	}
-	if len(referable) > 0 {
-		b.Queue(sqlExpireDependents, referableIn, referable, policy.DependentKinds)
-	}
 	queueEraseReactions(b, list)
 	queueEraseReplies(b, list)
 	queueEraseAttachments(b, list)
 	queueCancel(b, list)
 	b.Queue(sqlEraseEvents, communities, ids)
+	if withAddresses {
+		queueExpireDependents(b, list)
+	}
+}
+
+// queueExpireDependents expires the dependents of erased events, and the siblings of erased dependents
+// whose target is gone.
+func queueExpireDependents(b *pgx.Batch, erased []storedEvent) {
+	var communities []int64
+	var ids [][]byte
+	seen := map[policy.EventKey]bool{}
+	for _, st := range erased {
+		for _, id := range []*nostr.ID{&st.id, st.target} {
+			if id == nil || st.channel == "" {
+				continue
+			}
+			if key := (policy.EventKey{Community: st.community, ID: *id}); !seen[key] {
+				seen[key] = true
+				communities = append(communities, st.community)
+				ids = append(ids, bytesOf(*id))
+			}
+		}
+	}
+	if len(ids) > 0 {
+		b.Queue(sqlExpireDependents, communities, ids, policy.DependentKinds)
+	}
 }

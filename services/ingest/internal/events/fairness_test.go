@@ -28,7 +28,9 @@ func TestRemind_BacklogDelaysNoOtherCommunity(t *testing.T) {
 func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 	f := storetest.New(t)
 	other := f.NewCommunity("two.example", communities.AccessOpen)
-	at := func(seconds int64) nostrtest.Option { return storetest.Expiration(time.Unix(nostrtest.Epoch+seconds, 0)) }
+	at := func(seconds int64) nostrtest.Option {
+		return storetest.Expiration(time.Unix(nostrtest.Epoch+seconds, 0))
+	}
 	f.MustAccept(f.Candidate("alice", at(1)), f.Candidate("bob", at(2)), f.CandidateIn(other, "alice", at(3)))
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.events SET body = 'damaged' WHERE community_id = $1`, f.Community)
 	require.NoError(t, err)

@@ -69,13 +69,20 @@ func (c *Candidate) parseReference() Verdict {
 	if slices.Contains(DependentKinds, c.Event.Kind) && c.Event.Tags.Count("e") > 1 {
 		return Invalid("only one e tag is allowed")
 	}
-	for t := range c.Event.Tags.All("e") {
-		if id, err := nostr.ParseID(t.Value()); err == nil {
-			c.Reference = &id
-			return Verdict{}
-		}
+	if c.Reference = FirstReference(c.Event); c.Reference != nil {
+		return Verdict{}
 	}
 	return rule.untagged
+}
+
+// FirstReference returns the first valid ID in the e tags of ev, or nil.
+func FirstReference(ev *nostr.Event) *nostr.ID {
+	for t := range ev.Tags.All("e") {
+		if id, err := nostr.ParseID(t.Value()); err == nil {
+			return &id
+		}
+	}
+	return nil
 }
 
 // NeedsRelation reports whether Authorize needs the author's Relation to the target.
