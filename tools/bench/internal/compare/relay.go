@@ -29,6 +29,9 @@ type relay struct {
 	db      *pgx.Conn
 	storage func(context.Context) (usage, error)
 	stop    func() error
+	// statementText holds the first text seen for each role and query ID. After a reset, Postgres shows
+	// a statement with or without its constants, depending on whether it was prepared again.
+	statementText map[string]string
 }
 
 // usage is what a relay has written so far, in bytes.

@@ -26,7 +26,7 @@ const (
 // sqlStatements counts the top-level statements of every login, except for transaction boundaries
 // and this statement. The services run as the superuser with SET ROLE, so the role names them.
 const sqlStatements = `
-SELECT pg_get_userbyid(userid) || ': ' || query AS statement, calls::float8
+SELECT userid || '/' || queryid AS id, pg_get_userbyid(userid) || ': ' || query AS statement, calls::float8
 FROM bench.pg_stat_statements
 WHERE toplevel AND query !~* '^\s*(begin|commit)\M[^;]*;?\s*$' AND query NOT LIKE '%pg_stat_statements%'`
 
@@ -74,6 +74,7 @@ func (r *relay) trackStatements(ctx context.Context) error {
 		return err
 	}
 	r.db = db
+	r.statementText = map[string]string{}
 	r.pid = r.server.PID
 	_, err = db.Exec(ctx, `CREATE SCHEMA bench; CREATE EXTENSION pg_stat_statements SCHEMA bench`)
 	return err
@@ -92,11 +93,14 @@ func (r *relay) count(ctx context.Context, work func() error) (counts, float64, 
 		return nil, 0, err
 	}
 	found := counts{}
-	var statement string
+	var id, statement string
 	var calls float64
 	rows, _ := r.db.Query(ctx, sqlStatements)
-	_, err := pgx.ForEachRow(rows, []any{&statement, &calls}, func() error {
-		found[statement] += calls
+	_, err := pgx.ForEachRow(rows, []any{&id, &statement, &calls}, func() error {
+		if r.statementText[id] == "" {
+			r.statementText[id] = statement
+		}
+		found[r.statementText[id]] += calls
 		return nil
 	})
 	return found, time.Since(start).Seconds(), err
