@@ -55,6 +55,8 @@ func TestFailureModes_MatchChaosScenarios(t *testing.T) {
 			scenarios = append(scenarios, name)
 		}
 	}
+	stalls := captures(`^var names = (.*)`, readFile(t, "tools/chaos/internal/stalls/stalls.go"))
+	scenarios = append(scenarios, captures(`"([a-z-]+)"`, stalls[0])...)
 	slices.Sort(cited)
 	require.ElementsMatch(t, scenarios, slices.Compact(cited), "scenario files (A) and failure-modes.md (B)")
 	require.Subset(t, captures(`^\| (\w+)`, text),

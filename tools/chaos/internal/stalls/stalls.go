@@ -36,6 +36,9 @@ const (
 	recoveryTime = time.Minute
 )
 
+// names lists the scenarios. All but the last need a cluster.
+var names = []string{"postgres", "standby", "nats", "object-store", "disk"}
+
 // Config configures Run.
 type Config struct {
 	// Cluster needs the binaries, the data directory and the logs.
@@ -76,7 +79,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 	case err != nil:
 		return err
 	case s.total.Scenarios == 0:
-		return errors.New("unknown scenario; available: postgres, standby, nats, object-store, disk")
+		return fmt.Errorf("unknown scenario %q; available: %s", s.Only, strings.Join(names, ", "))
 	case s.total != result{Scenarios: s.total.Scenarios}:
 		return errors.New("requests hung, were missed or did not recover")
 	}
@@ -89,7 +92,7 @@ func (s *suite) selected(name string) bool {
 
 // freezeDependencies runs the scenarios that need a replicated cluster with an S3 server.
 func (s *suite) freezeDependencies(ctx context.Context) (err error) {
-	if !slices.ContainsFunc([]string{"postgres", "standby", "nats", "object-store"}, s.selected) {
+	if !slices.ContainsFunc(names[:len(names)-1], s.selected) {
 		return nil
 	}
 	store, err := s.startObjectStore(ctx)

@@ -32,7 +32,7 @@ const (
 type IngestServiceClient interface {
 	// Publish returns one verdict per submission, in any order. It is idempotent by event ID, so a
 	// submission can be retried on any replica. An event is accepted only after it is committed or,
-	// if it is ephemeral, after JetStream acknowledges it.
+	// if it is ephemeral, after it has been handed to NATS.
 	Publish(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PublishRequest, PublishResponse], error)
 }
 
@@ -65,7 +65,7 @@ type IngestService_PublishClient = grpc.BidiStreamingClient[PublishRequest, Publ
 type IngestServiceServer interface {
 	// Publish returns one verdict per submission, in any order. It is idempotent by event ID, so a
 	// submission can be retried on any replica. An event is accepted only after it is committed or,
-	// if it is ephemeral, after JetStream acknowledges it.
+	// if it is ephemeral, after it has been handed to NATS.
 	Publish(grpc.BidiStreamingServer[PublishRequest, PublishResponse]) error
 	mustEmbedUnimplementedIngestServiceServer()
 }

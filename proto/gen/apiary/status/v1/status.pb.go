@@ -502,7 +502,7 @@ func (x *Consumer) GetDeadLetters() uint32 {
 // Finding is a problem and its remedy.
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// check is the stable name of the check, such as "partitions".
+	// check is the stable name of the check, such as "postgres".
 	Check string `protobuf:"bytes,1,opt,name=check,proto3" json:"check,omitempty"`
 	// severity is always set.
 	Severity Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=apiary.status.v1.Severity" json:"severity,omitempty"`
