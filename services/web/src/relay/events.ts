@@ -1,4 +1,5 @@
 import type { Event } from "nostr-tools/pure";
+import { clockOffsetMs } from "./clock";
 
 export type { Event };
 
@@ -64,8 +65,8 @@ export const Kind = {
 /** Kinds whose content is Markdown. */
 export const messageKinds: number[] = [Kind.Message, Kind.RichMessage, Kind.ForumPost, Kind.ForumComment];
 
-/** Returns the current time in Unix seconds. */
-export const now = () => Math.floor(Date.now() / 1000);
+/** Returns the relay's current time in Unix seconds. */
+export const now = () => Math.floor((Date.now() + clockOffsetMs()) / 1000);
 
 export const tagsNamed = (event: Event, name: string) => event.tags.filter((tag) => tag[0] === name);
 

@@ -1,6 +1,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, randomBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64 } from "@scure/base";
+import { isClockError, observeDate } from "./clock";
 import { type Event, Kind, parseObject } from "./events";
 import { sign } from "./session";
 
@@ -30,9 +31,12 @@ export const nonceTag = () => ["nonce", bytesToHex(randomBytes(8))];
 
 /** Like fetch, but throws an HttpError unless the status is 2xx. */
 export async function request(path: string, init?: RequestInit): Promise<Response> {
+  const sentAt = Date.now();
   const response = await fetch(relayUrl(path), init).catch((cause) => {
     throw new Error("The relay cannot be reached.", { cause });
   });
+  // A cached response has an old date.
+  if (init?.cache === "no-store" || !response.ok) observeDate(response.headers.get("Date"), sentAt, Date.now());
   if (response.ok) return response;
   const { message, error } = parseObject<{ message: string; error: string }>(await response.text());
   throw new HttpError(response.status, message ?? error ?? `The request failed (${response.status}).`);
@@ -46,18 +50,25 @@ export async function api<T>(
   type = "application/json",
 ): Promise<T> {
   const body = typeof data === "string" ? data : JSON.stringify(data);
-  const tags = [["u", relayUrl(path)], ["method", method], nonceTag()];
-  if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
-  const headers = { Authorization: authorization(await sign(Kind.HttpAuth, tags)), "Content-Type": type };
-  return (
-    await request(path, { method, headers, body, signal: AbortSignal.timeout(requestTimeoutMs) })
-  ).json();
+  const send = async () => {
+    const tags = [["u", relayUrl(path)], ["method", method], nonceTag()];
+    if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
+    const headers = { Authorization: authorization(await sign(Kind.HttpAuth, tags)), "Content-Type": type };
+    const signal = AbortSignal.timeout(requestTimeoutMs);
+    return request(path, { method, headers, body, signal, cache: "no-store" });
+  };
+  // The refusal's Date header has corrected the clock.
+  const response = await send().catch((error) => (isClockError(error) ? send() : Promise.reject(error)));
+  return response.json();
 }
 
 export const get = <T>(path: string) => api<T>("GET", path);
 
 export const getPublic = async <T>(path: string): Promise<T> =>
   (await request(path, { cache: "no-store" })).json();
+
+/** Measures the error of the device's clock again. */
+export const syncClock = () => getPublic("info").catch(console.warn);
 
 export const query = (...filters: object[]) => api<Event[]>("POST", "query", filters);
 

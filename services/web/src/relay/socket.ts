@@ -2,8 +2,9 @@
 
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
+import { clockOffsetMs, isClockError } from "./clock";
 import { type Event, Kind, parseObject } from "./events";
-import { nonceTag, query, relayUrl } from "./http";
+import { nonceTag, query, relayUrl, syncClock } from "./http";
 import { sign } from "./session";
 
 const acknowledgeTimeoutMs = 20_000;
@@ -94,6 +95,7 @@ addEventListener("online", () => useConnection.getState().status === "offline" &
 
 async function authenticate(challenge: string) {
   const challenged = socket;
+  const offsetMs = clockOffsetMs();
   try {
     const event = await sign(Kind.SocketAuth, [
       ["relay", url],
@@ -105,7 +107,9 @@ async function authenticate(challenge: string) {
     useConnection.setState({ status: "online" });
     for (const id of subscriptions.keys()) sendRequest(id);
   } catch (error) {
-    if (error instanceof Rejection) disconnect({ status: "denied", reason: error.message });
+    if (isClockError(error)) await syncClock();
+    const isFinal = error instanceof Rejection && offsetMs === clockOffsetMs();
+    if (isFinal) disconnect({ status: "denied", reason: error.message });
     else if (socket === challenged) reconnect();
   }
 }
@@ -184,6 +188,7 @@ function exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
     awaitingOk.set(event.id, (accepted, message) => {
       clearTimeout(timeout);
       awaitingOk.delete(event.id);
+      if (label === "EVENT" && isClockError(message)) void syncClock(); // so that a retry succeeds
       if (accepted) resolve(message);
       else reject(isRetryable(message) ? new Error(message) : new Rejection(message));
     });

@@ -1,3 +1,4 @@
+import { now } from "../relay/events";
 import { explanations } from "./explanations";
 
 /** A time in Unix seconds or RFC 3339. */
@@ -13,7 +14,7 @@ export const formatDateTime = formatter({ dateStyle: "medium", timeStyle: "short
 const formatDate = formatter({ dateStyle: "full" });
 
 export const formatDay = (time: Time) =>
-  formatDate(time) === formatDate(Date.now() / 1000) ? "Today" : formatDate(time);
+  formatDate(time) === formatDate(now()) ? "Today" : formatDate(time);
 
 export const formatNumber = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 }).format;
 

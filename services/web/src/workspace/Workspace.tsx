@@ -4,6 +4,7 @@ import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { ChannelView } from "../chat/ChannelView";
 import { Search } from "../chat/Search";
+import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
 import { type Channel, syncChannels, useChannels } from "../state/channels";
@@ -80,6 +81,13 @@ function Screens({ channels }: { channels: Channel[] }) {
 }
 
 function NoAccess({ reason }: { reason: unknown }) {
+  if (isClockError(reason)) {
+    return (
+      <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">
+        <Button onClick={() => location.reload()}>Try again</Button>
+      </Welcome>
+    );
+  }
   return (
     <Welcome title="You don't have access" subtitle={describeError(reason)}>
       <Text ta="center">If you have an invite link, open it in this browser.</Text>
