@@ -2,6 +2,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { request } from "node:http";
 import { json } from "node:stream/consumers";
+import { schnorr } from "@noble/curves/secp256k1.js";
 import { finalizeEvent, generateSecretKey, getPublicKey } from "nostr-tools/pure";
 import { type Event, Kind, now } from "../src/relay/events";
 
@@ -75,6 +76,12 @@ export class Client {
     );
     const { nip94 } = await this.send<{ nip94: string[][] }>("PUT", "/upload", data, token);
     return [...nip94.map((field) => field.join(" ")), `filename ${filename}`];
+  }
+
+  /** Returns the values of an auth tag that declares a key as this user's agent (NIP-OA). */
+  attest(agent: string): string[] {
+    const digest = Buffer.from(sha256(`nostr:agent-auth:${agent}:`), "hex");
+    return [this.pubkey, "", Buffer.from(schnorr.sign(digest, this.secret)).toString("hex")];
   }
 
   async describeCommunity(name: string, description: string) {

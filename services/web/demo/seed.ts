@@ -55,6 +55,63 @@ const channels = {
   random: "Everything else",
 };
 
+const diff = `--- a/payments/retry.go
++++ b/payments/retry.go
+@@ -12,3 +12,4 @@
+ func delay(attempt int) time.Duration {
+-	return base << attempt
++	limit := base << attempt
++	return limit/2 + rand.N(limit/2)
+ }
+`;
+
+const canvas = `# Launch checklist
+
+Owners update this page as they go. Questions belong in #engineering.
+
+## Before the deploy
+
+- [x] Load test at twice the peak
+- [x] Retry with backoff and jitter
+- [ ] Second approval
+
+## Rollback
+
+Run \`deploy checkout 2.3.9\`, and post in #incidents.
+`;
+
+/** Adds a repository, a diff, a canvas and a forum. */
+async function seedDocuments(owner: Client, author: Client, agent: Client) {
+  await author.publish(Kind.Repository, {
+    d: "checkout",
+    "buzz-channel": "engineering",
+    description: "The checkout service",
+  });
+  await agent.publish(
+    Kind.Diff,
+    {
+      h: "engineering",
+      repo: `${owner.origin}/git/${author.pubkey}/checkout`,
+      commit: "9f2c41d7be03",
+      file: "payments/retry.go",
+      description: "Add jitter to payment retries",
+    },
+    diff,
+  );
+  await owner.publish(Kind.Canvas, { h: "general" }, canvas);
+
+  const h = "proposals";
+  await owner.publish(Kind.CreateChannel, { h, name: h, about: "Ideas to vote on", channel_type: "forum" });
+  const e = await author.publish(
+    Kind.ForumPost,
+    { h },
+    "# Send receipts from a queue\n\nCheckout would no longer wait for the mail server.",
+  );
+  await owner.publish(Kind.ForumComment, { h, e: [e, "", "reply"] }, "Agreed, if we alert on its depth.");
+  for (const voter of [owner, agent]) await voter.publish(Kind.ForumVote, { h, e }, "+");
+  await owner.publish(Kind.ForumPost, { h }, "# No deploys on Fridays\n\nLet's try it for **one month**.");
+}
+
 /** Fills an empty community with people, conversations, a report and a run that awaits approval. */
 export async function seed(owner: Client) {
   await owner.describeCommunity("Meadow Labs", "Where the Meadow team and its agents get work done.");
@@ -62,6 +119,8 @@ export async function seed(owner: Client) {
   const priya = await owner.addMember("Priya Nair", "Site reliability", "admin");
   const tomas = await owner.addMember("Tomás Rivera", "Payments");
   const scout = await owner.addMember("Scout", "Code review agent");
+  const profile = JSON.stringify({ name: "Scout", about: "Code review agent" });
+  await scout.publish(Kind.Profile, { auth: tomas.attest(scout.pubkey) }, profile, now() + 1);
   const spammer = await owner.addMember("Dale Deals");
   for (const [h, about] of Object.entries(channels)) {
     await owner.publish(Kind.CreateChannel, { h, name: h, about });
@@ -108,6 +167,8 @@ export async function seed(owner: Client) {
   await say(priya, "general", "Staging p99 dropped from 2.1 s to **180 ms**. Ship it!", inThread);
   for (const fan of [owner, priya]) await fan.publish(Kind.Reaction, { h: "general", e: fix }, "🎉");
   await scout.publish(Kind.Reaction, { h: "general", e: fix }, "✅");
+
+  await seedDocuments(owner, tomas, scout);
 
   await priya.publish(Kind.Workflow, { d: randomUUID(), h: "engineering" }, standupWorkflow);
   await owner.publish(Kind.Workflow, { d: randomUUID(), h: "general" }, deployWorkflow);

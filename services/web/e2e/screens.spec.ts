@@ -5,7 +5,18 @@ import AxeBuilder from "@axe-core/playwright";
 import { expect, type Page } from "@playwright/test";
 import { seed } from "../demo/seed";
 import { Kind } from "../src/relay/events";
-import { button, chooseFromMenu, field, link, openAs, submitDialog, test } from "./fixtures";
+import {
+  act,
+  button,
+  chooseFromMenu,
+  composer,
+  field,
+  link,
+  message,
+  openAs,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 const desktop = { width: 1360, height: 820 };
 const variants = [
@@ -106,6 +117,32 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   await link(page, "Members").click();
   await page.getByText("Open invites").click();
   await check(page, "invites", "unlimited");
+});
+
+test("the composer, forums, canvases and repositories are accessible", async ({ owner, newPage }) => {
+  const { priya } = await seed(owner);
+  await owner.addMember("Priya Nair");
+  const h = "engineering";
+  await priya.publish(Kind.Message, { h }, "> הציטוט הזה נקרא מימין לשמאל");
+  await priya.publish(Kind.Message, { h }, `\`\`\`sh\n${"make test\n".repeat(30)}\`\`\``);
+  const page = await openAs(await newPage(), owner);
+  await link(page, h).click();
+  await button(page, "Preview").click();
+  await composer(page).fill("**Thanks** :tada: @pri");
+  await check(page, "composer", "Show all 30 lines");
+  await button(page, "Insert emoji").click();
+  await expect(button(page, "party popper")).toBeVisible();
+  await check(page, "emoji", "Popular");
+  await page.goto(`${owner.origin}/#/channels/proposals`);
+  await check(page, "forum", "No deploys on Fridays");
+  await act(message(page, "No deploys"), "Edit");
+  await check(page, "edit", "Cancel");
+  await page.goto(`${owner.origin}/#/canvas/general`);
+  await check(page, "canvas", "Launch checklist");
+  await button(page, "Edit canvas").click();
+  await check(page, "canvas-editor", "Cancel");
+  await link(page, "Repositories").click();
+  await check(page, "repositories", "The checkout service");
 });
 
 test("the operator screens are accessible", async ({ operator, newPage }) => {

@@ -34,6 +34,7 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
 
   await test.step("mention, unread count and typing", async () => {
     await composer(bob).fill("Hello @al");
+    await expect(bob.getByRole("option", { name: "Alice" })).toBeVisible();
     await composer(bob).press("Enter");
     await composer(bob).press("Enter");
     await link(alice, "general 1 unread").click();
@@ -46,9 +47,10 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
   await test.step("edit, react, reply and delete", async () => {
     await say(alice, "Welcome abroad");
     await act(message(alice, "Welcome"), "Edit");
-    await submitDialog(alice, "Save", { Text: "Welcome **aboard**" });
+    await field(alice, "Edit message").fill("Welcome **aboard**");
+    await alice.keyboard.press("Enter");
     await act(message(bob, "aboard"), "Add reaction");
-    await bob.getByRole("menuitem", { name: "🎉" }).click();
+    await button(bob, "party popper").click();
     await button(alice, "🎉 1").click();
     await button(bob, "🎉 2").click();
     await act(message(bob, "aboard"), "Reply in thread");

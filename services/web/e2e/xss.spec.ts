@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { expect, type Page } from "@playwright/test";
+import { npubEncode } from "nostr-tools/nip19";
 import { Client } from "../demo/client";
-import { Kind } from "../src/relay/events";
-import { button, link, message, openAs, test } from "./fixtures";
+import { Kind, now } from "../src/relay/events";
+import { button, field, link, message, openAs, test } from "./fixtures";
 
 const payload = `"'><img src=x onerror=alert(1)><svg onload=alert(1)>`;
 const svg = '<svg xmlns="http://www.w3.org/2000/svg" onload="alert(1)"/>';
@@ -106,6 +107,46 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await link(page, "Communities").click();
   await expectInert(page, "table");
   expect(alerts).toBe(0);
+  await page.close();
+});
+
+test("payloads in forums, diffs, canvases, repositories and the composer are inert", async ({
+  owner,
+  browser,
+}) => {
+  const h = "general";
+  const mallory = await owner.addMember(payload);
+  const agent = await owner.addMember("Helper");
+  await agent.publish(Kind.Profile, { auth: mallory.attest(agent.pubkey) }, '{"name":"Helper"}', now() + 1);
+  await owner.publish(Kind.CreateChannel, { h, name: h, channel_type: "forum" });
+  await mallory.publish(Kind.JoinChannel, { h });
+  const links = `#${payload} nostr:${npubEncode(mallory.pubkey)}`;
+  await agent.publish(Kind.ForumPost, { h, channel: [h, payload] }, `# ${payload}\n${links} ${markdown}`);
+  const diff = { h, repo: 'https://example.com/"onclick=alert(1)', commit: "abcdef0", file: payload };
+  await mallory.publish(
+    Kind.Diff,
+    { ...diff, description: payload, branch: [payload, payload] },
+    `\`\`\`\n${payload}`,
+  );
+  await mallory.publish(Kind.Canvas, { h }, `${markdown}\n\n${payload.repeat(400)}`); // too long to parse whole
+  await mallory.publish(Kind.Repository, { d: "site", "buzz-channel": h, description: payload });
+
+  const page = await browser.newPage({ bypassCSP: true });
+  const alerts: string[] = [];
+  page.on("dialog", (dialog) => alerts.push(dialog.message()) && dialog.dismiss());
+  await openAs(page, owner);
+  for (const selector of [".post-title", ".status", "a.reference", "button.reference", ".diff pre"]) {
+    await expectInert(page, selector);
+  }
+  await button(page, "Preview").click();
+  await field(page, "Start a discussion in #general").fill(`${markdown}\n@`);
+  await expectInert(page, "[role=listbox]");
+  await expectInert(page, "figure");
+  await page.goto(`${owner.origin}/#/canvas/${h}`);
+  await expectInert(page, ".unformatted");
+  await link(page, "Repositories").click();
+  await expectInert(page, ".card");
+  expect(alerts).toEqual([]);
   await page.close();
 });
 

@@ -28,7 +28,7 @@ var (
 // policy is the page's Content Security Policy, with a placeholder for the nonce. Scripts need the
 // nonce because 'self' would also cover uploaded files. NIP-46 signers need wss:.
 const policy = "default-src 'none'; script-src 'nonce-%[1]s' 'strict-dynamic'; style-src 'self' 'nonce-%[1]s'; " +
-	"img-src 'self' blob: data:; font-src 'self'; connect-src 'self' wss:; " +
+	"img-src 'self' blob: data:; media-src blob:; font-src 'self'; connect-src 'self' wss:; " +
 	"base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
 
 const indexFile = "index.html"

@@ -1,15 +1,16 @@
-import { FileInput, Group, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { FileInput, Group, Stack, Text, Textarea, TextInput, UnstyledButton } from "@mantine/core";
 import { modals } from "@mantine/modals";
 import { npubEncode } from "nostr-tools/nip19";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { upload } from "../relay/media";
 import { me } from "../relay/session";
+import { useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
 import { saveProfile, usePeople, useProfile } from "../state/people";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { humanize } from "../ui/format";
-import { Avatar } from "../ui/people";
+import { Avatar, Person } from "../ui/people";
 
 export function openEditProfile() {
   const profile = usePeople.getState().profiles[me()];
@@ -50,8 +51,9 @@ export const openProfile = (pubkey: string) => openDialog("Profile", <ProfileCar
 function ProfileCard({ pubkey }: { pubkey: string }) {
   const { name, about } = useProfile(pubkey);
   const { roles, online, relayKey } = usePeople();
+  const owner = useOwner(pubkey);
   // The role is unknown for a non-member, and to a guest, who cannot read the member list.
-  const role = roles[pubkey];
+  const role = owner ? "agent" : roles[pubkey];
   const presence = online[pubkey] ? "Online" : "Offline";
   const status = role ? `${humanize(role)} · ${presence}` : presence;
   const openConversation = async () => {
@@ -70,6 +72,16 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </div>
       </Group>
       {about && <Text>{about}</Text>}
+      {owner && (
+        <Group gap="xs" wrap="nowrap">
+          <Text c="dimmed" flex="none">
+            Owned by
+          </Text>
+          <UnstyledButton miw={0} onClick={() => openProfile(owner)}>
+            <Person pubkey={owner} />
+          </UnstyledButton>
+        </Group>
+      )}
       <CopyField label="Public key" value={npubEncode(pubkey)} />
       {pubkey !== me() && pubkey !== relayKey && (
         <ActionButton size="sm" variant="filled" action={openConversation}>

@@ -1,8 +1,9 @@
 import { ActionIcon, Button } from "@mantine/core";
-import { Pin, Star, Users } from "lucide-react";
+import { NotebookText, Pin, Star, Users } from "lucide-react";
+import { navigate } from "wouter/use-hash-location";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
-import { ActionButton, showError } from "../ui/actions";
+import { ActionButton, IconButton, showError } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
 import { Status } from "../ui/states";
@@ -57,6 +58,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
           {channel.pins.length}
         </Button>
       )}
+      <IconButton icon={NotebookText} label="Canvas" onClick={() => navigate(`/canvas/${channel.id}`)} />
       {channel.joined && <StarButton id={channel.id} />}
       <ChannelMenu channel={channel} />
     </>

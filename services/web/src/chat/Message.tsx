@@ -1,3 +1,4 @@
+import "./message.css";
 import { Button, Group, Text, UnstyledButton } from "@mantine/core";
 import { memo } from "react";
 import { Link } from "wouter";
@@ -8,18 +9,20 @@ import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { useAnnotations } from "../state/messages";
 import { discard, resend, useOutbox } from "../state/outbox";
-import { usePeople, useProfiles } from "../state/people";
+import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
 import { describeError, formatDateTime, formatTime, plural } from "../ui/format";
-import { Markdown } from "../ui/Markdown";
-import { Avatar, Name } from "../ui/people";
+import { AgentBadge, Avatar, Name } from "../ui/people";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
+import { Diff } from "./Diff";
+import { splitTitle, Votes } from "./ForumPost";
 import { MessageActions } from "./MessageActions";
+import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEditor";
 import { Reactions } from "./Reactions";
-
-const maxHighlightedMentions = 50;
+import { RichText, useTagged } from "./RichText";
+import { groups } from "./useMentions";
 
 interface MessageProps {
   event: Event;
@@ -29,6 +32,10 @@ interface MessageProps {
   continued: boolean;
 }
 
+const mentionsMe = (event: Event) =>
+  tagValues(event, "p").includes(me()) ||
+  (event.pubkey !== me() && tagValues(event, "mention").some((group) => groups.includes(group)));
+
 export const Message = memo(function Message({ event, channel, inThread, continued }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
   const unsent = useOutbox(({ events }) => events.some(({ id }) => id === event.id));
@@ -37,54 +44,92 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   const summary = annotations.findLast(({ kind }) => kind === Kind.ThreadSummary);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
   const isApproval = event.kind === Kind.ApprovalRequested;
+  const isPost = event.kind === Kind.ForumPost;
+  const isCard = isPost && !inThread;
+  const grouped = continued && !isPost;
+  const key = editKey(event, inThread);
+  const editing = useIsEditing(key);
+  const replies = !inThread && (summary || isPost) && <ThreadLink root={event} summary={summary} />;
+  const content = isApproval ? (
+    <ApprovalCard request={event} />
+  ) : (
+    <MessageBody event={event} edit={edit} linked={isCard} />
+  );
   return (
     <article
       className="message"
       tabIndex={-1}
-      data-continued={continued}
-      data-mentioned={!fromRelay && tagValues(event, "p").includes(me())}
+      data-continued={grouped}
+      data-post={isCard}
+      data-mentioned={!fromRelay && [event, edit ?? event].some(mentionsMe)}
+      data-edit-key={isEditable(event) ? key : undefined}
     >
-      <div>{!continued && <Avatar pubkey={event.pubkey} />}</div>
       <div>
-        {!continued && (
-          <Group gap={8} align="baseline">
+        {grouped ? (
+          <time className="message-time" title={formatDateTime(event.created_at)}>
+            {formatTime(event.created_at)}
+          </time>
+        ) : (
+          <Avatar pubkey={event.pubkey} />
+        )}
+      </div>
+      <div>
+        {!grouped && (
+          <Group gap="0 8px" align="baseline">
             <UnstyledButton className="author" onClick={() => openProfile(event.pubkey)}>
               <Name pubkey={event.pubkey} />
             </UnstyledButton>
             {fromRelay && <Status>Workflow</Status>}
+            <AgentBadge pubkey={event.pubkey} withOwner />
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
               {formatTime(event.created_at)}
             </Text>
           </Group>
         )}
-        {isApproval ? <ApprovalCard request={event} /> : <MessageBody event={event} edit={edit} />}
+        {editing ? <MessageEditor id={key} message={event} edit={edit} channel={channel} /> : content}
         <Reactions message={event} reactions={reactions} />
-        {summary && !inThread && <ThreadLink summary={summary} />}
+        {(isPost || event.kind === Kind.ForumComment) && !unsent ? (
+          <div className="message-footer">
+            <Votes message={event} disabled={channel.archived} />
+            {replies}
+          </div>
+        ) : (
+          replies
+        )}
         {unsent && <DeliveryState event={event} />}
       </div>
-      {!unsent && !isApproval && (
-        <MessageActions
-          message={event}
-          edit={edit}
-          reactions={reactions}
-          channel={channel}
-          inThread={inThread}
-        />
+      {!unsent && !isApproval && !editing && (
+        <MessageActions message={event} reactions={reactions} channel={channel} inThread={inThread} />
       )}
     </article>
   );
 });
 
+interface BodyProps {
+  event: Event;
+  edit?: Event;
+  /** Makes the title of a forum post a link to its thread. */
+  linked?: boolean;
+}
+
 /** The current text and the attachments of a message. */
-export function MessageBody({ event, edit }: { event: Event; edit?: Event }) {
-  const mentioned = useProfiles(tagValues(event, "p").slice(0, maxHighlightedMentions));
+export function MessageBody({ event, edit, linked }: BodyProps) {
+  const references = useTagged(event, edit);
   const files = attachmentsOf(event);
+  const content = withoutAttachmentLinks((edit ?? event).content, files);
+  const { title, text } = event.kind === Kind.ForumPost ? splitTitle(content) : { title: "", text: content };
   return (
     <>
-      <Markdown
-        text={withoutAttachmentLinks((edit ?? event).content, files)}
-        mentions={mentioned.map(({ name }) => name)}
-      />
+      {title && (
+        <h2 className="post-title" dir="auto">
+          {linked ? <Link to={channelPath(tagValue(event, "h"), event.id)}>{title}</Link> : title}
+        </h2>
+      )}
+      {event.kind === Kind.Diff ? (
+        <Diff event={event} patch={text} />
+      ) : (
+        <RichText text={text} references={references} />
+      )}
       {edit && (
         <Text size="xs" c="dimmed" title={formatDateTime(edit.created_at)}>
           (edited)
@@ -101,17 +146,20 @@ export function MessageBody({ event, edit }: { event: Event; edit?: Event }) {
   );
 }
 
-function ThreadLink({ summary }: { summary: Event }) {
-  const thread = parseObject<{ descendant_count: number; participants: string[] }>(summary.content);
-  if (!thread.descendant_count) return null;
+function ThreadLink({ root, summary }: { root: Event; summary?: Event }) {
+  const thread = parseObject<{ descendant_count: number; participants: string[] }>(summary?.content);
+  const count = thread.descendant_count;
+  if (!count && root.kind !== Kind.ForumPost) return null;
   return (
-    <Link className="thread-link" to={channelPath(tagValue(summary, "h"), tagValue(summary, "e"))}>
-      <Group gap={3} aria-hidden>
-        {thread.participants?.slice(0, 4).map((pubkey) => (
-          <Avatar key={pubkey} pubkey={pubkey} size={20} />
-        ))}
-      </Group>
-      {plural(thread.descendant_count, "reply", "replies")}
+    <Link className="thread-link" to={channelPath(tagValue(root, "h"), root.id)}>
+      {thread.participants?.[0] && (
+        <Group gap={3} aria-hidden>
+          {thread.participants.slice(0, 4).map((pubkey) => (
+            <Avatar key={pubkey} pubkey={pubkey} size={20} />
+          ))}
+        </Group>
+      )}
+      {count ? plural(count, "reply", "replies") : "No replies yet"}
     </Link>
   );
 }

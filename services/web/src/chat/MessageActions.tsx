@@ -1,12 +1,13 @@
 import { NativeSelect, Textarea } from "@mantine/core";
 import { Flag, MessageSquareReply, Pencil, Trash2 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
-import { type Event, Kind, now, tagsNamed, tagValue, threadRoot } from "../relay/events";
+import { type Event, Kind, tagValue, threadRoot } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type Channel, channelPath, useManages } from "../state/channels";
 import { IconButton, openForm, showSuccess } from "../ui/actions";
 import { humanize } from "../ui/format";
+import { editKey, isEditable, startEditing } from "./MessageEditor";
 import { PinButton } from "./Pins";
 import { ReactionPicker } from "./Reactions";
 
@@ -17,28 +18,6 @@ const referenceTo = (message: Event) => [
   ["h", tagValue(message, "h")],
   ["e", message.id],
 ];
-
-function openEdit(message: Event, current: Event) {
-  openForm({
-    title: "Edit message",
-    body: (
-      <Textarea
-        name="text"
-        aria-label="Text"
-        defaultValue={current.content}
-        autosize
-        minRows={3}
-        required
-        data-autofocus
-      />
-    ),
-    submit: "Save",
-    onSubmit: (field) => {
-      const tags = [...referenceTo(message), ...tagsNamed(message, "imeta")];
-      return publish(Kind.Edit, tags, field("text"), Math.max(now(), current.created_at + 1));
-    },
-  });
-}
 
 function confirmDelete(message: Event) {
   openForm({
@@ -81,14 +60,13 @@ function openReport(message: Event) {
 
 interface ActionsProps {
   message: Event;
-  edit?: Event;
   reactions: Event[];
   channel: Channel;
   inThread: boolean;
 }
 
 /** The toolbar that appears when a message is hovered, tapped or focused. */
-export function MessageActions({ message, edit, reactions, channel, inThread }: ActionsProps) {
+export function MessageActions({ message, reactions, channel, inThread }: ActionsProps) {
   const mine = message.pubkey === me();
   const manages = useManages(channel);
   const openThread = () => navigate(channelPath(channel.id, threadRoot(message) ?? message.id));
@@ -97,7 +75,9 @@ export function MessageActions({ message, edit, reactions, channel, inThread }: 
       <ReactionPicker message={message} reactions={reactions} />
       {!inThread && <IconButton icon={MessageSquareReply} label="Reply in thread" onClick={openThread} />}
       <PinButton channel={channel} id={message.id} />
-      {mine && <IconButton icon={Pencil} label="Edit" onClick={() => openEdit(message, edit ?? message)} />}
+      {isEditable(message) && (
+        <IconButton icon={Pencil} label="Edit" onClick={() => startEditing(editKey(message, inThread))} />
+      )}
       {!mine && <IconButton icon={Flag} label="Report" onClick={() => openReport(message)} />}
       {(mine || manages) && (
         <IconButton icon={Trash2} label="Delete" onClick={() => confirmDelete(message)} />

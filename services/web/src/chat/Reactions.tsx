@@ -1,12 +1,11 @@
-import { Group, Menu, SimpleGrid } from "@mantine/core";
+import { Group } from "@mantine/core";
 import { SmilePlus } from "lucide-react";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { useProfiles } from "../state/people";
-import { IconButton, showError } from "../ui/actions";
-
-const choices = "👍 ❤️ 🎉 😄 👀 🚀 ✅ 🙏 🔥 💯 🤔 😮 😢 👎 👋 ⏰ 🐛 🐝".split(" ");
+import { showError } from "../ui/actions";
+import { EmojiButton } from "./EmojiButton";
 
 interface ReactionProps {
   message: Event;
@@ -54,21 +53,6 @@ function Chip({ emoji, pubkeys, onClick }: { emoji: string; pubkeys: string[]; o
   );
 }
 
-export function ReactionPicker(props: ReactionProps) {
-  return (
-    <Menu>
-      <Menu.Target>
-        <IconButton icon={SmilePlus} label="Add reaction" />
-      </Menu.Target>
-      <Menu.Dropdown>
-        <SimpleGrid cols={6} spacing={0}>
-          {choices.map((emoji) => (
-            <Menu.Item key={emoji} fz="lg" px={8} onClick={() => toggle(props, emoji)}>
-              {emoji}
-            </Menu.Item>
-          ))}
-        </SimpleGrid>
-      </Menu.Dropdown>
-    </Menu>
-  );
-}
+export const ReactionPicker = (props: ReactionProps) => (
+  <EmojiButton icon={SmilePlus} label="Add reaction" onPick={(emoji) => toggle(props, emoji)} />
+);

@@ -36,6 +36,7 @@ export const Kind = {
   MediaAuth: 24242,
   HttpAuth: 27235,
   AppData: 30078,
+  Repository: 30617,
   Workflow: 30620,
   Channel: 39000,
   ChannelMembers: 39002,
@@ -46,11 +47,14 @@ export const Kind = {
   ThreadBounds: 39007,
   RichMessage: 40002,
   Edit: 40003,
+  Diff: 40008,
   SystemMessage: 40099,
+  Canvas: 40100,
   OpenConversation: 41010,
   AddedToChannel: 44100,
   RemovedFromChannel: 44101,
   ForumPost: 45001,
+  ForumVote: 45002,
   ForumComment: 45003,
   RunFailed: 46006,
   RunCanceled: 46007,
@@ -62,8 +66,14 @@ export const Kind = {
   Deny: 46031,
 } as const;
 
-/** Kinds whose content is Markdown. */
-export const messageKinds: number[] = [Kind.Message, Kind.RichMessage, Kind.ForumPost, Kind.ForumComment];
+/** Kinds that people write in a channel. The content is Markdown, except in a diff. */
+export const messageKinds: number[] = [
+  Kind.Message,
+  Kind.RichMessage,
+  Kind.Diff,
+  Kind.ForumPost,
+  Kind.ForumComment,
+];
 
 /** Returns the relay's current time in Unix seconds. */
 export const now = () => Math.floor((Date.now() + clockOffsetMs()) / 1000);

@@ -36,7 +36,8 @@ export async function request(path: string, init?: RequestInit): Promise<Respons
     throw new Error("The relay cannot be reached.", { cause });
   });
   // A cached response has an old date.
-  if (init?.cache === "no-store" || !response.ok) observeDate(response.headers.get("Date"), sentAt, Date.now());
+  if (init?.cache === "no-store" || !response.ok)
+    observeDate(response.headers.get("Date"), sentAt, Date.now());
   if (response.ok) return response;
   const { message, error } = parseObject<{ message: string; error: string }>(await response.text());
   throw new HttpError(response.status, message ?? error ?? `The request failed (${response.status}).`);

@@ -31,6 +31,10 @@ export function attachmentsOf(event: Event): Attachment[] {
 /** Reports whether a media type is an image that cannot contain scripts. */
 export const isRasterImage = (type = "") => /^image\/(png|jpeg|gif|webp|avif)$/.test(type);
 
+/** Reports whether a media type is audio or video in a container that browsers can play. */
+export const isPlayable = (type = "") =>
+  /^(video\/(mp4|webm|ogg|quicktime)|audio\/(mpeg|mp4|x-m4a|aac|ogg|webm|flac|wav|wave|x-wav))$/.test(type);
+
 async function token(verb: string, ...tags: string[][]) {
   tags.push(["t", verb], ["server", location.hostname], ["expiration", String(now() + tokenLifetimeSeconds)]);
   return authorization(await sign(Kind.MediaAuth, tags, `Authorize ${verb}`));
@@ -53,8 +57,8 @@ export async function upload(file: File, warn?: (text: string) => void): Promise
 
 let downloadToken = { header: Promise.resolve(""), renewAt: 0 };
 
-/** Downloads a blob and returns an object URL for it. */
-async function download(name: string): Promise<string> {
+/** Downloads a blob and returns an object URL for it, which the caller should revoke. */
+export async function download(name: string): Promise<string> {
   if (downloadToken.renewAt <= now()) {
     downloadToken = { header: token("get"), renewAt: now() + tokenLifetimeSeconds / 2 };
     downloadToken.header.catch(() => {
@@ -63,9 +67,8 @@ async function download(name: string): Promise<string> {
   }
   const blob = await (await request(name, { headers: { Authorization: await downloadToken.header } })).blob();
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
-  return URL.createObjectURL(
-    isRasterImage(blob.type) ? blob : new Blob([blob], { type: "application/octet-stream" }),
-  );
+  const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
+  return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));
 }
 
 /** Loads an image by its blob name. A plain img element could not authenticate. */

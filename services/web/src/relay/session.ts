@@ -99,13 +99,16 @@ export async function signIn(credentials: Credentials, pendingName?: string) {
 /** Erases the key, drafts and unsent messages from this browser. */
 export function signOut() {
   localStorage.clear();
+  sessionStorage.clear();
   location.reload();
 }
 
 // Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
 addEventListener("storage", () => {
   const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
-  if ((state?.pubkey ?? "") !== me()) location.reload();
+  if ((state?.pubkey ?? "") === me()) return;
+  sessionStorage.clear();
+  location.reload();
 });
 
 function currentSigner(): Promise<Signer> {

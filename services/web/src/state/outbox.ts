@@ -61,13 +61,13 @@ function nextTimestamp(channel: string): number {
 }
 
 /** Signs a message and queues it for delivery. */
-export async function sendMessage(channel: string, content: string, tags: string[][]) {
-  const event = await sign(
-    Kind.Message,
-    [["h", channel], ...tags, nonceTag()],
-    content,
-    nextTimestamp(channel),
-  );
+export async function sendMessage(
+  channel: string,
+  content: string,
+  tags: string[][],
+  kind: number = Kind.Message,
+) {
+  const event = await sign(kind, [["h", channel], ...tags, nonceTag()], content, nextTimestamp(channel));
   localStorage.setItem(keyPrefix + event.id, JSON.stringify(event));
   useOutbox.setState({ events: storedEvents() });
   void sendNext();
@@ -76,6 +76,6 @@ export async function sendMessage(channel: string, content: string, tags: string
 /** Replaces a rejected message with a copy that has the current time. */
 export async function resend(event: Event) {
   const tags = event.tags.filter(([name]) => name !== "h" && name !== "nonce");
-  await sendMessage(tagValue(event, "h"), event.content, tags);
+  await sendMessage(tagValue(event, "h"), event.content, tags, event.kind);
   discard(event);
 }

@@ -1,73 +1,104 @@
+import "./markdown.css";
 import DOMPurify from "dompurify";
-import { Marked, type TokenizerAndRendererExtension } from "marked";
-import { useLayoutEffect, useRef } from "react";
+import { useEffectEvent, useLayoutEffect, useRef } from "react";
+import { channelPath } from "../state/channels";
+import { showError } from "./actions";
+import { type Reference, toHtml } from "./markup";
 
-/** Longer text is shown unformatted, because crafted Markdown can take quadratic time to parse. */
-const maxMarkdownLength = 16_000;
+/** Longer code blocks start collapsed. */
+const maxExpandedLines = 20;
+/** Longer code is not colored, because most grammars can take quadratic time. That of diffs cannot. */
+const maxHighlightedLength = 20_000;
 
 const allowedTags =
   "a blockquote br code del em h1 h2 h3 h4 h5 h6 hr li mark ol p pre strong table tbody td th thead tr ul";
 
-const escapeHtml = (text: string) => text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
-
-function mentionExtension(names: string[]): TokenizerAndRendererExtension {
-  return {
-    name: "mention",
-    level: "inline",
-    start: (source) => source.indexOf("@"),
-    tokenizer(source) {
-      const name = names.find((name) => name && source.startsWith(`@${name}`));
-      return name ? { type: "mention", raw: `@${name}` } : undefined;
-    },
-    renderer: ({ raw }) => `<mark>${escapeHtml(raw)}</mark>`,
-  };
+function create<T extends keyof HTMLElementTagNameMap>(tag: T, fields: Partial<HTMLElementTagNameMap[T]>) {
+  return Object.assign(document.createElement(tag), fields);
 }
 
-function toHtml(text: string, mentions: string[]): string {
-  const plain = () => escapeHtml(text).replaceAll("\n", "<br>");
-  if (text.length > maxMarkdownLength) return plain();
-  const marked = new Marked({
-    breaks: true,
-    extensions: [mentionExtension(mentions)],
-    tokenizer: { html: () => undefined, tag: () => undefined }, // HTML is ordinary text
-    renderer: {
-      image: ({ href, text }) => `<a href="${escapeHtml(href)}">${escapeHtml(text || href)}</a>`,
-      checkbox: ({ checked }) => (checked ? "☑ " : "☐ "),
-    },
-  });
-  try {
-    return marked.parse(text, { async: false });
-  } catch {
-    return plain(); // deep nesting overflows the stack
-  }
+function wrap(element: Element, wrapper: HTMLElement) {
+  element.replaceWith(wrapper);
+  wrapper.append(element);
 }
 
-async function highlight(block: HTMLElement) {
+async function highlight(code: HTMLElement) {
+  const language = code.className.replace("language-", "");
+  if (!language || (language !== "diff" && code.textContent.length > maxHighlightedLength)) return;
   const { default: hljs } = await import("highlight.js/lib/common");
-  if (hljs.getLanguage(block.className.replace("language-", ""))) hljs.highlightElement(block);
+  if (hljs.getLanguage(language)) hljs.highlightElement(code);
 }
 
-function render(text: string, mentions: string[]): DocumentFragment {
-  const fragment = DOMPurify.sanitize(toHtml(text, mentions), {
+function copyButton(text: string) {
+  const button = create("button", { type: "button", className: "code-copy", textContent: "Copy" });
+  button.onblur = () => button.replaceChildren("Copy");
+  button.onclick = () =>
+    navigator.clipboard.writeText(text).then(() => button.replaceChildren("Copied"), showError);
+  return button;
+}
+
+function expandButton(lines: number) {
+  const button = create("button", { type: "button", className: "code-expand" });
+  const setExpanded = (expanded: boolean) => {
+    button.ariaExpanded = String(expanded);
+    button.textContent = expanded ? "Show less" : `Show all ${lines} lines`;
+  };
+  setExpanded(false);
+  button.onclick = () => setExpanded(button.ariaExpanded === "false");
+  return button;
+}
+
+function decorateCode(pre: HTMLElement) {
+  const text = pre.textContent.replace(/\n$/, "");
+  const lines = text.split("\n").length;
+  const block = create("div", { className: "code-block", dir: "ltr" });
+  wrap(pre, block);
+  pre.tabIndex = 0; // for scrolling by keyboard
+  if (navigator.clipboard) block.append(copyButton(text)); // only secure contexts have a clipboard
+  if (lines > maxExpandedLines) block.append(expandButton(lines));
+  highlight(pre.firstElementChild as HTMLElement).catch(console.warn);
+}
+
+function render(text: string, references: Reference[], onPerson: (pubkey: string) => void) {
+  const { html, found } = toHtml(text, references);
+  const fragment = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: allowedTags.split(" "),
-    ALLOWED_ATTR: ["href", "class", "start"],
+    ALLOWED_ATTR: ["href", "class", "start", "data-ref"],
     RETURN_DOM_FRAGMENT: true,
   });
   if (!fragment) return new DocumentFragment();
+  for (const block of fragment.children) block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
   for (const link of fragment.querySelectorAll("a")) {
     link.target = "_blank";
     link.rel = "noopener noreferrer";
   }
-  for (const pre of fragment.querySelectorAll("pre")) pre.tabIndex = 0; // for scrolling by keyboard
-  for (const block of fragment.querySelectorAll<HTMLElement>("pre > code[class]"))
-    highlight(block).catch(console.warn);
+  for (const mark of fragment.querySelectorAll("mark")) {
+    const { person, channel } = found[Number(mark.dataset.ref)] ?? {};
+    const className = "reference";
+    mark.dir = "auto";
+    if (person) wrap(mark, create("button", { type: "button", className, onclick: () => onPerson(person) }));
+    if (channel) wrap(mark, create("a", { className, href: `#${channelPath(channel)}` }));
+  }
+  fragment.querySelectorAll("pre").forEach(decorateCode);
   return fragment;
 }
 
+interface MarkdownProps {
+  text: string;
+  /** In order of precedence. */
+  references?: Reference[];
+  /** Called when a mention is clicked. */
+  onPerson?(pubkey: string): void;
+}
+
 /** Renders untrusted Markdown. No other component may turn user input into HTML. */
-export function Markdown({ text, mentions = [] }: { text: string; mentions?: string[] }) {
+export function Markdown({ text, references = [], onPerson }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
-  const names = mentions.join("\n"); // compared by value
-  useLayoutEffect(() => container.current?.replaceChildren(render(text, names.split("\n"))), [text, names]);
-  return <div ref={container} className="markdown" dir="auto" />;
+  const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
+  const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
+  useLayoutEffect(
+    () => container.current?.replaceChildren(render(text, JSON.parse(json), openPerson)),
+    [text, json],
+  );
+  return <div ref={container} className="markdown" />;
 }

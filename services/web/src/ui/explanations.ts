@@ -26,6 +26,8 @@ export const explanations: [RegExp, string][] = [
   [/^reply parent not found/, "The message that you replied to was deleted."],
   [/^reaction already exists/, "You have already added this reaction."],
   [/^not the designated approver/, "You are not one of this request's approvers."],
+  [/too old or from the future/, "This device's clock is wrong. Set its date and time to automatic."],
+  [/too far from server time/, "It is dated too far from the current time. Try again."],
   [/^conflict: /, "This was changed elsewhere in the meantime. Reload the page and try again."],
   [
     /^(kind \d+ is not (accepted|supported)|unknown event kind)/,

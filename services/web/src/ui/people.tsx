@@ -2,8 +2,10 @@ import { Group, MultiSelect, Text } from "@mantine/core";
 import { useState } from "react";
 import { useImage } from "../relay/media";
 import { me } from "../relay/session";
+import { useOwner } from "../state/agents";
 import { useDirectory, usePeople, useProfile } from "../state/people";
 import logo from "./logo.svg";
+import { Status } from "./states";
 
 export function Avatar({
   pubkey,
@@ -38,6 +40,23 @@ export function Avatar({
 
 export const Name = ({ pubkey }: { pubkey: string }) => <bdi>{useProfile(pubkey).name}</bdi>;
 
+/** Marks a user whose profile proves that it is someone's agent. */
+export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: boolean }) {
+  const owner = useOwner(pubkey);
+  if (!owner) return null;
+  return (
+    <Status tone="info">
+      Agent
+      {withOwner && (
+        <>
+          {" of "}
+          <Name pubkey={owner} />
+        </>
+      )}
+    </Status>
+  );
+}
+
 /** An avatar and a name. */
 export function Person({ pubkey }: { pubkey: string }) {
   return (
@@ -46,6 +65,7 @@ export function Person({ pubkey }: { pubkey: string }) {
       <Text fw={550} truncate>
         <Name pubkey={pubkey} />
       </Text>
+      <AgentBadge pubkey={pubkey} />
     </Group>
   );
 }

@@ -4,7 +4,6 @@ import { useState } from "react";
 import { mutate } from "swr";
 import useSWRImmutable from "swr/immutable";
 import { v4 as uuid } from "uuid";
-import { navigate } from "wouter/use-hash-location";
 import { Kind, now } from "../relay/events";
 import { api } from "../relay/http";
 import { me } from "../relay/session";
@@ -16,6 +15,7 @@ import { describeError, humanize } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Name } from "../ui/people";
 import { Status } from "../ui/states";
+import { leave, useUnsavedGuard } from "../ui/useUnsavedGuard";
 import type { Workflow } from "./model";
 import { Secrets } from "./Secrets";
 import { type Problem, YamlInput } from "./YamlInput";
@@ -88,6 +88,7 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
   const [revision] = useState(workflow?.event); // saving fails if a newer one exists
   const initial = revision?.content ?? original?.event.content ?? template;
   const [source, setSource] = useState(initial);
+  useUnsavedGuard(source !== initial);
   const [debounced] = useDebouncedValue(source, 400);
   const { data: problems, error } = useSWRImmutable(debounced === source && { source }, validate);
   const channels =
@@ -107,7 +108,7 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
     showSecrets(response);
     if (response.warning) showWarning(`Saved, but ${response.warning}.`);
     await mutate("workflows");
-    navigate(`/workflows/${id}/runs`);
+    leave(`/workflows/${id}/runs`);
   };
   return (
     <Form submit="Save workflow" button={{ mr: "auto", disabled: Boolean(problems?.length) }} onSubmit={save}>
@@ -168,7 +169,7 @@ function confirmDelete({ name, channel, event }: Workflow) {
         ["e", event.id],
       ]);
       await mutate("workflows");
-      navigate("/workflows");
+      leave("/workflows");
     },
   });
 }

@@ -4,6 +4,7 @@ import {
   Archive,
   BookUser,
   Compass,
+  FolderGit2,
   HardDrive,
   Keyboard,
   Plus,
@@ -57,6 +58,7 @@ export function Navigation() {
       <NavItem to="/search" icon={<Search />} label="Search" />
       <NavItem to="/people" icon={<BookUser />} label="People" />
       <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
+      <NavItem to="/repositories" icon={<FolderGit2 />} label="Repositories" />
       {starred.length > 0 && (
         <Section title="Starred">
           <ChannelList channels={starred} />

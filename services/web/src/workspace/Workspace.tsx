@@ -21,6 +21,8 @@ import { useShortcuts } from "./shortcuts";
 const Admin = lazy(() => import("../admin/Admin"));
 const Browse = lazy(() => import("./Browse"));
 const People = lazy(() => import("./People"));
+const Canvas = lazy(() => import("../canvas/Canvas"));
+const Repositories = lazy(() => import("../repositories/Repositories"));
 const Workflows = lazy(() => import("../workflows/Workflows"));
 
 let started = false;
@@ -68,6 +70,8 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/channels/:id/:thread?">
           {({ id, thread }) => <ChannelView key={id} id={id} thread={thread} />}
         </Route>
+        <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
+        <Route path="/repositories" component={Repositories} />
         <Route path="/search" component={Search} />
         <Route path="/workflows/*?" component={Workflows} />
         <Route path="/admin/*" component={Admin} />

@@ -19,7 +19,10 @@ const shortcuts = {
   "Move within a sidebar list": "↑ ↓",
   "Send the message": "Enter",
   "Start a new line": "Shift+Enter",
-  "Mention someone": "@",
+  "Send from inside a code block": "Mod+Enter",
+  "Edit your last message": "↑",
+  "Bold or italic": "Mod+B Mod+I",
+  "Mention someone, link a channel or add an emoji": "@ # :",
   "Close the thread or dialog": "Esc",
   "Show this list": "Mod+/",
 };

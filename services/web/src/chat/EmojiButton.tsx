@@ -1,0 +1,42 @@
+import { Popover } from "@mantine/core";
+import type { LucideIcon } from "lucide-react";
+import { useState } from "react";
+import { IconButton } from "../ui/actions";
+import { EmojiPicker } from "./EmojiPicker";
+
+interface EmojiButtonProps {
+  icon: LucideIcon;
+  label: string;
+  onPick(emoji: string): void;
+}
+
+/** A button that opens the emoji picker. */
+export function EmojiButton({ icon, label, onPick }: EmojiButtonProps) {
+  const [open, setOpen] = useState(false);
+  const [target, setTarget] = useState<HTMLElement | null>(null);
+  const close = () => {
+    setOpen(false);
+    target?.focus();
+  };
+  const pick = (emoji: string) => {
+    close();
+    onPick(emoji);
+  };
+  return (
+    <Popover
+      opened={open}
+      onChange={setOpen}
+      position="top"
+      shadow="md"
+      trapFocus
+      transitionProps={{ duration: 0 }}
+    >
+      <Popover.Target>
+        <IconButton ref={setTarget} icon={icon} label={label} onClick={() => setOpen(!open)} />
+      </Popover.Target>
+      <Popover.Dropdown p={8} onKeyDown={({ key }) => key === "Escape" && close()}>
+        <EmojiPicker onPick={pick} />
+      </Popover.Dropdown>
+    </Popover>
+  );
+}

@@ -1,0 +1,119 @@
+import { Button } from "@mantine/core";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
+import { create } from "zustand";
+import { type Event, Kind, now, tagsNamed } from "../relay/events";
+import { attachmentsOf } from "../relay/media";
+import { me } from "../relay/session";
+import { publish } from "../relay/socket";
+import type { Channel } from "../state/channels";
+import { showError } from "../ui/actions";
+import { findReferences } from "../ui/markup";
+import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
+import { useTagged } from "./RichText";
+import { maxTextLength, TextEditor } from "./TextEditor";
+import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
+import { useMentions } from "./useMentions";
+
+/** The changes to each message that is being edited. They outlast a row that scrolls out of view. */
+const useEdits = create<Record<string, Partial<Draft> | undefined>>(() => ({}));
+
+/** The editor that takes the focus when it appears. One that scrolls back into view must not. */
+let focusKey: string | undefined;
+
+/** Identifies a row. The first message of a thread has one in each pane. */
+export const editKey = (message: Event, inThread: boolean) => `${message.id}:${inThread}`;
+
+export const isEditable = (message: Event) => message.pubkey === me() && message.kind !== Kind.Diff;
+
+export const useIsEditing = (key: string) => useEdits((edits) => Boolean(edits[key]));
+
+export function startEditing(key: string) {
+  focusKey = key;
+  useEdits.setState((edits) => ({ [key]: edits[key] ?? {} }));
+}
+
+/** Edits the last of the user's messages among the rows that a pane has rendered. */
+export function editLastMessage(pane: Element | null) {
+  const row = [...(pane?.querySelectorAll<HTMLElement>("[data-edit-key]") ?? [])].at(-1);
+  row?.querySelector("textarea")?.focus();
+  if (row?.dataset.editKey) startEditing(row.dataset.editKey);
+}
+
+interface EditorProps {
+  id: string;
+  message: Event;
+  edit?: Event;
+  channel: Channel;
+}
+
+/** Replaces the text of a message while its author edits it. The attachments stay as they are. */
+export function MessageEditor({ id, message, edit, channel }: EditorProps) {
+  const input = useRef<HTMLTextAreaElement>(null);
+  const [busy, setBusy] = useState(false);
+  const current = edit ?? message;
+  const files = attachmentsOf(message);
+  const text = withoutAttachmentLinks(current.content, files);
+  const initial = { ...emptyDraft, text, picked: findReferences(text, useTagged(message, edit)) };
+  const draft = { ...initial, ...useEdits((edits) => edits[id]) };
+  const update: UpdateDraft = (change) =>
+    useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
+  const mentions = useMentions(channel, draft);
+  const content = withAttachmentLinks(draft.text, files);
+
+  useEffect(() => {
+    if (focusKey !== id || !input.current) return;
+    focusKey = undefined;
+    input.current.focus();
+    input.current.setSelectionRange(input.current.value.length, input.current.value.length);
+    input.current.closest("article")?.scrollIntoView({ block: "nearest" });
+  }, [id]);
+
+  const close = () => {
+    input.current
+      ?.closest("section")
+      ?.querySelector<HTMLElement>(".composer:not(article *) textarea")
+      ?.focus();
+    useEdits.setState({ [id]: undefined });
+  };
+
+  const save = async () => {
+    if (busy || !content) return;
+    if (draft.text === text) return close();
+    if (content.length > maxTextLength) return showError("This message is too long.");
+    const isNew = ([name, value]: string[]) =>
+      !message.tags.some((tag) => tag[0] === name && tag[1] === value);
+    const tags = [
+      ["h", channel.id],
+      ["e", message.id],
+      ...mentions.tags.filter(isNew),
+      ...tagsNamed(message, "imeta"),
+    ];
+    setBusy(true);
+    await publish(Kind.Edit, tags, content, Math.max(now(), current.created_at + 1)).then(close, showError);
+    setBusy(false);
+  };
+
+  return (
+    <TextEditor
+      input={input}
+      label="Edit message"
+      channel={channel}
+      draft={draft}
+      update={update}
+      mentions={mentions}
+      multiline={message.kind === Kind.ForumPost}
+      onSubmit={save}
+      onKeyDown={({ key }: KeyboardEvent) => key === "Escape" && close()}
+      actions={
+        <>
+          <Button size="compact-sm" variant="default" onClick={close}>
+            Cancel
+          </Button>
+          <Button size="compact-sm" disabled={!content} loading={busy} onClick={save}>
+            Save
+          </Button>
+        </>
+      }
+    />
+  );
+}

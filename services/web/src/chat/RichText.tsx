@@ -1,0 +1,75 @@
+import { decode } from "nostr-tools/nip19";
+import { openProfile } from "../account/profile";
+import { type Event, isHex32, tagsNamed, tagValues } from "../relay/events";
+import { useChannels } from "../state/channels";
+import { useProfiles } from "../state/people";
+import { Markdown } from "../ui/Markdown";
+import { longestFirst, type Reference } from "../ui/markup";
+import { emojiNamed, useEmoji } from "./emoji";
+import { groups, qualifiedMention, type Target } from "./useMentions";
+
+/** The limit applies to each type of reference in a text. */
+const maxReferences = 50;
+
+const distinct = (text: string, pattern: RegExp) => [...new Set(text.match(pattern))].slice(0, maxReferences);
+
+/** Returns the key in a NIP-27 link to a profile, or "". */
+function keyOf(link: string): string {
+  try {
+    const { type, data } = decode(link.replace("nostr:", ""));
+    if (type === "npub") return data;
+    return type === "nprofile" ? data.pubkey : "";
+  } catch {
+    return "";
+  }
+}
+
+/** Returns the mentions and channel links that are tagged in a message or in its latest edit. */
+export function useTagged(message: Event, edit?: Event): Reference[] {
+  const events = edit ? [edit, message] : [message];
+  const values = (name: string) => events.flatMap((event) => tagValues(event, name));
+  const people = useProfiles([...new Set(values("p"))].filter(isHex32).slice(0, maxReferences));
+  const references: Omit<Target, "name">[] = [
+    ...groups
+      .filter((group) => values("mention").includes(group))
+      .map((group) => ({ source: `@${group}`, group })),
+    ...people.flatMap((profile) =>
+      [qualifiedMention(profile), `@${profile.name}`].map((source) => ({ source, person: profile.pubkey })),
+    ),
+    ...events
+      .flatMap((event) => tagsNamed(event, "channel"))
+      .filter(([, id = "", name]) => /^[\w-]+$/.test(id) && name)
+      .slice(0, maxReferences)
+      .map(([, channel, name]) => ({ source: `#${name}`, channel })),
+  ];
+  return references.sort(longestFirst);
+}
+
+/** Markdown with emoji codes, NIP-27 profile links, the user's channels and further references. */
+export function RichText({ text, references = [] }: { text: string; references?: Reference[] }) {
+  const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
+  const linked = useProfiles(links.map(keyOf));
+  const codes = distinct(text, /(?<![A-Za-z0-9]):[a-z0-9_+-]{1,40}:/g);
+  const emoji = useEmoji(codes.length > 0).data;
+  const channels = useChannels().data ?? [];
+  const implied: Reference[] = [
+    ...linked.map(({ name, pubkey }, i) => ({
+      source: links[i] as string,
+      label: `@${name}`,
+      person: pubkey,
+    })),
+    ...codes
+      .map((source) => ({ source, label: emojiNamed(emoji, source.slice(1, -1)), plain: true }))
+      .filter(({ label }) => label),
+    ...channels
+      .filter(({ type }) => type !== "direct")
+      .map(({ id, name }) => ({ source: `#${name}`, channel: id })),
+  ];
+  return (
+    <Markdown
+      text={text}
+      references={[...references, ...implied.sort(longestFirst)]}
+      onPerson={openProfile}
+    />
+  );
+}

@@ -1,0 +1,181 @@
+import "./composer.css";
+import { Text, Textarea, type TextareaProps } from "@mantine/core";
+import { Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
+import { type ChangeEvent, type KeyboardEvent, type ReactNode, type RefObject, useState } from "react";
+import type { Channel } from "../state/channels";
+import { IconButton } from "../ui/actions";
+import { endsInCode, endsInCodeBlock } from "../ui/markup";
+import { EmojiButton } from "./EmojiButton";
+import { emojiNamed, useEmoji } from "./emoji";
+import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
+import { RichText } from "./RichText";
+import type { Draft, UpdateDraft } from "./useDraft";
+import type { Mentions } from "./useMentions";
+import { type Suggestion, useSuggestions } from "./useSuggestions";
+
+/** In UTF-16 code units. It keeps an event below the size at which the relay disconnects. */
+export const maxTextLength = 64_000;
+
+export const hasKeyboard = () => matchMedia("(pointer: fine), (pointer: none)").matches;
+
+/** The key code of a key press that an input method has handled. */
+const inputMethodKeyCode = 229;
+
+/** Safari ends the composition before it reports the Enter that confirmed it. */
+export const isComposing = (event: KeyboardEvent) =>
+  event.nativeEvent.isComposing || event.keyCode === inputMethodKeyCode;
+
+const formats = [
+  { label: "Bold", icon: Bold, key: "b", apply: (input: HTMLTextAreaElement) => toggleMarker(input, "**") },
+  {
+    label: "Italic",
+    icon: Italic,
+    key: "i",
+    apply: (input: HTMLTextAreaElement) => toggleMarker(input, "_"),
+  },
+  { label: "Code", icon: Code, apply: formatCode },
+  { label: "Quote", icon: TextQuote, apply: (input: HTMLTextAreaElement) => togglePrefix(input, "> ") },
+  { label: "List", icon: List, apply: (input: HTMLTextAreaElement) => togglePrefix(input, "- ") },
+];
+
+interface TextEditorProps
+  extends Pick<TextareaProps, "autoFocus" | "minRows" | "maxRows" | "onKeyDown" | "onPaste" | "onInput"> {
+  input: RefObject<HTMLTextAreaElement | null>;
+  label: string;
+  channel: Channel;
+  draft: Draft;
+  update: UpdateDraft;
+  /** Without it, only emoji are suggested. */
+  mentions?: Mentions;
+  /** Makes Enter start a new line. Ctrl+Enter always submits. */
+  multiline?: boolean;
+  onSubmit(): void;
+  /** Content above the text, at the start of the toolbar, and at its end. */
+  header?: ReactNode;
+  tools?: ReactNode;
+  actions: ReactNode;
+}
+
+/** A Markdown input with suggestions, formatting and a preview. */
+export function TextEditor(props: TextEditorProps) {
+  const {
+    input,
+    label,
+    channel,
+    draft,
+    update,
+    mentions,
+    multiline,
+    onSubmit,
+    onKeyDown,
+    header,
+    tools,
+    actions,
+    ...textarea
+  } = props;
+  const [caret, setCaret] = useState(0); // 0 without the focus
+  const [previewing, setPreviewing] = useState(false);
+  const emoji = useEmoji(/:[a-z]/.test(draft.text)).data;
+
+  const withInput = (action: (input: HTMLTextAreaElement) => void) => {
+    if (input.current) action(input.current);
+  };
+  const complete = ({ text, reference }: Suggestion, length: number) => {
+    withInput((input) => insertText(input, `${text} `, caret - length, caret));
+    if (reference)
+      update(({ picked }) => ({ picked: [reference, ...picked.filter(({ source }) => source !== text)] }));
+  };
+  const suggestions = useSuggestions({
+    channel,
+    targets: mentions?.targets ?? [],
+    head: draft.text.slice(0, caret),
+    onPick: complete,
+  });
+
+  const handleChange = ({ target: { value, selectionStart } }: ChangeEvent<HTMLTextAreaElement>) => {
+    update(({ picked }) => ({ text: value, picked: picked.filter(({ source }) => value.includes(source)) }));
+    setCaret(selectionStart);
+  };
+
+  /** Replaces an emoji code when its closing colon is typed. */
+  const closeEmojiCode = (input: HTMLTextAreaElement, head: string) => {
+    const [code = "", name = ""] = head.match(/(?<=^|\s):([a-z0-9_+-]{1,40})$/) ?? [];
+    const text = code && !endsInCode(head) && emojiNamed(emoji, name);
+    if (text) insertText(input, text, head.length - code.length);
+    return Boolean(text);
+  };
+
+  /** Reports whether the key was consumed. */
+  const handleKey = (event: KeyboardEvent<HTMLTextAreaElement>): boolean => {
+    const { key, shiftKey, altKey, currentTarget } = event;
+    const head = currentTarget.value.slice(0, currentTarget.selectionStart);
+    const command = (event.ctrlKey || event.metaKey) && !altKey && !shiftKey;
+    const format = formats.find((format) => command && format.key === key);
+    const enterSubmits = () => !shiftKey && !multiline && hasKeyboard() && !endsInCodeBlock(head);
+    if (!command && suggestions.handleKey(event)) return true;
+    if (key === ":") return closeEmojiCode(currentTarget, head);
+    if (format) format.apply(currentTarget);
+    else if (key === "Enter" && (command || enterSubmits())) onSubmit();
+    else return false;
+    return true;
+  };
+
+  return (
+    <div className="composer">
+      {suggestions.list}
+      {header}
+      {previewing && draft.text.trim() && (
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll
+        <figure className="composer-preview" aria-label="Preview" tabIndex={0}>
+          <RichText text={draft.text} references={mentions?.found} />
+        </figure>
+      )}
+      <Textarea
+        ref={input}
+        variant="unstyled"
+        radius={0}
+        autosize
+        maxRows={10}
+        dir="auto"
+        placeholder={label}
+        aria-label={label}
+        aria-activedescendant={suggestions.activeId}
+        value={draft.text}
+        onChange={handleChange}
+        onSelect={({ currentTarget }) => setCaret(currentTarget.selectionStart)}
+        onBlur={() => setCaret(0)}
+        onKeyDown={(event) => {
+          if (isComposing(event)) return;
+          if (handleKey(event)) event.preventDefault();
+          else onKeyDown?.(event);
+        }}
+        {...textarea}
+      />
+      <div aria-live="polite">
+        {mentions?.warnings.map((warning) => (
+          <Text key={warning} size="xs" data-tone="warn" px={4} pb={4}>
+            {warning}
+          </Text>
+        ))}
+      </div>
+      <div className="composer-tools">
+        {tools}
+        <EmojiButton
+          icon={Smile}
+          label="Insert emoji"
+          onPick={(emoji) => withInput((input) => insertText(input, emoji))}
+        />
+        {formats.map(({ label, icon, apply }) => (
+          <IconButton key={label} icon={icon} label={label} onClick={() => withInput(apply)} />
+        ))}
+        <IconButton
+          icon={Eye}
+          label="Preview"
+          aria-pressed={previewing}
+          onClick={() => setPreviewing(!previewing)}
+        />
+        <div className="composer-actions">{actions}</div>
+      </div>
+    </div>
+  );
+}

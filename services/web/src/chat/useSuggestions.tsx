@@ -1,0 +1,145 @@
+import { Group, Text } from "@mantine/core";
+import { Hash, Megaphone } from "lucide-react";
+import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
+import type { Channel } from "../state/channels";
+import { endsInCode, type Reference } from "../ui/markup";
+import { Person } from "../ui/people";
+import { searchEmoji, useEmoji } from "./emoji";
+import { keySuffix, type Target } from "./useMentions";
+
+const maxSuggestions = 6;
+
+/** An unfinished mention, channel name or emoji code at the end of the text. A name can have spaces. */
+const trigger = /(?<=^|[\s(])(?:@(?:[^\s@][^\n@#:]{0,40}(?<!\s)|[^\s@]?)|#[^\s#]{0,80}|:[a-z0-9_+-]{2,40})$/;
+
+export interface Suggestion {
+  text: string;
+  reference?: Reference;
+  view: ReactNode;
+}
+
+const Note = ({ children }: { children: ReactNode }) => (
+  <Text size="xs" c="dimmed" ml="auto" flex="none">
+    {children}
+  </Text>
+);
+
+function TargetView({ target, channel }: { target: Target; channel: Channel }) {
+  const { person, name, source, group } = target;
+  if (person) {
+    const notes = [
+      source !== `@${name}` && keySuffix(person),
+      channel.type !== "open" && !(person in channel.members) && "Not in this conversation",
+    ];
+    return (
+      <>
+        <Person pubkey={person} />
+        <Note>{notes.filter(Boolean).join(" · ")}</Note>
+      </>
+    );
+  }
+  return (
+    <>
+      {group ? <Megaphone /> : <Hash />}
+      <Text fw={550} truncate>
+        {group ? source : name}
+      </Text>
+      {group && <Note>Notifies all members</Note>}
+    </>
+  );
+}
+
+function matchTargets(targets: Target[], typed: string, channel: Channel): Suggestion[] {
+  const query = typed.slice(1).toLowerCase();
+  const matches = ({ source }: Target) =>
+    source[0] === typed[0] &&
+    (source.toLowerCase().startsWith(query, 1) ||
+      source
+        .toLowerCase()
+        .split(/[\s_-]/)
+        .some((word) => word.startsWith(query)));
+  // Groups come last, so that a hasty Enter does not notify everyone.
+  const rank = ({ name, person, group }: Target) => {
+    if (name.toLowerCase() === query) return 0;
+    if (group) return 3;
+    return person && person in channel.members ? 1 : 2;
+  };
+  return targets
+    .filter((target) => (target.person || target.channel || target.group) && matches(target))
+    .sort((a, b) => rank(a) - rank(b) || a.source.localeCompare(b.source))
+    .slice(0, maxSuggestions)
+    .map((target) => ({
+      text: target.source,
+      reference: target,
+      view: <TargetView target={target} channel={channel} />,
+    }));
+}
+
+interface Options {
+  channel: Channel;
+  targets: Target[];
+  /** The text before the caret. */
+  head: string;
+  /** Replaces the last length characters of head. */
+  onPick(suggestion: Suggestion, length: number): void;
+}
+
+/** Completes @names, #channels and :emoji: at the caret. */
+export function useSuggestions({ channel, targets, head, onPick }: Options) {
+  const id = useId();
+  const [selection, setSelection] = useState({ head: "", index: 0 });
+  const [dismissed, setDismissed] = useState<{ start: number; text: string }>();
+  const match = head.match(trigger);
+  const start = match?.index ?? 0;
+  const isDismissed = dismissed?.start === start && match?.[0].startsWith(dismissed.text);
+  if (dismissed && !head.startsWith(dismissed.text, dismissed.start)) setDismissed(undefined);
+  const typed = match && !isDismissed && !endsInCode(head) ? match[0] : "";
+  const emoji = useEmoji(typed.startsWith(":")).data;
+  const suggestions: Suggestion[] = emoji
+    ? searchEmoji(emoji, typed)
+        .slice(0, maxSuggestions)
+        .map(({ emoji, names }) => ({ text: emoji, view: <Text truncate>{`${emoji} :${names[0]}:`}</Text> }))
+    : matchTargets(targets, typed, channel);
+  const selected = selection.head === head ? Math.min(selection.index, suggestions.length - 1) : 0;
+
+  const pick = (suggestion: Suggestion) => {
+    onPick(suggestion, typed.length);
+    setDismissed({ start, text: `${suggestion.text} ` });
+  };
+  const move = (step: number) =>
+    setSelection({ head, index: (selected + step + suggestions.length) % suggestions.length });
+
+  /** Reports whether the list consumed the key. */
+  const handleKey = ({ key, shiftKey }: KeyboardEvent): boolean => {
+    const suggestion = suggestions[selected];
+    if (!suggestion || shiftKey) return false;
+    if (key === "ArrowDown") move(1);
+    else if (key === "ArrowUp") move(-1);
+    else if (key === "Enter" || key === "Tab") pick(suggestion);
+    else if (key === "Escape") setDismissed({ start, text: typed });
+    else return false;
+    return true;
+  };
+
+  const list = suggestions.length > 0 && (
+    <div className="card suggestions" role="listbox" aria-label="Suggestions">
+      {suggestions.map((suggestion, index) => (
+        <button
+          key={suggestion.reference?.person ?? suggestion.reference?.channel ?? suggestion.text}
+          id={id + index}
+          type="button"
+          role="option"
+          tabIndex={-1}
+          aria-selected={index === selected}
+          onMouseDown={(event) => event.preventDefault()} // keeps the focus in the text
+          onClick={() => pick(suggestion)}
+        >
+          <Group gap="xs" wrap="nowrap">
+            {suggestion.view}
+          </Group>
+        </button>
+      ))}
+    </div>
+  );
+  return { list, activeId: list ? id + selected : undefined, handleKey };
+}

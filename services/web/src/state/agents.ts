@@ -1,0 +1,33 @@
+import { schnorr } from "@noble/curves/secp256k1.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import { hexToBytes, utf8ToBytes } from "@noble/hashes/utils.js";
+import { type Event, isHex32, tagsNamed } from "../relay/events";
+import { useProfile } from "./people";
+
+/** Like the relay, the app does not enforce kind conditions. */
+function satisfies(profile: Event, clause: string): boolean {
+  const [, condition, value] = clause.match(/^(kind=|created_at<|created_at>)(0|[1-9]\d{0,9})$/) ?? [];
+  if (condition === "created_at<") return profile.created_at < Number(value);
+  if (condition === "created_at>") return profile.created_at > Number(value);
+  return condition === "kind=";
+}
+
+/** Returns the owner that a profile's auth tag proves (NIP-OA), if any. The relay stores any such tag. */
+export function attestedOwner(profile: Event): string | undefined {
+  const [tag = [], ...others] = tagsNamed(profile, "auth");
+  const [, owner = "", conditions = "", signature = ""] = tag;
+  if (tag.length !== 4 || others.length > 0 || !isHex32(owner) || owner === profile.pubkey) return;
+  if (!/^[0-9a-f]{128}$/.test(signature)) return;
+  if (conditions && !conditions.split("&").every((clause) => satisfies(profile, clause))) return;
+  const digest = sha256(utf8ToBytes(`nostr:agent-auth:${profile.pubkey}:${conditions}`));
+  return schnorr.verify(hexToBytes(signature), digest, hexToBytes(owner)) ? owner : undefined;
+}
+
+const owners = new WeakMap<Event, string | undefined>();
+
+/** Returns the public key of an agent's owner, or undefined for any other user. */
+export function useOwner(pubkey: string): string | undefined {
+  const { event } = useProfile(pubkey);
+  if (event && !owners.has(event)) owners.set(event, attestedOwner(event));
+  return event && owners.get(event);
+}

@@ -1,0 +1,38 @@
+import { useEffect } from "react";
+import { navigate } from "wouter/use-hash-location";
+import { openForm } from "./actions";
+
+let leaving = false;
+
+/** Navigates without asking about unsaved changes. */
+export function leave(path: string, options?: { replace: boolean }) {
+  leaving = true;
+  navigate(path, options);
+  leaving = false;
+}
+
+/** Undoes a navigation before the router sees it, and repeats it if the user agrees. */
+function intercept(event: HashChangeEvent) {
+  if (leaving) return;
+  event.stopImmediatePropagation();
+  history.replaceState(null, "", event.oldURL);
+  openForm({
+    title: "Discard your changes?",
+    body: "They have not been saved.",
+    submit: "Discard",
+    destructive: true,
+    onSubmit: () => leave(new URL(event.newURL).hash, { replace: true }),
+  });
+}
+
+/** Asks before the user leaves the screen or closes the tab, as long as there are unsaved changes. */
+export function useUnsavedGuard(unsaved: boolean) {
+  useEffect(() => {
+    if (!unsaved) return;
+    const controller = new AbortController();
+    const options = { capture: true, signal: controller.signal };
+    addEventListener("hashchange", intercept, options);
+    addEventListener("beforeunload", (event) => event.preventDefault(), options);
+    return () => controller.abort();
+  }, [unsaved]);
+}
