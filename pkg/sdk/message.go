@@ -30,10 +30,12 @@ type Message struct {
 	Channel string       `json:"channel"`
 	Author  nostr.PubKey `json:"author"`
 	// AuthorName is empty if the author has no profile.
-	AuthorName string    `json:"author_name,omitempty"`
-	Time       time.Time `json:"time"`
-	Text       string    `json:"text"`
-	Edited     bool      `json:"edited,omitempty"`
+	AuthorName string `json:"author_name,omitempty"`
+	// Webhook is the name of the incoming webhook that posted the message, if one did.
+	Webhook string    `json:"webhook,omitempty"`
+	Time    time.Time `json:"time"`
+	Text    string    `json:"text"`
+	Edited  bool      `json:"edited,omitempty"`
 	// ReplyTo is the parent's ID, or zero.
 	ReplyTo nostr.ID `json:"reply_to,omitzero"`
 	// Reactions counts the reactions by emoji.
@@ -221,7 +223,7 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 	for i, e := range events {
 		messages[i] = Message{
 			ID: e.ID, Author: e.PubKey, AuthorName: names[e.PubKey], Time: time.Unix(e.CreatedAt, 0).UTC(),
-			Text: e.Content, ReplyTo: Parent(e.Event), Reactions: map[string]int{},
+			Text: e.Content, ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
 		}
 		messages[i].Channel, _ = e.Channel()
 		byID[e.ID.String()] = &messages[i]

@@ -11,13 +11,26 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/google/uuid"
 	"golang.org/x/net/http/httpguts"
 )
 
-// ChainHeader identifies the run that sent a webhook. If the request reaches a /hooks URL, the new run
-// joins that run's chain, so the loop limits apply. Its value is the workflow ID, the chain ID and
-// the chain's length, separated by spaces.
+// ChainHeader identifies the run that sent a webhook. If the request reaches a /hooks or /webhooks
+// URL, the runs that it causes join that run's chain, so the loop limits apply. Its value is the
+// workflow ID, the chain ID and the chain's length, separated by spaces.
 const ChainHeader = "Apiary-Chain"
+
+// ParseChain splits the value of a ChainHeader. Its error is safe to show to the sender.
+func ParseChain(header string) (caller, chain uuid.UUID, depth int, err error) {
+	var callerID, chainID string
+	_, scanErr := fmt.Sscanf(header, "%s %s %d", &callerID, &chainID, &depth)
+	caller, callerErr := uuid.Parse(callerID)
+	chain, chainErr := uuid.Parse(chainID)
+	if errors.Join(scanErr, callerErr, chainErr) != nil || depth < 1 {
+		return caller, chain, 0, errors.New("the " + ChainHeader + " header is malformed")
+	}
+	return caller, chain, depth, nil
+}
 
 // Request is the rendered HTTP request of a call_webhook step.
 type Request struct {

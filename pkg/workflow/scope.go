@@ -22,6 +22,8 @@ type Trigger struct {
 	Text      string `json:"text,omitempty"`
 	Author    string `json:"author,omitempty"`
 	Emoji     string `json:"emoji,omitempty"`
+	// Webhook is the name of the incoming webhook that posted the triggering message, if one did.
+	Webhook string `json:"webhook,omitempty"`
 	// MessageID is the triggering message, or the target of the triggering reaction.
 	MessageID string `json:"message_id,omitempty"`
 	// RootID and ParentID are set if that message is a reply.
@@ -88,14 +90,15 @@ func inputPath(variable string) (string, bool) {
 	return path, path != "" && (root == "trigger" || root == "inputs")
 }
 
-// NewScope returns the variables after the given steps. Inputs can supply the trigger's text but
-// cannot override its other fields.
+// NewScope returns the variables after the given steps. Inputs can supply the trigger's text and
+// webhook, but cannot override its other fields.
 func NewScope(t *Trigger, trace []StepResult) Scope {
 	scope := Scope{
 		"trigger_text":              cmp.Or(t.Text, t.Inputs["text"]),
 		"trigger_author":            t.Author,
 		"trigger_channel_id":        t.Channel,
 		"trigger_timestamp":         strconv.FormatInt(t.Timestamp, 10),
+		"trigger_webhook":           cmp.Or(t.Webhook, t.Inputs["webhook"]),
 		"trigger_emoji":             t.Emoji,
 		"trigger_message_id":        t.MessageID,
 		"trigger_root_message_id":   cmp.Or(t.RootID, t.MessageID),

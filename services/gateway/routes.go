@@ -67,7 +67,13 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 
 	if deps.Workflow != nil {
 		workflow := proxy(deps.Workflow, http.StatusUnauthorized)
-		r.Handle("POST /hooks/{id}", proxy(deps.Workflow, http.StatusNotFound)) // a wrong secret gets 404
+		hooks := proxy(deps.Workflow, http.StatusNotFound) // a wrong secret gets 404
+		r.Handle("POST /hooks/{id}", hooks)
+		r.Handle("POST /webhooks/{id}", hooks)
+		r.Handle("POST /webhooks/{id}/{secret}", hooks)
+		r.Handle("POST /api/webhooks", api.RequireMember(4<<10, workflow))
+		r.Handle("GET /api/webhooks", api.RequireMember(0, workflow))
+		r.Handle("DELETE /api/webhooks/{id}", api.RequireMember(0, workflow))
 		r.Handle("POST /workflows/validate", api.RequireMember(64<<10, workflow))
 		r.Handle("GET /workflows/settings", api.RequireMember(0, workflow))
 		r.Handle("GET /workflows/{id}", api.RequireMember(0, workflow))

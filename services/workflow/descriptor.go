@@ -1,5 +1,6 @@
 // Package workflow is the service that runs workflows. It starts runs from committed events,
 // schedules and incoming webhooks, executes their steps as durable jobs, and serves their history.
+// It also posts the messages of incoming webhooks that belong to no workflow.
 //
 // Ingest executes the commands that save, trigger and approve workflows. The language is in
 // pkg/workflow.
@@ -19,6 +20,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/httpapi"
+	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 )
 
 // Role is the service's database role.
@@ -48,9 +50,12 @@ type service struct {
 
 func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	db := database.Pool(env)
-	eng, err := engine.New(engine.Config(cfg), engine.Deps{
-		DB: db, Relay: ingestv1.NewRelayServiceClient(env.Peers["ingest"]), Log: env.Log, Meter: env.Meter,
-	})
+	relay := ingestv1.NewRelayServiceClient(env.Peers["ingest"])
+	eng, err := engine.New(engine.Config(cfg), engine.Deps{DB: db, Relay: relay, Log: env.Log, Meter: env.Meter})
+	if err != nil {
+		return nil, err
+	}
+	webhooks, err := incoming.New(db, relay, env.Meter)
 	if err != nil {
 		return nil, err
 	}
@@ -60,5 +65,5 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
-	return service{group, httpproxy.Receive(httpapi.New(eng, env.Log))}, nil
+	return service{group, httpproxy.Receive(httpapi.New(eng, webhooks, env.Log))}, nil
 }

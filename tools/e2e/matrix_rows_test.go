@@ -13,7 +13,7 @@ import (
 )
 
 var matrixRows = slices.Concat(
-	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, adminRows,
+	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 )
 
 // matrixExemptions lists the entry points that have no row, by reason.

@@ -49,7 +49,7 @@ const (
 	openSubscriptions
 	// ownTokens is set while the API tokens that the holder created earlier still exist.
 	ownTokens
-	// ownWorkflows is set while the workflows that the holder saved earlier still exist.
+	// ownWorkflows is set while the workflows and webhooks that the holder saved earlier still exist.
 	ownWorkflows
 	// sameCommunity is set if the holder's requests go to the community that has the scene's data.
 	sameCommunity

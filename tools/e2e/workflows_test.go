@@ -59,6 +59,7 @@ func workflowSuite(t *testing.T, c *e2e.Cluster) {
 	} {
 		t.Run(name, func(t *testing.T) { test(newWorkflowFixture(t, c)) })
 	}
+	t.Run("channel_webhooks", func(t *testing.T) { webhookSuite(t, c) })
 }
 
 // workflowFixture is a private channel with an owner, a member and a workflow ID.

@@ -80,6 +80,10 @@ const (
 // trigger workflows.
 const WorkflowTag = "apiary:workflow"
 
+// WebhookTag marks a message that an incoming webhook posted. Its values are the webhook's name, its
+// ID and a nonce. Clients cannot set it.
+const WebhookTag = "apiary:webhook"
+
 // PromptTag names a key that a workflow's definition itself addresses, as opposed to text from its
 // trigger. An agent takes only such a message as a prompt from the workflow's owner.
 const PromptTag = "apiary:prompt"

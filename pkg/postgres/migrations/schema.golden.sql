@@ -1669,6 +1669,39 @@ CREATE VIEW workflow.live_definitions AS
           WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
          OFFSET 0));
 
+CREATE TABLE workflow.webhook_threads (
+    webhook uuid NOT NULL,
+    key bytea NOT NULL,
+    root bytea NOT NULL,
+    resolved boolean NOT NULL,
+    expires_at timestamp with time zone NOT NULL
+);
+
+CREATE TABLE workflow.webhooks (
+    id uuid NOT NULL,
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    name text NOT NULL,
+    creator bytea NOT NULL,
+    secret_hash bytea NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    last_event_time bigint DEFAULT 0 NOT NULL,
+    last_delivery bytea,
+    last_posted_at timestamp with time zone
+);
+
+CREATE VIEW workflow.live_webhook_threads AS
+ SELECT t.webhook,
+    t.key,
+    t.root,
+    t.resolved
+   FROM (workflow.webhook_threads t
+     JOIN workflow.webhooks w ON ((w.id = t.webhook)))
+  WHERE ((t.expires_at > now()) AND (EXISTS ( SELECT
+           FROM ingest.events e
+          WHERE ((e.community_id = w.community_id) AND (e.id = t.root))
+         OFFSET 0)));
+
 CREATE VIEW workflow.replies AS
  SELECT replies.community_id,
     replies.id,
@@ -1775,6 +1808,23 @@ CREATE TABLE workflow.versions (
     version bytea NOT NULL,
     source text NOT NULL,
     created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE VIEW workflow.webhook_channels AS
+ SELECT channels.community_id,
+    channels.id,
+    channels.h,
+    (channels.archived_at IS NOT NULL) AS archived
+   FROM ingest.channels
+  WHERE (channels.type <> 'dm'::text);
+
+CREATE TABLE workflow.webhook_deliveries (
+    webhook uuid NOT NULL,
+    key bytea NOT NULL,
+    nonce uuid NOT NULL,
+    event_time bigint NOT NULL,
+    posted boolean DEFAULT false NOT NULL,
+    expires_at timestamp with time zone NOT NULL
 );
 
 ALTER TABLE ONLY workflow.river_job ALTER COLUMN id SET DEFAULT nextval('workflow.river_job_id_seq'::regclass);
@@ -2012,6 +2062,15 @@ ALTER TABLE ONLY workflow.skips
 ALTER TABLE ONLY workflow.versions
     ADD CONSTRAINT versions_pkey PRIMARY KEY (definition, version);
 
+ALTER TABLE ONLY workflow.webhook_deliveries
+    ADD CONSTRAINT webhook_deliveries_pkey PRIMARY KEY (webhook, key);
+
+ALTER TABLE ONLY workflow.webhook_threads
+    ADD CONSTRAINT webhook_threads_pkey PRIMARY KEY (webhook, key);
+
+ALTER TABLE ONLY workflow.webhooks
+    ADD CONSTRAINT webhooks_pkey PRIMARY KEY (id);
+
 CREATE INDEX blocks_actions ON audit.blocks USING btree (community_id, first_seq) WHERE (actions IS NOT NULL);
 
 CREATE INDEX blocks_pruned ON audit.blocks USING btree (community_id, first_seq) WHERE (pruned_before IS NOT NULL);
@@ -2157,6 +2216,12 @@ CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (sta
 
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
+CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btree (expires_at);
+
+CREATE INDEX webhook_threads_expiry ON workflow.webhook_threads USING btree (expires_at);
+
+CREATE INDEX webhooks_channel ON workflow.webhooks USING btree (community_id, channel_id);
+
 CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
 
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
@@ -2293,6 +2358,12 @@ ALTER TABLE ONLY workflow.skips
 
 ALTER TABLE ONLY workflow.versions
     ADD CONSTRAINT versions_definition_fkey FOREIGN KEY (definition) REFERENCES workflow.definitions(key) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.webhook_deliveries
+    ADD CONSTRAINT webhook_deliveries_webhook_fkey FOREIGN KEY (webhook) REFERENCES workflow.webhooks(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.webhook_threads
+    ADD CONSTRAINT webhook_threads_webhook_fkey FOREIGN KEY (webhook) REFERENCES workflow.webhooks(id) ON DELETE CASCADE;
 
 CREATE POLICY all_rows ON commitlog.purges TO apiary_ingest USING (true);
 
@@ -2627,6 +2698,12 @@ GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_threads TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.live_webhook_threads TO apiary_workflow;
+
 GRANT SELECT ON TABLE workflow.replies TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_job TO apiary_workflow;
@@ -2649,3 +2726,7 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.skips TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.versions TO apiary_workflow;
 GRANT SELECT,INSERT ON TABLE workflow.versions TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.webhook_channels TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_deliveries TO apiary_workflow;

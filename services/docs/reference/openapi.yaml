@@ -14,6 +14,7 @@ tags:
   - {name: Invites, externalDocs: {url: http-api.md}}
   - {name: Audit, externalDocs: {url: audit.md}}
   - {name: Workflows, externalDocs: {url: workflows.md}}
+  - {name: Webhooks, externalDocs: {url: ../how-to/webhooks.md}}
   - {name: Media, externalDocs: {url: media.md}}
   - {name: Git, externalDocs: {url: git.md}}
   - name: Operator
@@ -558,6 +559,66 @@ paths:
               schema:
                 type: object
                 properties: {run_id: {type: string}, workflow_id: {type: string}, status: {type: string}}
+        default: {$ref: "#/components/responses/Error"}
+  "/webhooks/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    post:
+      tags: [Webhooks]
+      summary: Post a message, with the secret or a signature in a header
+      security: [{webhookBearer: []}, {webhookSignature: []}]
+      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
+      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}}}
+      responses:
+        "200": {description: The message is stored., content: {text/plain: {schema: {const: ok}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/webhooks/{id}/{secret}":
+    parameters:
+      - {name: id, in: path, required: true, schema: {type: string}}
+      - {name: secret, in: path, required: true, schema: {type: string}}
+    post:
+      tags: [Webhooks]
+      summary: Post a message in Slack's, Alertmanager's, Grafana's or GitHub's format
+      security: []
+      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
+      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}}}
+      responses:
+        "200": {description: The message is stored., content: {text/plain: {schema: {const: ok}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/webhooks:
+    post:
+      tags: [Webhooks]
+      summary: Create an incoming webhook
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [channel, name]
+              properties: {channel: {type: string}, name: {type: string, maxLength: 64}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Webhook"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    get:
+      tags: [Webhooks]
+      summary: List a channel's incoming webhooks
+      parameters: [{name: channel, in: query, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {webhooks: {type: array, items: {$ref: "#/components/schemas/Webhook"}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/webhooks/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    delete:
+      tags: [Webhooks]
+      summary: Revoke an incoming webhook
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Error"}
   /workflows/validate:
     post:
@@ -1136,6 +1197,8 @@ components:
     blossom: {type: http, scheme: Nostr, description: A kind 24242 event in base64.}
     apiToken: {type: http, scheme: bearer}
     webhookSecret: {type: apiKey, in: header, name: X-Webhook-Secret}
+    webhookBearer: {type: http, scheme: bearer}
+    webhookSignature: {type: apiKey, in: header, name: X-Hub-Signature-256}
   responses:
     Error:
       description: The request failed.
@@ -1147,6 +1210,18 @@ components:
       type: object
       required: [error]
       properties: {error: {type: string}, message: {type: string}, code: {type: string}}
+    Webhook:
+      type: object
+      properties:
+        id: {type: string, format: uuid}
+        channel: {type: string}
+        name: {type: string}
+        creator: {$ref: "#/components/schemas/Hex32"}
+        created_at: {$ref: "#/components/schemas/UnixTime"}
+        last_posted_at: {$ref: "#/components/schemas/UnixTime"}
+        paused: {type: boolean}
+        url: {type: string, description: Only in the response that creates the webhook.}
+        secret: {type: string, description: Only in the response that creates the webhook.}
     Event:
       type: object
       required: [id, pubkey, created_at, kind, tags, content, sig]

@@ -224,6 +224,9 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	run := source.field("run_id", source.run("workflow trigger %s", workflow))
 	approval := source.field("token", source.run("workflow show %s %s --wait", workflow, run))
 	source.await("Ship it?", "client query --channel den --kind %d", nostr.KindApprovalRequested)
+	hook := source.run("webhook create Alerts --channel den")
+	hookPath := "/webhooks/" + source.field("id", hook) + "/" + source.field("secret", hook)
+	source.request(http.MethodPost, hookPath, "", `{"status":"firing","groupKey":"disk","alerts":[{}]}`)
 	source.run("community retention localhost 365d")
 	checkpoint := source.write("checkpoint", source.run("audit checkpoint"))
 	identity, err := age.GenerateX25519Identity()
@@ -274,6 +277,8 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 		require.Equal(t, repo.Refs(), gittest.Clone(t, s.remote()).Refs())
 		s.run("workflow approve %s", approval)
 		s.await("shipped", "client query --channel den --kind 9")
+		s.request(http.MethodPost, hookPath, "", `{"status":"resolved","groupKey":"disk","alerts":[{}]}`)
+		require.Regexp(t, `RESOLVED.*"reply"|"reply".*RESOLVED`, s.run("client query --channel den --kind 9 --limit 5"))
 		s.await("honey", "client search honey")
 		s.run("client channel create new --name New")
 	}

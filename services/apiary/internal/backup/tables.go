@@ -42,6 +42,7 @@ const (
 	communityID  = "community_id"
 	auditRecords = "commitlog.audit_records"
 	ofDefinition = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
+	ofWebhook    = `webhook IN (SELECT id FROM workflow.webhooks WHERE community_id = $1)`
 )
 
 // tables lists referenced tables before those that refer to them. TestTables_CoverSchema gives the
@@ -66,8 +67,10 @@ var tables = slices.Concat(
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
-	inSchema("workflow", "definitions"),
+	inSchema("workflow", "definitions", "webhooks"),
 	[]table{
+		{name: "workflow.webhook_deliveries", where: ofWebhook},
+		{name: "workflow.webhook_threads", where: ofWebhook},
 		{name: "workflow.versions", where: ofDefinition},
 		{name: "workflow.secrets", where: ofDefinition},
 		{name: "workflow.skips", where: ofDefinition},

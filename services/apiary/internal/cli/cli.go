@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/webhookcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
 )
 
@@ -33,6 +34,7 @@ type Commands struct {
 	Agent     agentcmd.Commands    `cmd:"" help:"Run an AI agent as a workspace member."`
 	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
 	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
+	Webhook   webhookcmd.Commands  `cmd:"" help:"Manage the URLs at which other systems post to a channel."`
 	Git       gitcmd.Commands      `cmd:"" help:"Manage hosted Git repositories."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`

@@ -78,7 +78,7 @@ func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 func formatEvent(e *nostr.Event, author string, showID bool, now time.Time) string {
 	m := sdk.Message{
 		ID: e.ID, Channel: channelOf(e), Author: e.PubKey, AuthorName: author, Time: time.Unix(e.CreatedAt, 0),
-		Text: e.Content,
+		Text: e.Content, Webhook: sdk.WebhookName(e),
 	}
 	return formatMessage(m, label(e), showID, now)
 }
@@ -92,7 +92,11 @@ func formatMessage(m sdk.Message, label string, showID bool, now time.Time) stri
 		}
 	}
 	add(showID, m.ID.String())
-	parts = append(parts, formatTime(m.Time.Unix(), now), formatUser(m.Author, m.AuthorName))
+	author := formatUser(m.Author, m.AuthorName)
+	if m.Webhook != "" {
+		author = "[bot] " + abbreviate(m.Webhook)
+	}
+	parts = append(parts, formatTime(m.Time.Unix(), now), author)
 	add(m.Channel != "", "#"+command.Printable(m.Channel))
 	add(label != "", label)
 	add(m.Text != "", printableLines(cmp.Or(m.Snippet, m.Text), "           "))

@@ -26,8 +26,12 @@ func RelayMaySign(ev *nostr.Event, onBehalfOf nostr.PubKey) bool {
 // Actor returns the user on whose behalf the relay signed the event, or else its author.
 func (c *Candidate) Actor() nostr.PubKey { return cmp.Or(c.OnBehalfOf, c.Event.PubKey) }
 
-// checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers.
+// checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers, or
+// as an incoming webhook.
 func (c *Candidate) checkWorkflowTag() Verdict {
+	if !c.RelaySigned && c.Event.Tags.Count(kind.WebhookTag) > 0 {
+		return Restricted("only the relay may set the " + kind.WebhookTag + " tag")
+	}
 	if kind.Of(c.Event.Kind).Triggers && !c.RelaySigned && c.Event.Tags.Count(kind.WorkflowTag) > 0 {
 		return Restricted("only the relay may set the " + kind.WorkflowTag + " tag")
 	}

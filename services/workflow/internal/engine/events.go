@@ -275,6 +275,7 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
+	t.Webhook, _ = ev.Tags.First(kind.WebhookTag)
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
 	if id, err := nostr.ParseID(repliedTo); err == nil {
 		t.AgentReply = id.String()

@@ -25,12 +25,17 @@ const (
 	whereRunOfDeleted = `definition IN (SELECT key FROM workflow.definitions t WHERE ` + whereDeleted + `)`
 	whereDeleted      = `NOT EXISTS (SELECT FROM workflow.live_definitions l WHERE l.key = t.key)`
 
+	whereChannelDeleted = `NOT EXISTS (
+    SELECT FROM workflow.webhook_channels c WHERE c.community_id = t.community_id AND c.id = t.channel_id)`
+
 	whereUnusedVersion = `created_at < $1
 AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
 AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
 
 	// Matches all of community $1 if $2 is NULL, or else what user $2 created before $3.
 	wherePurgedDefinition = `community_id = $1 AND ($2::bytea IS NULL OR owner = $2 AND created_at < $3)`
+
+	wherePurgedWebhook = `community_id = $1 AND ($2::bytea IS NULL OR creator = $2 AND created_at < $3)`
 
 	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1) AND (
     definition IN (SELECT key FROM workflow.definitions WHERE ` + wherePurgedDefinition + `)
@@ -76,7 +81,8 @@ func (e *Engine) tick(ctx context.Context, now time.Time) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// prune deletes expired runs, unused versions and the rows of deleted workflows.
+// prune deletes expired runs, unused versions, the rows of deleted workflows, and what incoming
+// webhooks no longer need.
 func (e *Engine) prune(ctx context.Context, now time.Time) error {
 	cutoff := now.Add(-e.cfg.RunRetention)
 	return errors.Join(
@@ -84,17 +90,23 @@ func (e *Engine) prune(ctx context.Context, now time.Time) error {
 		e.deleteWhere(ctx, "runs", whereRunOfDeleted),
 		e.deleteWhere(ctx, "definitions", whereDeleted),
 		e.deleteWhere(ctx, "versions", whereUnusedVersion, cutoff),
+		e.deleteWhere(ctx, "webhook_deliveries", `expires_at < $1`, now),
+		e.deleteWhere(ctx, "webhook_threads", `expires_at < $1`, now),
+		e.deleteWhere(ctx, "webhooks", whereChannelDeleted),
 	)
 }
 
-// Purge deletes a community's workflows. For a user, it deletes their workflows and the runs that
-// they triggered or decided. It implements commitlog.Consumer.Purge.
+// Purge deletes a community's workflows and incoming webhooks. For a user, it deletes their own and
+// the runs that they triggered or decided. It implements commitlog.Consumer.Purge.
 func (e *Engine) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
 	var user []byte
 	if p.PubKey != nil {
 		user = p.PubKey[:]
 	}
 	args := []any{int64(p.Community), user, time.Unix(p.Until+1, 0)}
+	if err := e.deleteWhere(ctx, "webhooks", wherePurgedWebhook, args...); err != nil {
+		return false, err
+	}
 	if err = e.deleteWhere(ctx, "runs", wherePurgedRun, args...); err == nil {
 		err = e.deleteWhere(ctx, "definitions", wherePurgedDefinition, args...)
 	}

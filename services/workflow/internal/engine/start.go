@@ -271,18 +271,17 @@ func (s *starter) joinCallerChain(
 	if header == "" {
 		return skipped, nil
 	}
-	var caller, chainID string
-	_, scanErr := fmt.Sscanf(header, "%s %s %d", &caller, &chainID, &t.Depth)
-	chain, err := uuid.Parse(chainID)
-	if scanErr != nil || err != nil || t.Depth < 1 {
-		return nil, fault.New(fault.Invalid, "the "+workflow.ChainHeader+" header is malformed")
+	caller, chain, depth, err := workflow.ParseChain(header)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, err.Error())
 	}
 	t.Chain = &chain
+	t.Depth = depth
 	var runs int
 	if err := s.db.QueryRow(ctx, `SELECT count(*) FROM workflow.runs WHERE chain = $1`, chain).Scan(&runs); err != nil {
 		return nil, fmt.Errorf("count chained runs: %w", err)
 	}
-	if skipped = loopReason(w, t, caller, runs); skipped != nil {
+	if skipped = loopReason(w, t, caller.String(), runs); skipped != nil {
 		_ = s.skip(w, t, skipped)
 	}
 	return skipped, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
+	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 )
 
 // sqlCreateWorkflow stores workflow $1, owned by $2 and with an empty secret, in a new community.
@@ -38,10 +39,13 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	require.NoError(t, db.QueryRow(t.Context(), sqlCreateWorkflow, id, owner.PubKey[:]).Scan(&owner.Community))
 	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1}, engine.Deps{DB: db, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
-	handler, ctx := New(e, log), httpauth.WithCaller(t.Context(), owner)
+	webhooks, err := incoming.New(db, nil, noop.Meter{})
+	require.NoError(t, err)
+	handler, ctx := New(e, webhooks, log), httpauth.WithCaller(t.Context(), owner)
 
 	var run struct {
-		ID string `json:"run_id"`
+		ID      string `json:"run_id"`
+		Webhook string `json:"id"`
 	}
 	covered, batchID := map[string]bool{}, int64(0)
 	for _, tt := range []struct{ pattern, action string }{
@@ -51,10 +55,15 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		{"POST /workflows/{id}/enable", "workflow.enabled"},
 		{"PUT /workflows/{id}/secrets/{name}", "workflow.secret_set"},
 		{"DELETE /workflows/{id}/secrets/{name}", "workflow.secret_deleted"},
+		{"POST /api/webhooks", "webhook.created"},
+		{"DELETE /api/webhooks/{id}", "webhook.revoked"},
 	} {
-		values := strings.NewReplacer("{id}", id, "{run}", run.ID, "{name}", "TOKEN")
+		values := strings.NewReplacer("webhooks/{id}", "webhooks/"+run.Webhook, "{id}", id, "{run}", run.ID, "{name}", "TOKEN")
 		method, path, _ := strings.Cut(values.Replace(tt.pattern), " ")
 		body := strings.NewReader(`{"origin":"https://a.test","value":"hunter2"}`)
+		if path == "/api/webhooks" {
+			body.Reset(`{"channel":"ops","name":"Alerts"}`)
+		}
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, body))
 		require.Equal(t, 2, w.Code/100, "%s: %s", tt.pattern, w.Body)
@@ -71,6 +80,9 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		covered[tt.pattern] = true
 	}
 	covered["POST /workflows/validate"] = true // changes nothing
+	// These need ingest. The end-to-end tests check their records.
+	covered["POST /webhooks/{id}"] = true
+	covered["POST /webhooks/{id}/{secret}"] = true
 	for pattern := range new(api).routes() {
 		if !covered[pattern] {
 			require.Regexp(t, "^(GET|HEAD) ", pattern, "a mutating route needs an audit action and a row in this test")

@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
+	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 )
 
 const (
@@ -35,16 +36,20 @@ const (
 )
 
 type api struct {
-	engine *engine.Engine
-	log    *slog.Logger
-	slots  *limit.FairSemaphore
-	bodies *limit.Pool
+	engine   *engine.Engine
+	webhooks *incoming.Service
+	log      *slog.Logger
+	slots    *limit.FairSemaphore
+	bodies   *limit.Pool
 }
 
 // New returns the handler. Each request's context must carry an httpauth.Caller.
-func New(e *engine.Engine, log *slog.Logger) http.Handler {
+func New(e *engine.Engine, webhooks *incoming.Service, log *slog.Logger) http.Handler {
 	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
-	a := &api{engine: e, log: telemetry.Sampled(log, requestTimeout), slots: slots, bodies: limit.NewPool(maxLargeBodies)}
+	a := &api{
+		engine: e, webhooks: webhooks, log: telemetry.Sampled(log, requestTimeout),
+		slots: slots, bodies: limit.NewPool(maxLargeBodies),
+	}
 	mux := http.NewServeMux()
 	for pattern, h := range a.routes() {
 		mux.Handle(pattern, h)
@@ -54,7 +59,12 @@ func New(e *engine.Engine, log *slog.Logger) http.Handler {
 
 func (a *api) routes() map[string]http.HandlerFunc {
 	return map[string]http.HandlerFunc{
-		"POST /hooks/{id}":                         a.hook,
+		"POST /hooks/{id}":                         a.withBody(a.hook),
+		"POST /webhooks/{id}":                      a.withBody(a.postMessage),
+		"POST /webhooks/{id}/{secret}":             a.withBody(a.postMessage),
+		"POST /api/webhooks":                       a.createWebhook,
+		"GET /api/webhooks":                        a.listWebhooks,
+		"DELETE /api/webhooks/{id}":                a.revokeWebhook,
 		"POST /workflows/validate":                 a.validate,
 		"GET /workflows/settings":                  a.settings,
 		"GET /workflows/{id}":                      a.stateHandler(nil),
@@ -69,20 +79,26 @@ func (a *api) routes() map[string]http.HandlerFunc {
 	}
 }
 
-// respond calls fn within the concurrency limit and timeout, and writes its result.
+// respond writes the result of call as JSON.
 func (a *api) respond(w http.ResponseWriter, r *http.Request, status int, fn func(context.Context) (any, error)) {
+	result, err := a.call(r, fn)
+	if err != nil {
+		httpjson.Fail(w, err)
+		return
+	}
+	httpjson.Write(w, status, result)
+}
+
+// call calls fn within the concurrency limit and timeout. Its error is safe to send.
+func (a *api) call(r *http.Request, fn func(context.Context) (any, error)) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	result, err := a.withSlot(ctx, fn)
-	if err == nil {
-		httpjson.Write(w, status, result)
-		return
-	}
-	if _, public := errors.AsType[*fault.Error](err); !public {
+	if _, public := errors.AsType[*fault.Error](err); err != nil && !public {
 		a.log.WarnContext(ctx, "request failed", slog.String("route", r.Pattern), slog.Any("error", err))
 		err = fault.New(fault.Overloaded, "workflows are unavailable, try again")
 	}
-	httpjson.Fail(w, err)
+	return result, err
 }
 
 // withSlot calls fn in a concurrency slot. Slots rotate among communities and their clients, so a
@@ -114,26 +130,33 @@ func (a *api) validate(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func (a *api) hook(w http.ResponseWriter, r *http.Request) {
-	if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
-		caller := httpauth.CallerFrom(r.Context())
-		abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
-		release, ok := a.bodies.Acquire(abort, caller.Community, caller.Network())
-		if !ok {
-			httpjson.Fail(w, fault.New(fault.Overloaded, ""))
+// withBody reads the body of a request that the gateway has not authenticated, and calls next.
+func (a *api) withBody(next func(http.ResponseWriter, *http.Request, []byte)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
+			caller := httpauth.CallerFrom(r.Context())
+			abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
+			release, ok := a.bodies.Acquire(abort, caller.Community, caller.Network())
+			if !ok {
+				httpjson.Fail(w, fault.New(fault.Overloaded, ""))
+				return
+			}
+			defer release()
+		}
+		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, workflow.MaxPayloadSize))
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+			httpjson.Error(w, http.StatusRequestEntityTooLarge,
+				fmt.Sprintf("the body exceeds %d bytes", workflow.MaxPayloadSize))
+			return
+		} else if err != nil {
+			httpjson.Error(w, http.StatusBadRequest, "cannot read the body")
 			return
 		}
-		defer release()
+		next(w, r, body)
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, workflow.MaxPayloadSize))
-	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
-		httpjson.Error(w, http.StatusRequestEntityTooLarge,
-			fmt.Sprintf("the body exceeds %d bytes", workflow.MaxPayloadSize))
-		return
-	} else if err != nil {
-		httpjson.Error(w, http.StatusBadRequest, "cannot read the body")
-		return
-	}
+}
+
+func (a *api) hook(w http.ResponseWriter, r *http.Request, body []byte) {
 	a.respond(w, r, http.StatusAccepted, func(ctx context.Context) (any, error) {
 		id, err := pathID(r, "id")
 		if err != nil {

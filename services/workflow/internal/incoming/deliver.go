@@ -1,0 +1,189 @@
+package incoming
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
+)
+
+const (
+	// reservationWindow is the minimum time for which a failed attempt is remembered.
+	reservationWindow = 15 * time.Minute
+	// threadWindow is the idle time after which a subject gets a new thread.
+	threadWindow = 7 * 24 * time.Hour
+	// maxLead is how far a message's created_at can be ahead of the clock, in seconds. Clients sort by
+	// created_at, so the messages of a short burst need distinct seconds to appear in order.
+	maxLead = 3
+	// publishTimeout limits how long a webhook's row stays locked.
+	publishTimeout = 5 * time.Second
+)
+
+const (
+	sqlLockHook = `SELECT FROM workflow.webhooks WHERE id = $1 FOR NO KEY UPDATE`
+
+	// Keeps a delivery that is still remembered. With $5, a posted one must also be the latest.
+	sqlReserve = `
+WITH reserved AS (
+    INSERT INTO workflow.webhook_deliveries AS d (webhook, key, nonce, event_time, expires_at)
+    SELECT id, $2, gen_random_uuid(), least(greatest(last_event_time + 1, $3::bigint), $3::bigint + $4::bigint),
+        now() + $6::interval
+    FROM workflow.webhooks WHERE id = $1
+    ON CONFLICT (webhook, key) DO UPDATE
+    SET nonce = excluded.nonce, event_time = excluded.event_time, posted = false, expires_at = excluded.expires_at
+    WHERE d.expires_at < now()
+        OR $5 AND d.posted AND d.key <> (SELECT last_delivery FROM workflow.webhooks WHERE id = $1)
+    RETURNING event_time
+)
+UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = $1`
+
+	// A resolved thread takes only further resolutions ($4).
+	sqlReadDelivery = `
+SELECT d.nonce, d.event_time, d.posted, (
+    SELECT root FROM workflow.live_webhook_threads WHERE webhook = $1 AND key = $3 AND (NOT resolved OR $4))
+FROM workflow.webhook_deliveries d WHERE d.webhook = $1 AND d.key = $2`
+
+	sqlFinish = `
+WITH finished AS (
+    UPDATE workflow.webhook_deliveries SET posted = true, expires_at = now() + $3::interval
+    WHERE webhook = $1 AND key = $2
+)
+UPDATE workflow.webhooks SET last_delivery = $2, last_posted_at = now() WHERE id = $1`
+
+	sqlSaveThread = `
+INSERT INTO workflow.webhook_threads (webhook, key, root, resolved, expires_at) VALUES ($1, $2, $3, $4, now() + $5::interval)
+ON CONFLICT (webhook, key) DO UPDATE
+SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.expires_at`
+)
+
+// delivery is an accepted request.
+type delivery struct {
+	hook    *hook
+	message payload.Message
+	// chain is the message's kind.WorkflowTag, or nil.
+	chain nostr.Tag
+	// key is shared by the request's retries, which are recognized for window after it is posted.
+	key    []byte
+	window time.Duration
+	// onlyLatest is set if the same text after another message is news, as in "down", "up", "down".
+	onlyLatest bool
+}
+
+// reservation is a row of sqlReadDelivery.
+type reservation struct {
+	Nonce     uuid.UUID
+	EventTime int64
+	Posted    bool
+	// Root is the thread to reply in, or nil.
+	Root []byte
+}
+
+// deliver publishes a message once, and reports whether this call did so.
+//
+// Ingest commits the event separately from this service's record of it. The first transaction
+// therefore fixes everything that the event's ID depends on. If the second one fails after the event
+// is stored, the retry publishes the same event, and ingest discards it.
+func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err error) {
+	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, sqlReserve,
+			d.hook.ID, d.key, time.Now().Unix(), maxLead, d.onlyLatest, max(d.window, reservationWindow))
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("reserve delivery: %w", err)
+	}
+	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) (err error) {
+		posted, err = s.post(ctx, tx, d)
+		return err
+	})
+	return posted, err
+}
+
+// withLock calls fn in a transaction that has locked the webhook's row.
+func (s *Service) withLock(ctx context.Context, h *hook, fn func(pgx.Tx) error) error {
+	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		if err := tx.QueryRow(ctx, sqlLockHook, h.ID).Scan(); errors.Is(err, pgx.ErrNoRows) {
+			return errUnknown
+		} else if err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+}
+
+func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool, err error) {
+	thread := hashOf(d.message.Thread)
+	rows, _ := tx.Query(ctx, sqlReadDelivery, d.hook.ID, d.key, thread, d.message.Resolved)
+	r, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[reservation])
+	if err != nil || r.Posted {
+		return false, err
+	}
+	id, err := s.publish(ctx, d, r)
+	if r.Root != nil && fault.ReasonOf(err) == fault.Invalid { // the root was deleted just now
+		r.Root = nil
+		id, err = s.publish(ctx, d, r)
+	}
+	if err != nil {
+		return false, err
+	}
+	var b pgx.Batch
+	b.Queue(sqlFinish, d.hook.ID, d.key, d.window)
+	if r.Root == nil {
+		r.Root = id
+	}
+	if d.message.Thread != "" {
+		b.Queue(sqlSaveThread, d.hook.ID, thread, r.Root, d.message.Resolved, threadWindow)
+	}
+	record := auditRecord(d.hook.Community, "webhook.posted", d.hook.ID, d.hook.Channel, nil)
+	record.Details = map[string]string{"format": string(d.message.Format), "message": hex.EncodeToString(id)}
+	if err := commitlog.QueueAudit(&b, record); err != nil {
+		return false, err
+	}
+	return true, tx.SendBatch(ctx, &b).Close()
+}
+
+// publish returns the ID of the stored message. The message has no p tag: Buzz clients would show
+// that user as its author, and a sender must not be able to notify people or prompt agents.
+func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byte, error) {
+	tags := nostr.Tags{{"h", d.hook.Channel}, {kind.WebhookTag, d.hook.Name, d.hook.ID.String(), r.Nonce.String()}}
+	if r.Root != nil {
+		tags = append(tags, nostr.Tag{"e", hex.EncodeToString(r.Root), "", "reply"})
+	}
+	if d.chain != nil {
+		tags = append(tags, d.chain)
+	}
+	draft := &ingestv1.RelayDraft{
+		Kind: uint32(nostr.KindChat), CreatedAt: r.EventTime, Content: d.message.Text, OnBehalfOf: d.hook.Creator,
+	}
+	for _, tag := range tags {
+		draft.Tags = append(draft.Tags, &ingestv1.OverlayTag{Values: tag})
+	}
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	resp, err := s.relay.PublishAsRelay(ctx,
+		&ingestv1.PublishAsRelayRequest{Community: d.hook.Community, Drafts: []*ingestv1.RelayDraft{draft}})
+	if err != nil {
+		return nil, fmt.Errorf("publish message: %w", cmp.Or(ctx.Err(), err))
+	}
+	result := resp.GetResults()[0]
+	switch reason := result.GetReason(); {
+	case fault.Retryable(reason):
+		return nil, fmt.Errorf("publish message: %s", result.GetMessage()) // 503, which senders retry
+	case !fault.Succeeded(reason):
+		return nil, fault.New(reason, "the message was rejected: "+result.GetMessage())
+	}
+	return result.GetId(), nil
+}

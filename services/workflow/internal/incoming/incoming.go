@@ -1,0 +1,231 @@
+// Package incoming manages incoming webhooks and posts their messages.
+//
+// The relay signs a webhook's messages, with the permissions of the channel admin who created it.
+// Package engine prunes and purges the tables, together with the rest of the schema.
+package incoming
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+const (
+	maxPerChannel = 20
+	maxPerCreator = 200
+	// secretPrefix lets secret scanners find leaked URLs. It also makes a secret longer than a block
+	// of SHA-256; see validSignature.
+	secretPrefix = "apiary_whk_" //nolint:gosec // not a credential
+)
+
+const (
+	// Returns user $2's standing in the channel that the appended condition selects, if they can read it.
+	sqlChannel = `
+SELECT c.id, c.h, c.archived, workflow.channel_role($1, c.id, $2, false) IN ('owner', 'admin'),
+    workflow.channel_role($1, c.id, $2, true) IS NOT NULL,
+    EXISTS (SELECT FROM workflow.channel_moderators m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2)
+FROM workflow.webhook_channels c
+WHERE c.community_id = $1 AND workflow.channel_role($1, c.id, $2, false) IS NOT NULL AND `
+
+	byChannelID = `c.h = $3`
+	byWebhook   = `c.id = (SELECT channel_id FROM workflow.webhooks WHERE community_id = $1 AND id = $3)`
+
+	// Keeps the counts in sqlCreate exact.
+	sqlLockCommunity = `SELECT pg_advisory_xact_lock(hashtext('workflow.webhooks'), hashint8($1))`
+
+	sqlCreate = `
+INSERT INTO workflow.webhooks (id, community_id, channel_id, creator, name, secret_hash)
+SELECT $1, $2, $3, $4, $5, $6
+FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
+WHERE w.community_id = $2
+HAVING count(*) FILTER (WHERE w.channel_id = $3) < $7 AND count(*) FILTER (WHERE w.creator = $4) < $8
+RETURNING floor(extract(epoch FROM created_at))::bigint`
+
+	sqlList = `
+SELECT id, name, creator, floor(extract(epoch FROM created_at))::bigint,
+    coalesce(floor(extract(epoch FROM last_posted_at))::bigint, 0),
+    coalesce(workflow.channel_role($1, $2, creator, true), '') NOT IN ('owner', 'admin')
+FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY created_at, id`
+
+	sqlRevoke = `DELETE FROM workflow.webhooks WHERE id = $1`
+)
+
+var (
+	errNoChannel = fault.New(fault.NotFound, "channel not found")
+	errNotAdmin  = fault.New(fault.Restricted, "only the channel's owners and admins may manage its webhooks")
+	errReadOnly  = fault.New(fault.Restricted, "the channel is archived, or you are timed out")
+	// ErrNotFound is the response for a webhook that is missing, hidden or in another community.
+	ErrNotFound = fault.New(fault.NotFound, "webhook not found")
+)
+
+// Service is one replica's access to the webhooks. It is safe for concurrent use.
+type Service struct {
+	db       *pgxpool.Pool
+	relay    ingestv1.RelayServiceClient
+	rates    *rates
+	requests metric.Int64Counter
+}
+
+// New returns a Service without connecting to its dependencies.
+func New(db *pgxpool.Pool, relay ingestv1.RelayServiceClient, meter metric.Meter) (*Service, error) {
+	requests, err := meter.Int64Counter("apiary_workflow_webhook_requests", metric.WithUnit("{request}"),
+		metric.WithDescription("Requests to incoming webhooks, by format and outcome."))
+	if err != nil {
+		return nil, fmt.Errorf("create metrics: %w", err)
+	}
+	return &Service{db: db, relay: relay, rates: newRates(), requests: requests}, nil
+}
+
+// channel is a row of sqlChannel.
+type channel struct {
+	Key      int64
+	ID       string
+	Archived bool
+	IsAdmin  bool
+	CanWrite bool
+	// Moderates is set for an owner or admin of the community (ADR 87).
+	Moderates bool
+}
+
+// administered returns the channel that where selects, if the caller is an admin of it or of the
+// community. It returns notFound if the caller cannot read it.
+func (s *Service) administered(
+	ctx context.Context, caller httpauth.Caller, where string, arg any, notFound error,
+) (channel, error) {
+	rows, _ := s.db.Query(ctx, sqlChannel+where, int64(caller.Community), caller.PubKey[:], arg)
+	ch, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[channel])
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return ch, notFound
+	case err != nil:
+		return ch, fmt.Errorf("read channel: %w", err)
+	case !ch.IsAdmin && !ch.Moderates:
+		return ch, errNotAdmin
+	}
+	return ch, nil
+}
+
+// Create adds a webhook and returns it with its URL and secret. It requires an admin of the channel.
+func (s *Service) Create(ctx context.Context, caller httpauth.Caller, req webhook.Request) (*webhook.Webhook, error) {
+	name := strings.TrimSpace(req.Name)
+	if !isLabel(name) {
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("the name must have 1 to %d printable characters", webhook.MaxNameLength))
+	}
+	if !isLabel(req.Channel) {
+		return nil, errNoChannel
+	}
+	ch, err := s.administered(ctx, caller, byChannelID, req.Channel, errNoChannel)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case !ch.IsAdmin:
+		return nil, fault.New(fault.Restricted, "a webhook posts as an admin of its channel; give yourself that role first")
+	case !ch.CanWrite:
+		return nil, errReadOnly
+	}
+	w := &webhook.Webhook{ID: uuid.New(), Channel: ch.ID, Name: name, Creator: caller.PubKey, Secret: newSecret()}
+	w.URL = caller.BaseURL() + "/webhooks/" + w.ID.String() + "/" + w.Secret
+	community := int64(caller.Community)
+	hash := sha256.Sum256([]byte(w.Secret))
+	err = postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, sqlLockCommunity, community); err != nil {
+			return err
+		}
+		row := tx.QueryRow(ctx, sqlCreate,
+			w.ID, community, ch.Key, caller.PubKey[:], name, hash[:], maxPerChannel, maxPerCreator)
+		if err := row.Scan(&w.CreatedAt); err != nil {
+			return err
+		}
+		return commitlog.AppendAudit(ctx, tx, auditRecord(community, "webhook.created", w.ID, ch.ID, caller.PubKey[:]))
+	})
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, fault.New(fault.Restricted, fmt.Sprintf(
+			"a channel can have at most %d webhooks, and a user %d; revoke one first", maxPerChannel, maxPerCreator))
+	}
+	return w, err
+}
+
+// isLabel reports whether text can be a name. It excludes control and format characters, with which a
+// name could hide or reorder the bot marker that follows it.
+func isLabel(text string) bool {
+	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= webhook.MaxNameLength &&
+		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) })
+}
+
+func newSecret() string {
+	var random [28]byte
+	rand.Read(random[:])
+	return secretPrefix + hex.EncodeToString(random[:])
+}
+
+// List returns a channel's webhooks. It requires an admin of the channel or the community.
+func (s *Service) List(ctx context.Context, caller httpauth.Caller, channelID string) (webhook.List, error) {
+	if !isLabel(channelID) {
+		return webhook.List{}, fault.New(fault.Invalid, "the channel parameter must be a channel ID")
+	}
+	ch, err := s.administered(ctx, caller, byChannelID, channelID, errNoChannel)
+	if err != nil {
+		return webhook.List{}, err
+	}
+	rows, _ := s.db.Query(ctx, sqlList, int64(caller.Community), ch.Key)
+	webhooks, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (webhook.Webhook, error) {
+		w := webhook.Webhook{Channel: ch.ID}
+		var creator []byte
+		if err := row.Scan(&w.ID, &w.Name, &creator, &w.CreatedAt, &w.LastPostedAt, &w.Paused); err != nil {
+			return w, err
+		}
+		w.Creator = nostr.PubKey(creator)
+		return w, nil
+	})
+	return webhook.List{Webhooks: webhooks}, err
+}
+
+// Revoke deletes a webhook, after any message that it is publishing. It requires an admin of the
+// community or of the webhook's channel, which may be archived.
+func (s *Service) Revoke(ctx context.Context, caller httpauth.Caller, id uuid.UUID) error {
+	ch, err := s.administered(ctx, caller, byWebhook, id, ErrNotFound)
+	if err != nil {
+		return err
+	}
+	if !ch.CanWrite && !ch.Archived {
+		return errReadOnly
+	}
+	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sqlRevoke, id)
+		if err != nil {
+			return err
+		}
+		if tag.RowsAffected() == 0 {
+			return ErrNotFound
+		}
+		return commitlog.AppendAudit(ctx, tx, auditRecord(int64(caller.Community), "webhook.revoked", id, ch.ID, caller.PubKey[:]))
+	})
+}
+
+// auditRecord omits the webhook's name, because the log's readers may not see its channel.
+func auditRecord(community int64, action string, id uuid.UUID, channel string, actor []byte) *busv1.AuditRecord {
+	return &busv1.AuditRecord{
+		Community: community, Action: action, Actor: actor, Channel: channel, ObjectType: "webhook", ObjectId: id.String(),
+	}
+}

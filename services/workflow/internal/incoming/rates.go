@@ -1,0 +1,43 @@
+package incoming
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+)
+
+const trackedKeys = 10_000
+
+// rates limits the authenticated requests on one replica. The narrower limits are checked first, so
+// that one webhook or one user cannot use up the share of others.
+type rates struct {
+	webhooks, creators, communities *limit.Keyed[string]
+}
+
+func newRates() *rates {
+	return &rates{
+		webhooks:    limit.NewKeyed[string](2, 120, trackedKeys),
+		creators:    limit.NewKeyed[string](5, 300, trackedKeys),
+		communities: limit.NewKeyed[string](20, 1200, trackedKeys),
+	}
+}
+
+// charge counts a request, or returns a fault.RateLimited error.
+func (r *rates) charge(h *hook, now time.Time) error {
+	for _, scope := range []struct {
+		name    string
+		buckets *limit.Keyed[string]
+		key     string
+	}{
+		{"this webhook", r.webhooks, h.ID.String()},
+		{"the webhooks of this webhook's creator", r.creators, fmt.Sprintf("%d/%x", h.Community, h.Creator)},
+		{"this community's webhooks", r.communities, fmt.Sprint(h.Community)},
+	} {
+		if wait, ok := scope.buckets.Allow(scope.key, 1, now); !ok {
+			return fault.New(fault.RateLimited, "too many requests to "+scope.name).After(max(wait, time.Second))
+		}
+	}
+	return nil
+}

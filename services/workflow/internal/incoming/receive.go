@@ -1,0 +1,189 @@
+package incoming
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
+)
+
+const (
+	// keyedWindow is how long a request with an ID is remembered. GitHub can redeliver for three days.
+	keyedWindow = 72 * time.Hour
+	// contentWindow is how long an identical request without an ID counts as a retry.
+	contentWindow = time.Minute
+
+	signatureHeader = "X-Hub-Signature-256"
+)
+
+// A webhook whose creator cannot read the channel is not found, because the creator knows the secret
+// and must not learn what became of the channel.
+const sqlHook = `
+SELECT w.id, w.community_id, c.h, w.name, w.creator, w.secret_hash, c.archived,
+    coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin')
+FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
+WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL`
+
+var (
+	errUnknown = fault.New(fault.NotFound,
+		"no such webhook: the URL, secret or signature is wrong, or it was revoked, or its creator lost access")
+	errSignature = fault.New(fault.Restricted,
+		signatureHeader+" is missing or wrong; enter the webhook's secret in GitHub's Secret field")
+	errArchived = fault.New(fault.Restricted, "the webhook is paused, because its channel is archived")
+	errCreator  = fault.New(fault.Restricted,
+		"the webhook is paused, because its creator can no longer post as an admin of its channel")
+)
+
+// Request is a call to a webhook's URL.
+type Request struct {
+	Community int64
+	// ID and Secret are from the path. Secret is empty if the sender proves it in a header.
+	ID, Secret string
+	Header     http.Header
+	Body       []byte
+}
+
+// hook is a row of sqlHook.
+type hook struct {
+	ID         uuid.UUID
+	Community  int64
+	Channel    string
+	Name       string
+	Creator    []byte
+	SecretHash []byte
+	Archived   bool
+	Active     bool
+}
+
+// Receive posts a request's message, unless the request is a retry of one that was posted. It returns
+// after the message is stored. A *fault.Error tells the sender what is wrong. After any other error,
+// the message may have been posted, and a retry is safe.
+func (s *Service) Receive(ctx context.Context, req Request) error {
+	var posted bool
+	d, err := s.accept(ctx, req)
+	if err == nil {
+		posted, err = s.deliver(ctx, d)
+	}
+	outcome := "posted"
+	if err != nil {
+		outcome = fault.Label(fault.ReasonOf(err))
+	} else if !posted {
+		outcome = "duplicate"
+	}
+	s.requests.Add(ctx, 1, metric.WithAttributes(
+		attribute.String("format", cmp.Or(string(d.message.Format), "unknown")), attribute.String("outcome", outcome)))
+	return err
+}
+
+// accept authenticates, limits and parses a request.
+func (s *Service) accept(ctx context.Context, req Request) (d delivery, err error) {
+	if d.hook, err = s.authenticate(ctx, req); err != nil {
+		return d, err
+	}
+	if err := s.rates.charge(d.hook, time.Now()); err != nil {
+		return d, err
+	}
+	switch {
+	case d.hook.Archived:
+		return d, errArchived
+	case !d.hook.Active:
+		return d, errCreator
+	}
+	if d.message, err = payload.Parse(req.Body, req.Header.Get("X-GitHub-Event")); err != nil {
+		return d, fault.New(fault.Invalid, err.Error())
+	}
+	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")))
+	d.chain, err = chainTag(req.Header.Get(workflow.ChainHeader))
+	return d, err
+}
+
+// authenticate accepts the secret in the path, as a Bearer token or as the key of a signature. An
+// event from GitHub always needs the signature.
+func (s *Service) authenticate(ctx context.Context, req Request) (*hook, error) {
+	id, err := uuid.Parse(req.ID)
+	if err != nil {
+		return nil, errUnknown
+	}
+	rows, _ := s.db.Query(ctx, sqlHook, req.Community, id)
+	h, err := pgx.CollectOneRow(rows, pgx.RowToAddrOfStructByPos[hook])
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, errUnknown
+	} else if err != nil {
+		return nil, fmt.Errorf("read webhook: %w", err)
+	}
+	secret := req.Secret
+	if scheme, token, _ := strings.Cut(req.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		secret = cmp.Or(secret, strings.TrimSpace(token))
+	}
+	hash := sha256.Sum256([]byte(secret))
+	signature := req.Header.Get(signatureHeader)
+	switch {
+	case signature != "" && validSignature(h.SecretHash, req.Body, signature):
+		return h, nil
+	case !hmac.Equal(hash[:], h.SecretHash):
+		return nil, errUnknown
+	case signature != "", req.Header.Get("X-GitHub-Event") != "":
+		return nil, errSignature
+	}
+	return h, nil
+}
+
+// validSignature checks GitHub's HMAC-SHA256 of a body. It needs only the hash of the secret, because
+// HMAC replaces a key of more than 64 bytes with its hash (RFC 2104, section 2).
+func validSignature(secretHash, body []byte, signature string) bool {
+	mac := hmac.New(sha256.New, secretHash)
+	mac.Write(body)
+	return hmac.Equal([]byte(signature), []byte("sha256="+hex.EncodeToString(mac.Sum(nil))))
+}
+
+// identify decides which requests count as retries of this one. id is the sender's, and may be empty.
+func (d *delivery) identify(id string) {
+	m := d.message
+	d.key = hashOf("content", m.Thread, m.Occurrence, m.Text)
+	d.window = contentWindow
+	switch {
+	case id != "":
+		d.key = hashOf("id", id)
+		d.window = keyedWindow
+	case m.Occurrence == "":
+		d.onlyLatest = true
+	case m.Resolved: // an occurrence is resolved only once
+		d.window = keyedWindow
+	}
+}
+
+func hashOf(parts ...string) []byte {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
+	return hash[:]
+}
+
+// chainTag converts the header of a request that a workflow sent. The tag keeps the message in the
+// workflow's chain of runs, so that a workflow and a webhook cannot trigger each other forever.
+func chainTag(header string) (nostr.Tag, error) {
+	if header == "" {
+		return nil, nil
+	}
+	caller, chain, depth, err := workflow.ParseChain(header)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, err.Error())
+	}
+	return nostr.Tag{kind.WorkflowTag, caller.String(), chain.String(), "", strconv.Itoa(depth)}, nil
+}

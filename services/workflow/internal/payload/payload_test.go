@@ -1,0 +1,157 @@
+package payload
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestFromMrkdwn_ConvertsOutsideCode(t *testing.T) {
+	for input, want := range map[string]string{
+		"*a* *b* _c_ ~d~":                       "**a** **b** _c_ ~~d~~",
+		"**kept** 2*3*4 a * b * c":              "**kept** 2*3*4 a * b * c",
+		"*<https://a.test/x_(y)|build [7]>*":    `**[build \[7\]](https://a.test/x_%28y%29)**`,
+		"<https://a.test?a=1&amp;b=2>":          "[https://a.test?a=1&b=2](https://a.test?a=1&b=2)",
+		"https://a.test/~a/~b~/:x:":             "https://a.test/~a/~b~/:x:",
+		"<javascript:alert(1)|x>":               "<javascript:alert(1)|x>",
+		"<@U1> <#C1|ops> <!here> <!team^S|@db>": "@U1 #ops @here @db",
+		"<!date^1^{date}|May 1>":                "May 1",
+		"a &lt; b &amp;&amp; &amp;lt;":          "a < b && &lt;",
+		"`*a* &lt;@U1&gt; :x:`":                 "`*a* <@U1> :x:`",
+		"log:```*a*\nb```done":                  "log:\n```\n*a*\nb\n```\ndone",
+		":fire: at 10:30:00 :unknown:":          "🔥 at 10:30:00 :unknown:",
+		"# 1 failed\n---":                       "\\# 1 failed\n\\---",
+		"&gt; quoted\nnot quoted":               "> quoted\n\nnot quoted",
+		"a\x00`b`":                              "a`b`",
+	} {
+		assert.Equal(t, want, fromMrkdwn(input), input)
+	}
+}
+
+var conversions = []struct{ name, event, body, want string }{
+	{name: "encoded form", body: "a=%zz&payload=" + url.QueryEscape(`{"text":"1+1 & 100%"}`), want: "1+1 & 100%"},
+	{name: "unencoded form", body: `payload={"text":"1+1 & 100%; ok"}`, want: "1+1 & 100%; ok"},
+	{name: "byte order mark", body: "\uFEFF{\"text\":12}\n", want: "12"},
+	{name: "mrkdwn off", body: `{"text":"*a* snake_case _b_","mrkdwn":false}`, want: `\*a\* snake_case \_b\_`},
+	{
+		name: "attachment without top-level text",
+		body: `{"attachments":[{"title":"Disk full","title_link":"http://a.test","text":"*90%*","fallback":"unused",
+			"fields":[{"title":"Hosts","value":3}],"actions":[{"type":"button","text":"Fix","url":"http://b.test"}]},
+			{"fallback":"only a fallback","footer":"CI"}]}`,
+		want: "> **[Disk full](http://a.test)**\n> **90%**\n> **Hosts**: 3\n> [Fix](http://b.test)\n\n> only a fallback\n> CI",
+	},
+	{
+		name: "blocks replace the text",
+		body: `{"text":"unused","blocks":[{"type":"header","text":{"type":"plain_text","text":"Release *2*"}},
+			{"type":"section","text":{"type":"mrkdwn","text":"*Done*"},"fields":[{"type":"mrkdwn","text":"a"}]},
+			{"type":"divider"},{"type":"input"},
+			{"type":"actions","elements":[{"type":"button","text":{"text":"Open"},"url":"https://a.test"},{"type":"button"}]},
+			{"type":"table","rows":[[{"type":"raw_text","text":"a|b"}],[{"type":"raw_text","text":"c"}]]}]}`,
+		want: "**Release \\*2\\***\n\n**Done**\na\n\n---\n\n[Open](https://a.test)\n\n| a\\|b |\n| --- |\n| c |",
+	},
+	{name: "unknown blocks", body: `{"text":"fallback","blocks":[{"type":"future"},7]}`, want: "fallback"},
+	{
+		name: "rich text",
+		body: `{"blocks":[{"type":"rich_text","elements":[{"type":"rich_text_section","elements":[
+			{"type":"text","text":"Hi ","style":{"bold":true}},{"type":"user","user_id":"U1"},{"type":"emoji","name":"tada"}]},
+			{"type":"rich_text_list","style":"ordered","elements":[{"elements":[{"type":"link","url":"http://a.test","text":"a"}]}]},
+			{"type":"rich_text_preformatted","elements":[{"type":"text","text":"*x*"}]}]}]}`,
+		want: "**Hi** @U1🎉\n\n1. [a](http://a.test)\n\n```\n*x*\n```",
+	},
+	{
+		name: "Alertmanager group",
+		body: `{"version":"4","status":"firing","groupKey":"g","truncatedAlerts":3,"alerts":[
+			{"status":"resolved","labels":{"alertname":"Slow","job":"api","pod":"b"},"annotations":{"summary":"p99 is high"}},
+			{"status":"firing","labels":{"alertname":"Slow","job":"api","pod":"a"},"generatorURL":"http://prom.test",
+				"annotations":{"summary":"p99 is high","description":"2 s\non a"}}]}`,
+		want: "**FIRING: Slow** (5 alerts) `job=api`\np99 is high\n- `pod=a` 2 s on a [source](http://prom.test)\n" +
+			"- **resolved** `pod=b`\n- and 3 more",
+	},
+	{
+		name: "Grafana alert",
+		body: `{"orgId":1,"status":"resolved","title":"t","message":"m","alerts":[{"status":"resolved","values":{"B":44.5},
+			"labels":{"alertname":"Memory","__alert_rule_uid__":"x"},"annotations":{"runbook_url":"https://r.test"},
+			"dashboardURL":"","silenceURL":"https://g.test"}]}`,
+		want: "**RESOLVED: Memory**\n[runbook](https://r.test)\n`B=44.5` · [silence](https://g.test)",
+	},
+	{
+		name: "push", event: "push",
+		body: `{"ref":"refs/heads/main","forced":true,"repository":{"full_name":"a/b"},"sender":{"login":"kim"},
+			"commits":[{"id":"0123456789","url":"https://c.test","message":"Fix *it*\n\nWhy"}]}`,
+		want: "a/b: **kim** force-pushed 1 commit to `main`\n- [0123456](https://c.test) Fix \\*it\\*",
+	},
+	{
+		name: "merge", event: "pull_request",
+		body: `{"action":"closed","sender":{"login":"kim"},
+			"pull_request":{"number":7,"merged":true,"title":"a](http://evil.test)","html_url":"https://p.test"}}`,
+		want: `**kim** merged pull request [#7 a\](http://evil.test)](https://p.test)`,
+	},
+	{
+		name: "comment", event: "issue_comment",
+		body: `{"action":"created","issue":{"number":7,"title":"T","pull_request":{}},"comment":{"body":"a\r\nb\rc"}}`,
+		want: "commented on pull request #7 T\n> a\n> b\n> c",
+	},
+	{
+		name: "other event", event: "workflow_run",
+		body: `{"action":"completed","sender":{"login":"kim"},"workflow_run":{"name":"CI","head_branch":"main","conclusion":"failure"}}`,
+		want: "**kim** · workflow run CI `main` **failure**",
+	},
+}
+
+func TestParse_ConvertsEachFormat(t *testing.T) {
+	for _, tt := range conversions {
+		m, err := Parse([]byte(tt.body), tt.event)
+		require.NoError(t, err, tt.name)
+		assert.Equal(t, tt.want, m.Text, tt.name)
+	}
+}
+
+func TestParse_ExplainsBadInput(t *testing.T) {
+	for body, want := range map[string]string{
+		"":                                 "empty",
+		"hello":                            `field "payload"`,
+		"payload=nonsense":                 "malformed",
+		`{"text":"a"`:                      "malformed",
+		`{"text":"a"}}`:                    "followed by",
+		`[{"text":"a"}]`:                   "must be an object",
+		`{"text":" "}`:                     "nothing to post",
+		`{"text":{"a":1}}`:                 "nothing to post",
+		`{"text":"a","blocks":"[]"}`:       `"blocks" must be a list`,
+		`{"status":"firing","alerts":[]}`:  "at least one alert",
+		`{"status":"fine","alerts":[{}]}`:  `"status" must be`,
+		`{"attachments":[{"color":"no"}]}`: "nothing to post",
+	} {
+		_, err := Parse([]byte(body), "")
+		assert.ErrorContains(t, err, want, body)
+	}
+}
+
+func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
+	thread := func(event, body string) string {
+		m, err := Parse([]byte(body), event)
+		require.NoError(t, err)
+		return m.Thread
+	}
+	opened := thread("pull_request", `{"repository":{"id":1},"pull_request":{"number":7}}`)
+	require.Equal(t, opened, thread("issue_comment", `{"repository":{"id":1},"issue":{"number":7}}`))
+	require.NotEqual(t, opened, thread("issues", `{"repository":{"id":2},"issue":{"number":7}}`))
+	require.Empty(t, thread("push", `{"repository":{"id":1}}`))
+}
+
+func FuzzParse(f *testing.F) {
+	for _, tt := range conversions {
+		f.Add(tt.body, tt.event)
+	}
+	f.Add(`{"text":"`+strings.Repeat("é", MaxTextSize)+`"}`, "")
+	f.Fuzz(func(t *testing.T, body, event string) {
+		if m, err := Parse([]byte(body), event); err == nil {
+			require.NotEmpty(t, m.Text)
+			require.LessOrEqual(t, len(m.Text), MaxTextSize)
+			require.True(t, utf8.ValidString(m.Text))
+		}
+	})
+}

@@ -1,0 +1,50 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+const webhookRequest = `{"channel":"` + sceneChannel + `","name":"Alerts"}`
+
+// createWebhook returns the zero value if the holder is refused.
+func (h *holder) createWebhook() (created webhook.Webhook) {
+	if response, ok := h.call(http.MethodPost, "/api/webhooks", webhookRequest); ok {
+		require.NoError(h, json.Unmarshal([]byte(response), &created))
+	}
+	return created
+}
+
+var webhookRows = []row{
+	routeRow("POST /api/webhooks", "", webhookRequest, post|manageChannel, ""),
+	routeRow("GET /api/webhooks", "?channel="+sceneChannel, "", manageChannel, ""),
+	{
+		name: "revoke another admin's webhook", covers: []string{"DELETE /api/webhooks/{id}"},
+		needs: writeData | manageChannel,
+		prepare: func(h *holder) func() bool {
+			created := h.newHolder(person, h.host, client.Config{Key: nostrtest.Key(h.key("owner"))}).createWebhook()
+			require.NotEmpty(h, created.Secret, h.lastResponse)
+			return func() bool { return h.can(http.MethodDelete, "/api/webhooks/"+created.ID.String(), "") }
+		},
+	},
+	{
+		name: "post through an own webhook", covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}"},
+		needs: post | manageChannel | ownWorkflows,
+		prepare: func(h *holder) func() bool {
+			created := h.createWebhook()
+			path := "/webhooks/" + created.ID.String()
+			return func() bool {
+				_, inHeader := h.send(http.MethodPost, path, http.Header{"Authorization": {"Bearer " + created.Secret}}, `{"text":"a"}`)
+				_, inPath := h.send(http.MethodPost, path+"/"+created.Secret, http.Header{}, `{"text":"b"}`)
+				require.Equal(h, inHeader, inPath, h.lastResponse)
+				return inPath
+			}
+		},
+	},
+}
