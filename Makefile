@@ -107,9 +107,10 @@ conformance: $(if $(URL),go,postgres build nats-server) ## Check the NIPs on bot
 walkthrough: postgres ## Run the commands in the walkthrough and check their output
 	@$(MAKE) -s bin/apiary
 	@go run ./tools/walk --bin bin services/docs/getting-started/walkthrough.md
-	@go build -o bin/ ./tools/echobot
+	@go build -o bin/ ./tools/echobot ./tools/shellagent
 	@go run ./tools/walk --bin bin services/docs/getting-started/bot.md
 	@go run ./tools/walk --bin bin services/docs/how-to/git.md
+	@go run ./tools/walk --bin bin services/docs/getting-started/incident.md
 
 chart-test: $(CHART_STAMP) ## Lint, render, validate and unit-test the Helm chart
 	@tools/setup/chart-test.sh

@@ -22,9 +22,13 @@ func defaults(t *testing.T) map[string]string {
 }
 
 // Only flags with a dot are checked, because the others can belong to any program.
+// Alertmanager's flags have dots too.
 func TestSettings_CitedFlagsExist(t *testing.T) {
 	t.Parallel()
 	values := defaults(t)
+	for _, flag := range strings.Fields("config.file storage.path web.listen-address cluster.listen-address alertmanager.url") {
+		values[flag] = ""
+	}
 	for _, name := range markdownFiles(t) {
 		for _, flag := range captures(`--([a-z]+(?:\.[a-z0-9-]+)+)`, readFile(t, name)) {
 			if _, ok := values[flag]; !ok {

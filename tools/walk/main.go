@@ -11,7 +11,7 @@
 //     <name:8> matches the first eight characters of that value.
 //   - <time> matches any time of day, with an optional date. "..." matches any number of lines.
 //   - A command must fail if and only if it prints a line that starts with "apiary: ".
-//   - localhost:3000 is replaced with a free address.
+//   - localhost:3000 and localhost:9093 are replaced with free addresses.
 //   - Blocks that use curl are skipped if it is not installed.
 //
 // Each run uses a temporary home and working directory. At the end, running commands receive SIGINT
@@ -70,11 +70,12 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // subdirectories have stricter modes
 		return err
 	}
-	address, err := freeAddress(ctx)
+	free, err := freeAddresses(ctx, 2)
 	if err != nil {
 		return err
 	}
-	blocks, err := parse(strings.ReplaceAll(string(text), pageAddress, address))
+	address := free[0]
+	blocks, err := parse(strings.NewReplacer(relayAddress, address, alertmanagerAddress, free[1]).Replace(string(text)))
 	if err != nil {
 		return fmt.Errorf("%s:%w", flags.Arg(0), err)
 	}
@@ -93,18 +94,23 @@ func run(ctx context.Context, args, environ []string, stdout io.Writer) (err err
 	return nil
 }
 
-// pageAddress is the relay address that pages use.
-const pageAddress = "localhost:3000"
+// The addresses that pages use.
+const (
+	relayAddress        = "localhost:3000"
+	alertmanagerAddress = "localhost:9093"
+)
 
-// freeAddress returns an unused loopback address.
-func freeAddress(ctx context.Context) (string, error) {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
+// freeAddresses returns n distinct, unused loopback addresses.
+func freeAddresses(ctx context.Context, n int) (addresses []string, _ error) {
+	for range n {
+		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer l.Close() // after the loop, so that no port is issued twice
+		addresses = append(addresses, strings.Replace(l.Addr().String(), "127.0.0.1", "localhost", 1))
 	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	return "localhost:" + port, err
+	return addresses, nil
 }
 
 // environment returns the terminals' environment, isolated from the user's Apiary settings.
