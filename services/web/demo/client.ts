@@ -1,7 +1,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { request } from "node:http";
-import { json } from "node:stream/consumers";
+import { json, text } from "node:stream/consumers";
 import { schnorr } from "@noble/curves/secp256k1.js";
 import { finalizeEvent, generateSecretKey, getPublicKey } from "nostr-tools/pure";
 import { type Event, Kind, now } from "../src/relay/events";
@@ -24,18 +24,18 @@ export class Client {
   }
 
   /** Connects to loopback directly, because Node cannot resolve subdomains of localhost everywhere. */
-  private async send<T>(method: string, path: string, body: string | Buffer, token: Event): Promise<T> {
+  private async send<T>(method: string, path: string, body: string | Buffer, token?: Event): Promise<T> {
     const { host, port } = new URL(this.origin);
     const headers = {
       Host: host,
-      Authorization: `Nostr ${btoa(JSON.stringify(token))}`,
+      ...(token && { Authorization: `Nostr ${btoa(JSON.stringify(token))}` }),
       ...(path === "/" && { "Content-Type": "application/nostr+json+rpc" }),
     };
     const [response] = await once(
       request({ host: "127.0.0.1", port, method, path, headers, agent: false }).end(body),
       "response",
     );
-    const result = await json(response);
+    const result = await (response.headers["content-type"]?.startsWith("text/plain") ? text : json)(response);
     if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(result)}`);
     return result as T;
   }
@@ -49,6 +49,11 @@ export class Client {
       ["nonce", randomUUID()],
     ];
     return this.send("POST", path, body, this.sign(Kind.HttpAuth, tags));
+  }
+
+  /** Posts to an incoming webhook of this community. */
+  async callWebhook(url: string, payload: object) {
+    await this.send("POST", new URL(url).pathname, JSON.stringify(payload));
   }
 
   /** Publishes an event and returns its ID. Each property of tags is a tag's name and its values. */

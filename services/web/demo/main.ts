@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { hexToBytes } from "nostr-tools/utils";
 import { Client } from "./client";
+import { seedIncident } from "./incident";
 import { seed } from "./seed";
 import { startServer } from "./server";
 
@@ -19,7 +20,8 @@ process.on("SIGTERM", relay.stop);
 
 const keyFile = `${relay.data}/operator.key`;
 try {
-  await seed(new Client(`http://localhost:${port}`, hexToBytes(readFileSync(keyFile, "utf8").trim())));
+  const owner = new Client(`http://localhost:${port}`, hexToBytes(readFileSync(keyFile, "utf8").trim()));
+  await seedIncident(owner, await seed(owner));
 } catch (error) {
   await relay.stop();
   throw error;

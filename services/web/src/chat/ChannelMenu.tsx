@@ -10,6 +10,7 @@ import {
   StarOff,
   Trash2,
   Users,
+  Webhook,
 } from "lucide-react";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
@@ -24,6 +25,7 @@ import {
   setArchived,
 } from "./channelDialogs";
 import { openPins } from "./PinnedList";
+import { openWebhooks } from "./Webhooks";
 
 /** Everything that the user may do with a channel. On phones, it replaces the header's other buttons. */
 export function ChannelMenu({ channel }: { channel: Channel }) {
@@ -54,6 +56,11 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         {editable && role && (
           <Menu.Item leftSection={<Pencil />} onClick={() => openEditChannel(channel, manages)}>
             Edit channel
+          </Menu.Item>
+        )}
+        {channel.type !== "direct" && manages && (
+          <Menu.Item leftSection={<Webhook />} onClick={() => openWebhooks(channel)}>
+            Incoming webhooks
           </Menu.Item>
         )}
         {editable && channel.joined && (

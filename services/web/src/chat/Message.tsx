@@ -3,7 +3,7 @@ import { Button, Group, Text, UnstyledButton } from "@mantine/core";
 import { memo } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
-import { type Event, Kind, parseObject, tagValue, tagValues } from "../relay/events";
+import { type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
@@ -43,6 +43,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   const edit = annotations.findLast(({ kind }) => kind === Kind.Edit);
   const summary = annotations.findLast(({ kind }) => kind === Kind.ThreadSummary);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
+  const webhook = webhookName(event);
   const isApproval = event.kind === Kind.ApprovalRequested;
   const isPost = event.kind === Kind.ForumPost;
   const isCard = isPost && !inThread;
@@ -76,10 +77,14 @@ export const Message = memo(function Message({ event, channel, inThread, continu
       <div>
         {!grouped && (
           <Group gap="0 8px" align="baseline">
-            <UnstyledButton className="author" onClick={() => openProfile(event.pubkey)}>
-              <Name pubkey={event.pubkey} />
-            </UnstyledButton>
-            {fromRelay && <Status>Workflow</Status>}
+            {webhook ? (
+              <bdi className="author">{webhook}</bdi>
+            ) : (
+              <UnstyledButton className="author" onClick={() => openProfile(event.pubkey)}>
+                <Name pubkey={event.pubkey} />
+              </UnstyledButton>
+            )}
+            {(webhook || fromRelay) && <Status>{webhook ? "Bot" : "Workflow"}</Status>}
             <AgentBadge pubkey={event.pubkey} withOwner />
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
               {formatTime(event.created_at)}

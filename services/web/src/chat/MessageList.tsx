@@ -2,7 +2,7 @@ import { Button, Divider } from "@mantine/core";
 import { ArrowDown, MessagesSquare } from "lucide-react";
 import { useEffect, useLayoutEffect, useRef, useState } from "react";
 import { Virtualizer } from "virtua";
-import type { Event } from "../relay/events";
+import { type Event, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import type { Channel } from "../state/channels";
 import { useHistory } from "../state/history";
@@ -73,7 +73,10 @@ function Rows({ channel, thread, firstUnread, rows, hasOlder, loadOlder }: RowsP
     const firstReply = previous && previous.id === thread;
     const divided = newDay || firstReply || row.id === firstUnread;
     const continued =
-      !divided && previous.pubkey === row.pubkey && row.created_at - previous.created_at < groupSeconds;
+      !divided &&
+      previous.pubkey === row.pubkey &&
+      webhookName(previous) === webhookName(row) &&
+      row.created_at - previous.created_at < groupSeconds;
     return (
       <div key={row.id}>
         {!previous && hasOlder && <Loading />}

@@ -85,6 +85,9 @@ export const tagValues = (event: Event, name: string) => tagsNamed(event, name).
 /** Returns the value of the first tag with the name, or "". */
 export const tagValue = (event: Event, name: string) => tagValues(event, name)[0] ?? "";
 
+/** Returns the name of the incoming webhook that posted the event, or "". Only the relay can set the tag. */
+export const webhookName = (event: Event) => tagValue(event, "apiary:webhook");
+
 /** Reports whether text has the form of a public key, event ID or SHA-256 hash. */
 export const isHex32 = (text: string) => /^[0-9a-f]{64}$/.test(text);
 

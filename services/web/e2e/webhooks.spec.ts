@@ -1,0 +1,39 @@
+import { expect } from "@playwright/test";
+import { seedIncident } from "../demo/incident";
+import { Kind } from "../src/relay/events";
+import { button, chooseFromMenu, field, link, message, openAs, test } from "./fixtures";
+
+test("an admin manages webhooks, and the sample incident is one thread", async ({ owner, newPage }) => {
+  const priya = await owner.addMember("Priya");
+  const scout = await owner.addMember("Scout");
+  await owner.publish(Kind.CreateChannel, { h: "incidents", name: "incidents" });
+  for (const member of [priya, scout]) await member.publish(Kind.JoinChannel, { h: "incidents" });
+  await seedIncident(owner, { priya, scout });
+  const page = await openAs(await newPage(), owner);
+
+  await chooseFromMenu(button(page, "Channel menu"), "Incoming webhooks");
+  const dialog = page.getByRole("dialog");
+  await field(dialog, "Name").fill("Nightly build");
+  await button(dialog, "Create webhook").click();
+  const url = await field(dialog, "Webhook URL").inputValue();
+  await owner.callWebhook(url, { text: "Build *passed*", username: "Priya" });
+  await button(dialog, "Done").click();
+  const row = dialog.getByRole("group", { name: "Nightly build" });
+  await button(row, "Revoke").click();
+  await button(row, "Revoke for good").click();
+  await expect(row).toBeHidden();
+  await expect(dialog.getByRole("group", { name: "Alertmanager" })).toContainText("Last posted");
+  await expect(owner.callWebhook(url, { text: "Again" })).rejects.toThrow("no such webhook");
+  await page.keyboard.press("Escape");
+
+  await expect(message(page, "Build passed")).toContainText(/^Nightly build\s*Bot/);
+  await link(message(page, "FIRING"), "5 replies").click();
+  await expect(page.getByRole("region", { name: "Thread" }).getByRole("article")).toHaveText([
+    /^Alertmanager\s*Bot.*FIRING/s,
+    /investigate/,
+    /I propose/,
+    /is approved/,
+    /Done/,
+    /^Alertmanager\s*Bot.*RESOLVED/s,
+  ]);
+});
