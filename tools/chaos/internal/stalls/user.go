@@ -46,9 +46,10 @@ func newUser(ctx context.Context, address, gitDir string) (*user, error) {
 		return nil, err
 	}
 	host := strings.Replace(address, "127.0.0.1", "localhost", 1)
+	name := uuid.NewString() // of the channel and the repository
 	u := &user{
-		cfg: client.Config{URL: "ws://" + host, Addr: address, Key: key}, channel: uuid.NewString(),
-		gitDir: gitDir, cloneURL: "http://" + host + gitrepo.Path(key.PubKey(), "site"),
+		cfg: client.Config{URL: "ws://" + host, Addr: address, Key: key}, channel: name,
+		gitDir: gitDir, cloneURL: "http://" + host + gitrepo.Path(key.PubKey(), name),
 	}
 	if u.socket, err = client.Connect(ctx, u.cfg); err != nil {
 		return nil, err
@@ -65,7 +66,7 @@ func (u *user) prepare(ctx context.Context) (err error) {
 	if _, err := u.send(ctx, nostr.KindCreateGroup, nostr.Tag{"h", u.channel}, nostr.Tag{"name", u.channel}); err != nil {
 		return err
 	}
-	_, err = u.send(ctx, nostr.KindGitRepository, nostr.Tag{"d", "site"}, nostr.Tag{"buzz-channel", u.channel})
+	_, err = u.send(ctx, nostr.KindGitRepository, nostr.Tag{"d", u.channel}, nostr.Tag{"buzz-channel", u.channel})
 	if err != nil {
 		return err
 	}
