@@ -86,6 +86,9 @@ chaos/stalls: postgres build nats-server versitygw #: Freeze each dependency and
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 
+chaos/huddle: postgres build nats-server #: Kill gateways and remove members in a huddle of 25 (SECONDS)
+	@bin/chaos huddle --seconds $(SECONDS) $(ARGS)
+
 chaos/audit: FORCE #: Kill, freeze and stop audit for over two minutes each
 	@$(MAKE) chaos/delivery SECONDS=130 ONLY=kill-audit,pause-audit,stop-audit
 

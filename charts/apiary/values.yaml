@@ -30,6 +30,10 @@ cluster:
   # -- Maximum difference between an event's created_at and server time.
   maxClockSkew: 15m
 
+huddles:
+  # -- Serve the audio of huddles (voice rooms). It passes through the gateways and NATS.
+  enabled: true
+
 postgres:
   # -- Secret that contains the Postgres URL. Required unless evaluation.enabled is set.
   existingSecret: ""

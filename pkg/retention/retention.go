@@ -26,7 +26,8 @@ func Keeps(k nostr.Kind) bool {
 		nostr.KindCanvas, nostr.KindHuddleGuidelines, nostr.KindConversationCreated,
 		nostr.KindRelayMemberAdded, nostr.KindRelayMemberRemoved, nostr.KindIdentityArchived, nostr.KindIdentityUnarchived:
 		return true
-	case nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval:
+	case nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval,
+		nostr.KindHuddleStarted, nostr.KindHuddleEnded:
 		return false
 	default:
 		return k.IsReplaceable() || k.IsAddressable() || kind.Of(k).Sender == kind.Command ||

@@ -36,6 +36,7 @@ type Config struct {
 	PathPrefix          string        `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
 	AllowedOrigins      []string      `help:"Other websites that may use the community at localhost, such as https://app.example, or * for all. Other hosts allow every origin." placeholder:"ORIGIN"`
 	DisableWebApp       bool          `help:"Do not serve the web app."`
+	DisableHuddles      bool          `help:"Refuse the audio connections of huddles (voice rooms)."`
 	StaticDir           string        `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir"`
 	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
 	RelayPubkey         string        `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY"`

@@ -23,8 +23,10 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
 		NATS: bus.Permissions{
-			Publish:   []string{subject.AllPairing, subject.AllStatusRequests, subject.Usage},
-			Subscribe: []string{subject.AllPairing, subject.AllControl, subject.AllStatusReplies, subject.Usage},
+			Publish: []string{subject.AllPairing, subject.AllStatusRequests, subject.Usage, subject.AllHuddleAudio},
+			Subscribe: []string{
+				subject.AllPairing, subject.AllControl, subject.AllStatusReplies, subject.Usage, subject.AllHuddles,
+			},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_gateway_event_results_total",
@@ -40,7 +42,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
 				Control: env.Bus, Pairing: env.Bus, Usage: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
-				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 		},
 	}

@@ -33,6 +33,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
+	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
@@ -61,6 +62,8 @@ type Deps struct {
 	Control revalidate.Bus
 	// Pairing carries device pairing messages between gateways. If it is nil, /pair returns 404.
 	Pairing pairing.Bus
+	// Huddles carries huddle audio between gateways. If it is nil, huddle audio is disabled.
+	Huddles huddle.Bus
 	// Status collects the state of the cluster. If it is nil, /operator/status returns 404.
 	Status *clusterstatus.Reporter
 	// Usage carries quota usage between gateways. If it is nil, this gateway allows the full quotas.
@@ -168,7 +171,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
-		Live:    s.live, Roster: s.roster, Invites: invites, Revalidate: s.revalidator.Schedule, AccessLog: s.accessLog,
+		Live:    s.live, Roster: s.roster, Invites: invites, AccessLog: s.accessLog,
+		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
 	if err != nil {
@@ -217,6 +221,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
 	addRoutes(router, s.relay, api, s.pairing, deps, log)
+	if err := s.addHuddles(router, authorizer, deps, log); err != nil {
+		return nil, err
+	}
 	s.router = router
 	s.server = &http.Server{
 		Handler:        fault.Handler(log, router),

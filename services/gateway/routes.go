@@ -1,13 +1,17 @@
 package gateway
 
 import (
+	"fmt"
 	"log/slog"
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
+	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 )
 
@@ -112,6 +116,28 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		r.Handle("POST /git/{owner}/{repo}/git-upload-pack", git)
 		r.Handle("POST /git/{owner}/{repo}/git-receive-pack", git)
 	}
+}
+
+// addHuddles registers the audio route, and advertises it unless it is disabled.
+func (s *Service) addHuddles(r *edge.Router, authorizer *authz.Authorizer, deps Deps, log *slog.Logger) error {
+	cfg := huddle.Config{
+		Disabled: s.cfg.DisableHuddles || deps.Huddles == nil, AuthWindow: s.cfg.AuthWindow, RPCTimeout: s.cfg.RPCTimeout,
+	}
+	huddles, err := huddle.New(cfg, huddle.Deps{
+		Log: log, Meter: deps.Meter, Bus: deps.Huddles, Ingest: ingestv1.NewHuddleServiceClient(deps.Ingest),
+		Authz: authorizer, AccessLog: s.accessLog, Revocations: s.revocations, Revalidator: s.revalidator,
+	})
+	if err != nil {
+		return fmt.Errorf("create gateway metrics: %w", err)
+	}
+	if !cfg.Disabled {
+		s.relay.Info.Extensions = append(s.relay.Info.Extensions, huddle.Extension)
+	}
+	upgrader := huddle.Upgrader(s.relay.Upgrader)
+	r.Handle("GET /huddle/{channel}/audio", func(w http.ResponseWriter, r *http.Request) {
+		s.relay.ServeWebSocket(w, r, upgrader, huddles.Starter(r.PathValue("channel")))
+	})
+	return nil
 }
 
 // skipChallenges sends requests without credentials to a proxy that does not audit 401 responses.

@@ -25,6 +25,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			"gateway": {
 				ingestv1.IngestService_ServiceDesc.ServiceName,
 				ingestv1.AgentService_ServiceDesc.ServiceName,
+				ingestv1.HuddleService_ServiceDesc.ServiceName,
 				ingestv1.InviteService_ServiceDesc.ServiceName,
 				ingestv1.ModerationService_ServiceDesc.ServiceName,
 				ingestv1.OverlayService_ServiceDesc.ServiceName,
@@ -56,6 +57,7 @@ func Describe(cfg *Config) boot.Descriptor {
 		NATS: bus.Permissions{
 			Publish: []string{
 				subject.AllLogs, subject.AllEphemeral, subject.AllControl, subject.Committed, subject.AllStatusRequests,
+				subject.AllHuddleRosters,
 			},
 			Subscribe: []string{subject.AllStatusReplies},
 			Buckets:   []string{subject.BucketPresence},

@@ -26,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
+	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
@@ -90,6 +91,7 @@ type Service struct {
 	members     *membership.Store
 	moderation  *moderation.Store
 	tokens      *tokens.Server
+	huddles     *huddle.Server
 	communities *communities.Store
 	relayKeys   *relaykey.Store
 	repos       *repos.Store
@@ -171,6 +173,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			OnPurgePending: s.vanished.fire, Imported: x.imported,
 		})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
+		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
 		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})

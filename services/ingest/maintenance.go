@@ -69,6 +69,7 @@ func (s *Service) jobs() []job {
 		)},
 		{name: "repository-state", interval: 2 * time.Second, step: whileFull(channelPage, s.repos.PublishOutdated)},
 		{name: "channels", interval: 10 * time.Second, step: sequence(
+			whileFull(channelPage, s.huddles.Sweep),
 			whileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
 			whileFull(channelPage, s.channels.SignSnapshots),
 			untilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),

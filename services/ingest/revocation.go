@@ -32,3 +32,15 @@ func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 	}
 	return err
 }
+
+// announceRoster sends a huddle's roster to the gateways that have peers in it. It does not retry,
+// because they also get the roster when they renew their leases.
+func (s *Service) announceRoster(ctx context.Context, roster *busv1.HuddleRoster) {
+	payload, err := proto.Marshal(roster)
+	if err == nil {
+		err = s.bus.Notify(ctx, subject.HuddleRoster(roster.GetRoom()), payload)
+	}
+	if err != nil {
+		s.sampledLog.LogAttrs(ctx, slog.LevelWarn, "failed to announce huddle roster", slog.Any("error", err))
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
@@ -30,6 +31,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		Key:      key,
 		Publish:  s.publisher.Publish,
 		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
+		OnRoster: s.announceRoster,
 	})
 	s.channels = channel.New(s.store, channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
@@ -37,6 +39,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
+	s.huddles = &huddle.Server{DB: s.store}
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
@@ -49,5 +52,6 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	reads.Register(commands)
 	s.repos.Register(commands)
 	workflows.Register(commands)
+	huddle.Register(commands)
 	return commands
 }

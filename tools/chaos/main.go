@@ -7,6 +7,7 @@
 //	chaos alerts
 //	chaos stalls [--only NAME]
 //	chaos workflow [--runs 500] [--burst]
+//	chaos huddle [--seconds 60] [--speakers 5]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
 // It prints a table, examples of any violations, and a final line with "RESULT" and the totals as
@@ -21,6 +22,8 @@
 // "chaos stalls" freezes dependencies and fills the disk; see package stalls.
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
+//
+// "chaos huddle" checks the audio and the roster of a full huddle; see package huddleload.
 //
 // A run fails on a violation or if a scenario cannot be executed. Pause times are only reported
 // unless the scenario limits them, and are comparable only between runs on the same machine.
@@ -65,6 +68,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case len(args) > 0 && args[0] == "workflow":
 		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "huddle":
+		do, err = huddleCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "alerts":
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "stalls":

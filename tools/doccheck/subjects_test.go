@@ -29,6 +29,13 @@ var subjectNames = map[string]string{
 	"BucketPresence": subject.BucketPresence,
 	"PresenceKey":    "<community>.<pubkey>.<gateway>",
 
+	"AllHuddles":       subject.AllHuddles,
+	"AllHuddleAudio":   subject.AllHuddleAudio,
+	"AllHuddleRosters": subject.AllHuddleRosters,
+	"Huddle":           subject.Huddle("<room>"),
+	"HuddleAudio":      subject.HuddleAudio("<room>"),
+	"HuddleRoster":     subject.HuddleRoster("<room>"),
+
 	"DeparturePrefix": subject.DeparturePrefix + "<epoch>.<revision>",
 	"DepartureKey":    strings.TrimSuffix(subject.DepartureKey(1, 2), "1.2") + "<epoch>.<revision>",
 

@@ -56,6 +56,7 @@ var cases = []testCase{
 	{"dm_does_not_cross_deliver", testConversationsStayInTheirCommunity},
 	{"concurrent opens create one conversation", testConversationsAreOpenedOnce},
 	{"huddle events stay in their conversation", testHuddles},
+	{"huddle audio reaches only its participants", testHuddleAudio},
 	{"events are isolated per community", testEventsPerCommunity},
 	{"community isolation", testIsolation},
 	{"operator API", testOperatorAPI},

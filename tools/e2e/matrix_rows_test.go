@@ -13,6 +13,7 @@ import (
 )
 
 var matrixRows = slices.Concat(
+	huddleRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 )
 

@@ -55,6 +55,7 @@ type scene struct {
 	commit     packedCommit
 	// workflow is the ID of a workflow that waits for an approval, and run is one of its runs.
 	workflow, run string
+	huddle        sceneHuddle
 
 	// lastResponse explains a failed cell.
 	lastResponse string
@@ -86,6 +87,7 @@ func newScene(t *testing.T, c *e2e.Cluster, commit packedCommit, arrange func(*s
 		s.admit(s.createCommunity(s.home, "other owner"))
 	}
 	s.fill()
+	s.startHuddle()
 	return s
 }
 

@@ -118,6 +118,7 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 {{- end -}}
 {{- $shared := dict "max-limit" $c.maxLimit "max-content-size" $c.maxContentSize "max-clock-skew" $c.maxClockSkew -}}
 {{- if eq .name "ingest" }}{{ $_ := set $shared "ingest.presence-replicas" .root.Values.nats.presenceReplicas }}{{ end -}}
+{{- if and (eq .name "gateway") (not .root.Values.huddles.enabled) }}{{ $_ := set $shared "gateway.disable-huddles" true }}{{ end -}}
 {{- range $flag, $value := $shared -}}
 {{- $_ := set $env (include "apiary.env" $flag) (include "apiary.text" $value) -}}
 {{- end -}}

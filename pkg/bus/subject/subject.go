@@ -17,6 +17,7 @@ const (
 	logPrefix       = "apiary.v1.log."
 	ephemeralPrefix = "apiary.v1.eph."
 	controlPrefix   = "apiary.v1.control."
+	huddlePrefix    = "apiary.v1.huddle."
 	pairingPrefix   = "apiary.v1.pair."
 	statusPrefix    = "apiary.v1.status."
 )
@@ -29,6 +30,12 @@ const (
 	AllEphemeral = ephemeralPrefix + "*"
 	// AllControl matches Control of every community.
 	AllControl = controlPrefix + "*"
+	// AllHuddles matches Huddle of every room.
+	AllHuddles = huddlePrefix + ">"
+	// AllHuddleAudio matches HuddleAudio of every room.
+	AllHuddleAudio = huddlePrefix + "*.audio"
+	// AllHuddleRosters matches HuddleRoster of every room.
+	AllHuddleRosters = huddlePrefix + "*.roster"
 	// AllPairing matches Pairing of every community and recipient.
 	AllPairing = pairingPrefix + ">"
 	// AllStatusRequests matches every StatusRequest.
@@ -59,6 +66,16 @@ func Ephemeral(community int64) string { return ephemeralPrefix + strconv.Format
 func Control(community int64) string {
 	return controlPrefix + strconv.FormatInt(community, 10)
 }
+
+// Huddle matches HuddleAudio and HuddleRoster of a room. One subscription to both keeps them in order.
+func Huddle(room string) string { return huddlePrefix + room + ".*" }
+
+// HuddleAudio returns the subject for a room's audio. A payload is the sender's admission, as a 16-byte
+// UUID, followed by the client's frame.
+func HuddleAudio(room string) string { return huddlePrefix + room + ".audio" }
+
+// HuddleRoster returns the subject for a room's busv1.HuddleRoster messages.
+func HuddleRoster(room string) string { return huddlePrefix + room + ".roster" }
 
 // Pairing returns the subject for the device pairing events (NIP-AB) addressed to a key.
 func Pairing(community int64, recipient [32]byte) string {

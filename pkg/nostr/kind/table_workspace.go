@@ -160,14 +160,20 @@ var workspaceKinds = []Info{
 	},
 	{
 		First: nostr.KindHuddleStarted, Name: "HuddleStarted", Description: "huddle started",
-		Rules: Rules{Scope: Channel},
+		Rules: Rules{Scope: Channel, Sender: Command},
 	},
 	{
 		First: nostr.KindHuddleJoined, Name: "HuddleJoined", Description: "user joined a huddle",
-		Rules: Rules{Scope: Channel},
+		Rules: Rules{Scope: Channel, Sender: Relay},
 	},
-	{First: nostr.KindHuddleLeft, Name: "HuddleLeft", Description: "user left a huddle", Rules: Rules{Scope: Channel}},
-	{First: nostr.KindHuddleEnded, Name: "HuddleEnded", Description: "huddle ended", Rules: Rules{Scope: Channel}},
+	{
+		First: nostr.KindHuddleLeft, Name: "HuddleLeft", Description: "user left a huddle",
+		Rules: Rules{Scope: Channel, Sender: Relay},
+	},
+	{
+		First: nostr.KindHuddleEnded, Name: "HuddleEnded", Description: "huddle ended",
+		Rules: Rules{Scope: Channel, Sender: Command},
+	},
 	{
 		First: nostr.KindHuddleGuidelines, Name: "HuddleGuidelines", Description: "huddle guidelines",
 		Rules: Rules{Scope: Channel},

@@ -1259,6 +1259,36 @@ CREATE TABLE ingest.http_tokens (
     CONSTRAINT http_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
 );
 
+CREATE TABLE ingest.huddle_peers (
+    community_id bigint NOT NULL,
+    huddle_id uuid NOT NULL,
+    admission uuid NOT NULL,
+    pubkey bytea NOT NULL,
+    peer_index smallint NOT NULL,
+    epoch smallint NOT NULL,
+    joined_revision bigint NOT NULL,
+    left_revision bigint,
+    expires_at timestamp with time zone NOT NULL,
+    CONSTRAINT huddle_peers_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.huddles (
+    community_id bigint NOT NULL,
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    channel_id bigint NOT NULL,
+    h text NOT NULL COLLATE pg_catalog."C",
+    parent_id bigint NOT NULL,
+    started_by bytea NOT NULL,
+    revision bigint DEFAULT 0 NOT NULL,
+    indexes_used bigint DEFAULT 0 NOT NULL,
+    protocol smallint DEFAULT 0 NOT NULL,
+    last_left bytea,
+    ended boolean DEFAULT false NOT NULL,
+    ends_at timestamp with time zone NOT NULL,
+    CONSTRAINT huddles_last_left_check CHECK ((octet_length(last_left) = 32)),
+    CONSTRAINT huddles_started_by_check CHECK ((octet_length(started_by) = 32))
+);
+
 CREATE TABLE ingest.invites (
     community_id bigint NOT NULL,
     code_hash bytea NOT NULL,
@@ -1951,6 +1981,15 @@ ALTER TABLE ONLY ingest.events
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
 
+ALTER TABLE ONLY ingest.huddle_peers
+    ADD CONSTRAINT huddle_peers_pkey PRIMARY KEY (community_id, huddle_id, admission);
+
+ALTER TABLE ONLY ingest.huddles
+    ADD CONSTRAINT huddles_channel_key UNIQUE (community_id, channel_id);
+
+ALTER TABLE ONLY ingest.huddles
+    ADD CONSTRAINT huddles_pkey PRIMARY KEY (community_id, id);
+
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
 
@@ -2143,6 +2182,8 @@ CREATE INDEX events_time ON ingest.events USING btree (community_id, ord) WHERE 
 
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
+CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
+
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
@@ -2310,6 +2351,12 @@ ALTER TABLE ONLY ingest.deleted_channels
 
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.huddle_peers
+    ADD CONSTRAINT huddle_peers_community_id_huddle_id_fkey FOREIGN KEY (community_id, huddle_id) REFERENCES ingest.huddles(community_id, id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.huddles
+    ADD CONSTRAINT huddles_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -2609,6 +2656,10 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 

@@ -81,6 +81,15 @@ paths:
       summary: Open a WebSocket for device pairing
       security: []
       responses: {"101": {description: Switching Protocols}, default: {$ref: "#/components/responses/Error"}}
+  /huddle/{channel}/audio:
+    get:
+      tags: [Relay]
+      summary: Open the audio WebSocket of a huddle
+      description: The client authenticates on the socket. See huddles.md for the protocol.
+      security: []
+      parameters:
+        - {name: channel, in: path, required: true, description: The ID of the backing channel., schema: {type: string}}
+      responses: {"101": {description: Switching Protocols}, default: {$ref: "#/components/responses/Error"}}
   /events:
     post:
       tags: [Events]

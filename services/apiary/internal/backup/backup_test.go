@@ -40,7 +40,7 @@ var excluded = map[string]string{
 	"cannot be processed":          "commitlog.dead_letters",
 	"describes this database":      "ingest.backup_state",
 	"only serves retries":          "audit.recent_keys",
-	"expires within minutes":       "ingest.operator_tokens",
+	"expires within minutes":       "ingest.operator_tokens ingest.huddle_peers",
 }
 
 func TestTables_CoverSchema(t *testing.T) {

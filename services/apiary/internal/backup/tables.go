@@ -52,6 +52,7 @@ var tables = slices.Concat(
 		{name: "ingest.communities", key: "id", omit: []string{"retention_started_at"}},
 		{name: "media.communities", key: "id"},
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
+		{name: "ingest.huddles", key: communityID}, // so that a restore publishes their ends
 		{name: "ingest.events", key: communityID},
 		{name: "commitlog.heads", key: communityID, omit: []string{"history"}},
 		{name: "commitlog.cursors", key: communityID, omit: []string{"moved_by", "moved_at"}},

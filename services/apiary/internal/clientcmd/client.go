@@ -37,6 +37,7 @@ type Commands struct {
 	Media     mediaCommands    `cmd:"" help:"Manage uploaded files and the community's media policy."`
 	Channel   channelCommands  `cmd:"" help:"Manage channels and their members."`
 	DM        dmCommands       `cmd:"" name:"dm" help:"Manage direct message conversations."`
+	Huddle    huddleCommands   `cmd:"" help:"List, start and end huddles (voice rooms)."`
 	Token     tokenCmd         `cmd:"" help:"Manage API tokens for scripts."`
 	Invite    inviteCmd        `cmd:"" help:"Create an invite code for the community."`
 	Join      joinCmd          `cmd:"" help:"Join the community with an invite code."`

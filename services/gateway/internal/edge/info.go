@@ -28,6 +28,8 @@ type Info struct {
 	// PubKey is the contact for communities without an owner, and Self is the relay's signing key.
 	// Both are hex public keys and may be empty.
 	PubKey, Self string
+	// Extensions lists the optional features that are enabled.
+	Extensions []string
 	// Wire holds the limits on messages.
 	Wire wire.Limits
 	// MaxSubs is how many subscriptions a connection may have open.
@@ -99,9 +101,9 @@ func (i *Info) render(c *Community) ([]byte, error) {
 	if c.Public {
 		maxAge = 0
 	}
-	extensions := supportedExtensions
+	extensions := slices.Concat(supportedExtensions, i.Extensions)
 	if i.Self != "" { // the cursor key is derived from the relay key
-		extensions = append(slices.Clip(extensions), wire.ResumeExtension)
+		extensions = append(extensions, wire.ResumeExtension)
 	}
 	var rules []retentionRule
 	if c.RetentionDays != retention.Forever {

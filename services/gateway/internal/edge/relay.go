@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/httpjson"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -42,10 +43,8 @@ func (rl *Relay) Wait() { rl.open.Wait() }
 // ServeRoot serves the relay URL: a WebSocket upgrade, the NIP-11 document, or a plain-text hint.
 func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
 	switch {
-	case isUpgrade(r) && r.ContentLength != 0:
-		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
 	case isUpgrade(r):
-		rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r))
+		rl.ServeWebSocket(w, r, &rl.Upgrader, rl.Sessions.Start)
 	case acceptsInfo(r):
 		rl.ServeInfo(w, r)
 	default:
@@ -54,11 +53,30 @@ func (rl *Relay) ServeRoot(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// Starter starts to serve a protocol on a new connection. It must call join before it starts c, and
+// restart the member if that returns false. It must call onClose after the connection has closed.
+type Starter func(
+	c *conn.Conn, client *ratelimit.Client, community *authz.Community, join func(hub.Member) bool,
+	onClose func(hub.Member),
+)
+
+// ServeWebSocket upgrades a request and passes the connection to start. The connection counts toward the
+// gateway's limits, and is revalidated and drained with all the others.
+func (rl *Relay) ServeWebSocket(w http.ResponseWriter, r *http.Request, upgrader *conn.Upgrader, start Starter) {
+	if r.ContentLength != 0 {
+		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		return
+	}
+	rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r, upgrader, start))
+}
+
 // upgrade starts a session and returns the metrics outcome. The session runs on its own goroutines
 // so that the HTTP server's buffers can be freed.
 //
 //nolint:contextcheck,forbidigo // the request's context would keep those buffers alive
-func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string) {
+func (rl *Relay) upgrade(
+	w http.ResponseWriter, r *http.Request, upgrader *conn.Upgrader, start Starter,
+) (outcome string) {
 	switch rl.Conns.Reserve() {
 	case hub.Full:
 		unavailable(w)
@@ -79,7 +97,7 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 		httpjson.Fail(w, err)
 		return metrics.OutcomeIPLimit
 	}
-	socket, err := rl.Upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
+	socket, err := upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
 	if err != nil {
 		client.Disconnect()
 		rl.Conns.Release()
@@ -89,14 +107,14 @@ func (rl *Relay) upgrade(w http.ResponseWriter, r *http.Request) (outcome string
 	rl.Metrics.Connected(ctx, 1)
 	join := func(m hub.Member) bool {
 		joined := rl.Conns.Join(m)
-		if s, ok := m.(*session.Session); ok {
+		if s, ok := m.(interface{ RevalidateIfChanged(mark uint64) }); ok {
 			s.RevalidateIfChanged(resolved.mark) // the host or IP may have been revoked since the lookup
 		}
 		return joined
 	}
-	rl.Sessions.Start(socket, client, &resolved.community.Community, join, func(s *session.Session) {
+	start(socket, client, &resolved.community.Community, join, func(m hub.Member) {
 		client.Disconnect()
-		rl.Conns.Leave(s)
+		rl.Conns.Leave(m)
 		rl.Metrics.Connected(ctx, -1)
 		rl.Metrics.Closed(ctx, socket.Cause())
 		rl.Conns.Release()

@@ -56,6 +56,10 @@ type Config struct {
 // It covers interactive use and an occasional large event.
 var committedRate = Rate{PerSecond: 32 << 10, Burst: 256 << 10}
 
+// audioRate replaces committedRate in a huddle. It covers 50 frames per second, each with its extra
+// charge, so that an office full of speakers does not exhaust the limit of its IP address.
+var audioRate = Rate{PerSecond: 96 << 10, Burst: 256 << 10}
+
 const (
 	// maxTrackedIPs is the number of buckets cached for each per-IP limit.
 	maxTrackedIPs = 1 << 16
@@ -260,6 +264,12 @@ func (c *Client) Admit(community int64) error {
 	}
 	c.community = community
 	return nil
+}
+
+// AllowAudio raises the committed rate of a connection that has joined a huddle. Only the connection's
+// read loop may call it.
+func (c *Client) AllowAudio() {
+	c.committed = limit.NewBucket(float64(audioRate.PerSecond), audioRate.Burst)
 }
 
 // CheckQuota calls Admit and then charges a message to the named rate quota of the community.

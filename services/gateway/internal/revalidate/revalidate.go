@@ -12,6 +12,7 @@ import (
 	"iter"
 	"log/slog"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -19,15 +20,29 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
 // maxCheckedKeys is the maximum number of keys in a CheckAccess request.
 const maxCheckedKeys = 4096
+
+// Client is an open connection: a Nostr session or an audio socket. Its methods must not block.
+type Client interface {
+	// Community returns the community as it was when the client connected.
+	Community() authz.Community
+	// Addr returns the client's IP address, or the zero Addr if it is unknown.
+	Addr() netip.Addr
+	// Principal returns the authenticated and authorized keys, or nil.
+	Principal() *commonv1.Principal
+	// SetHosts updates the hosts that an authentication event may name.
+	SetHosts(hosts []string)
+	// Revoke tells the client the reason and closes the connection.
+	Revoke(reason string)
+}
 
 // Config holds the settings of a Revalidator.
 type Config struct {
@@ -55,16 +70,16 @@ type Revalidator struct {
 	wake chan struct{} // signals that pending has entries
 
 	mu      sync.Mutex
-	pending map[*session.Session]struct{}
+	pending map[Client]struct{}
 }
 
 // New returns a Revalidator. Call Run to start it.
 func New(cfg Config, deps Deps) *Revalidator {
-	return &Revalidator{cfg: cfg, Deps: deps, wake: make(chan struct{}, 1), pending: make(map[*session.Session]struct{})}
+	return &Revalidator{cfg: cfg, Deps: deps, wake: make(chan struct{}, 1), pending: make(map[Client]struct{})}
 }
 
 // Schedule queues an immediate check of sess. It does not block, and it merges duplicate requests.
-func (r *Revalidator) Schedule(sess *session.Session) {
+func (r *Revalidator) Schedule(sess Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pending[sess] = struct{}{}
@@ -74,7 +89,7 @@ func (r *Revalidator) Schedule(sess *session.Session) {
 	}
 }
 
-func (r *Revalidator) takePending() []*session.Session {
+func (r *Revalidator) takePending() []Client {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sessions := slices.Collect(maps.Keys(r.pending))
@@ -108,8 +123,8 @@ func (r *Revalidator) Run(ctx context.Context) {
 
 func (r *Revalidator) checkAll(ctx context.Context) { r.checkSessions(ctx, r.openSessions()) }
 
-func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[*session.Session]) {
-	byCommunity := make(map[int64][]*session.Session)
+func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Client]) {
+	byCommunity := make(map[int64][]Client)
 	for sess := range sessions {
 		id := sess.Community().ID
 		byCommunity[id] = append(byCommunity[id], sess)
@@ -120,14 +135,14 @@ func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[*sess
 }
 
 // checkCommunity checks the hosts, networks and keys of sessions in one community.
-func (r *Revalidator) checkCommunity(ctx context.Context, community int64, sessions []*session.Session) {
+func (r *Revalidator) checkCommunity(ctx context.Context, community int64, sessions []Client) {
 	r.checkKeys(ctx, community, r.checkHosts(ctx, community, sessions), r.Revocations.Version(community))
 }
 
-func (r *Revalidator) openSessions() iter.Seq[*session.Session] {
-	return func(yield func(*session.Session) bool) {
+func (r *Revalidator) openSessions() iter.Seq[Client] {
+	return func(yield func(Client) bool) {
 		for _, m := range r.Conns.Members() {
-			if sess, ok := m.(*session.Session); ok && !yield(sess) {
+			if sess, ok := m.(Client); ok && !yield(sess) {
 				return
 			}
 		}
@@ -138,8 +153,8 @@ func (r *Revalidator) openSessions() iter.Seq[*session.Session] {
 // blocked. It updates the host list of the remaining sessions and returns them. A failed lookup
 // closes nothing.
 func (r *Revalidator) checkHosts(
-	ctx context.Context, community int64, sessions []*session.Session,
-) (remaining []*session.Session) {
+	ctx context.Context, community int64, sessions []Client,
+) (remaining []Client) {
 	type lookup struct {
 		community *edge.Community
 		err       error
@@ -181,7 +196,7 @@ var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by thi
 // checkKeys checks the keys of sessions in batches, requiring at least the given ACL version. A
 // session stays open if any of its keys has access or if it has no keys yet. If the community is no
 // longer served, all sessions are closed.
-func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions []*session.Session, version uint64) {
+func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions []Client, version uint64) {
 	for len(sessions) > 0 {
 		var keys [][]byte
 		n := 0
@@ -227,7 +242,7 @@ type accessResult struct {
 }
 
 // denial returns the error for a session that has no allowed key.
-func (a *accessResult) denial(sess *session.Session) error {
+func (a *accessResult) denial(sess Client) error {
 	if slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool { return a.banned[string(k)] }) {
 		return authz.ErrBanned
 	}

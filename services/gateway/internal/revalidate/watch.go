@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 )
 
 // Bus delivers revocation messages. *bus.Bus implements it.
@@ -75,21 +74,21 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 	}
 	switch target := revocation.GetTarget().(type) {
 	case *busv1.Revocation_Pubkey:
-		hasKey := func(sess *session.Session) bool {
+		hasKey := func(sess Client) bool {
 			return slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool {
 				return bytes.Equal(k, target.Pubkey)
 			})
 		}
 		r.checkKeys(ctx, community, r.findSessions(community, hasKey), revocation.GetAclVersion())
 	case *busv1.Revocation_Community:
-		r.checkCommunity(ctx, community, r.findSessions(community, func(*session.Session) bool { return true }))
+		r.checkCommunity(ctx, community, r.findSessions(community, func(Client) bool { return true }))
 	case *busv1.Revocation_Network:
 		network, err := netip.ParsePrefix(target.Network)
 		if err != nil {
 			r.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed revocation", slog.Any(telemetry.KeyError, err))
 			return
 		}
-		inNetwork := func(sess *session.Session) bool { return network.Contains(sess.Addr()) }
+		inNetwork := func(sess Client) bool { return network.Contains(sess.Addr()) }
 		for _, sess := range r.findSessions(community, inNetwork) {
 			sess.Revoke(fault.Frame(errNetworkBlocked))
 		}
@@ -97,8 +96,8 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 }
 
 // findSessions returns the community's open sessions that satisfy match.
-func (r *Revalidator) findSessions(community int64, match func(*session.Session) bool) []*session.Session {
-	var all []*session.Session
+func (r *Revalidator) findSessions(community int64, match func(Client) bool) []Client {
+	var all []Client
 	for sess := range r.openSessions() {
 		if sess.Community().ID == community && match(sess) {
 			all = append(all, sess)

@@ -59,7 +59,8 @@ type Session struct {
 // false, the gateway is draining and the connection is closed. onClose is called after the
 // connection has closed and its workers have exited.
 func (srv *Server) Start(
-	c *conn.Conn, client *ratelimit.Client, community *authz.Community, join func(hub.Member) bool, onClose func(*Session),
+	c *conn.Conn, client *ratelimit.Client, community *authz.Community, join func(hub.Member) bool,
+	onClose func(hub.Member),
 ) {
 	s := &Session{
 		srv: srv, conn: c, ctx: c.Context(), id: srv.lastID.Add(1), community: community, client: client,

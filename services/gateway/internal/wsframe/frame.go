@@ -8,10 +8,11 @@ import (
 
 // First header bytes: the FIN bit and an opcode (RFC 6455 §5.2).
 const (
-	finText  = 0x80 | 0x1
-	finClose = 0x80 | 0x8
-	finPing  = 0x80 | 0x9
-	finPong  = 0x80 | 0xa
+	finText   = 0x80 | 0x1
+	finBinary = 0x80 | 0x2
+	finClose  = 0x80 | 0x8
+	finPing   = 0x80 | 0x9
+	finPong   = 0x80 | 0xa
 )
 
 // maxHeader is the longest header of an unmasked frame.
@@ -48,6 +49,13 @@ func Build(hint int, fill func(dst []byte) []byte) Frame {
 func Text(prefix, body []byte) Frame {
 	buf := append(make([]byte, maxHeader, maxHeader+len(prefix)), prefix...)
 	return Frame{Head: sealHeader(buf, len(prefix)+len(body)), Body: body}
+}
+
+// Binary is like Text but returns a binary frame.
+func Binary(prefix, body []byte) Frame {
+	f := Text(prefix, body)
+	f.Head[0] = finBinary
+	return f
 }
 
 // AppendText appends a text frame containing prefix and then body to dst.

@@ -58,6 +58,9 @@ const (
 	HostRemoved  Action = "host.removed"
 	HostReleased Action = "host.released"
 
+	HuddleStarted Action = "huddle.started"
+	HuddleEnded   Action = "huddle.ended"
+
 	IdentityArchived   Action = "identity.archived"
 	IdentityUnarchived Action = "identity.unarchived"
 

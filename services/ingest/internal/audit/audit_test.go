@@ -72,6 +72,7 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t).WithKey()}
 	type tags = []nostrtest.Option
 	tag, bob, hall := nostrtest.Tag, storetest.P("bob"), nostrtest.Channel("hall")
+	huddle := nostrtest.Content(`{"ephemeral_channel_id":"` + workflowID + `"}`)
 	soon := storetest.Expiration(time.Now().Add(time.Hour))
 
 	f.CreateChannel("general")
@@ -143,6 +144,13 @@ func TestAudit_CoversEveryCommand(t *testing.T) {
 			tags{tag("d", "site"), tag("buzz-channel", "hall")},
 			`repository.saved repository:site #hall`,
 		},
+		{
+			nostr.KindCreateGroup, "owner",
+			tags{tag("h", workflowID), tag("private"), tag("ttl", "3600")},
+			`channel.created .*`,
+		},
+		{nostr.KindHuddleStarted, "owner", tags{hall, huddle}, `huddle.started channel:` + workflowID + ` #hall`},
+		{nostr.KindHuddleEnded, "owner", tags{hall, huddle}, `huddle.ended channel:` + workflowID + ` #hall`},
 		{nostr.KindDeleteGroup, "owner", tags{hall}, `channel.deleted channel:hall #hall`},
 
 		{nostr.KindOpenConversation, "bob", tags{storetest.P("owner")}, `conversation.opened channel:` + dm + ` #` + dm},

@@ -49,6 +49,10 @@ var unaudited = map[string]string{
 	"ConsumeToken":     "replay protection; the authenticated request is audited instead",
 
 	"PublishRepositoryState": "media audits the push",
+
+	"JoinHuddle":  "kind 48101 records it; only a new channel membership is audited",
+	"LeaveHuddle": "kind 48102 records it",
+	"RenewHuddle": "leases are ephemeral",
 }
 
 // rpcCall is a server method bound to a request.

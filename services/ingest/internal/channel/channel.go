@@ -161,6 +161,7 @@ func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	if err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community, ch.ID).Scan(&ch.aclVersion); err != nil {
 		return fmt.Errorf("bump channel ACL version: %w", err)
 	}
+	tx.Effects.Access.Channels = append(tx.Effects.Access.Channels, ch.ID)
 	updateState(tx, ch)
 	return nil
 }

@@ -49,14 +49,19 @@ func deleteChannel(ctx context.Context, tx *txn.Tx, d *Delete) (policy.Verdict, 
 	if v := d.Authorize(ch); !v.Accepted() {
 		return v, nil
 	}
-	// Fan-out must not deliver this command based on access that it cached earlier.
+	return policy.Verdict{}, destroy(ctx, tx, ch)
+}
+
+// destroy deletes a channel and tells its members.
+func destroy(ctx context.Context, tx *txn.Tx, ch *Channel) error {
+	// Fan-out must not deliver this transaction's events based on access that it cached earlier.
 	if err := bumpACL(ctx, tx, ch); err != nil {
-		return policy.Verdict{}, err
+		return err
 	}
 	if err := notifyMembers(ctx, tx, ch, nostr.KindMemberRemoved); err != nil {
-		return policy.Verdict{}, err
+		return err
 	}
-	return policy.Verdict{}, dropChannel(ctx, tx, ch.ID)
+	return dropChannel(ctx, tx, ch.ID)
 }
 
 func dropChannel(ctx context.Context, tx *txn.Tx, id int64) error {

@@ -37,10 +37,13 @@ ORDER BY c.members_due_at LIMIT $1`
 	sqlAreChannelMembersDue = `
 SELECT coalesce(members_due_at <= now(), false) FROM ingest.channels WHERE community_id = $1 AND id = $2`
 
-	// Index: channels_ttl_deadline.
+	// A channel is not idle while it has a huddle. Indexes: channels_ttl_deadline, huddles_pkey.
 	sqlIdleChannels = `
-SELECT community_id, h FROM ingest.channels
-WHERE archived_at IS NULL AND ttl_deadline <= $1 ORDER BY ttl_deadline LIMIT $2`
+SELECT community_id, h FROM ingest.channels c
+WHERE archived_at IS NULL AND ttl_deadline <= $1
+    AND NOT EXISTS (SELECT FROM ingest.huddles r
+        WHERE r.community_id = c.community_id AND c.id IN (r.channel_id, r.parent_id) OFFSET 0)
+ORDER BY ttl_deadline LIMIT $2`
 
 	// Returns the time of the newest event that is not a system message or a state event. Only a few
 	// of those occur in a row, so the scan is short.
@@ -164,6 +167,11 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 		}
 		return emitSnapshot(ctx, tx, ch, metadataPart)
 	}
+	return archive(ctx, tx, ch, "idle")
+}
+
+// archive archives a channel on the relay's own account. cause is for the audit log.
+func archive(ctx context.Context, tx *txn.Tx, ch *Channel, cause string) error {
 	if _, err := tx.Conn.Exec(ctx, sqlArchiveChannel, tx.Community, ch.ID); err != nil {
 		return fmt.Errorf("archive channel: %w", err)
 	}
@@ -172,7 +180,7 @@ func archiveIfIdle(ctx context.Context, tx *txn.Tx, ch *Channel, now time.Time) 
 		return err
 	}
 	emitNotice(tx, ch, notice{Type: "channel_auto_archived"})
-	tx.Audit(audit.ChannelUpdated, audit.Channel(ch.H).With("archived", "true").With("cause", "idle"))
+	tx.Audit(audit.ChannelUpdated, audit.Channel(ch.H).With("archived", "true").With("cause", cause))
 	return emitSnapshot(ctx, tx, ch, metadataPart)
 }
 

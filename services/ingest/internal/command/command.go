@@ -50,6 +50,7 @@ type Registry struct {
 	handlers map[nostr.Kind]handler
 	onVanish []func(context.Context, *txn.Tx) error
 	onDelete DeleteFunc
+	onAccess []func(context.Context, *txn.Tx) error
 }
 
 // handler is a Handler of any payload type.
@@ -134,6 +135,25 @@ func (r *Registry) OnVanish(fn func(ctx context.Context, tx *txn.Tx) error) {
 // Vanish calls the functions registered with OnVanish.
 func (r *Registry) Vanish(ctx context.Context, tx *txn.Tx) error {
 	for _, fn := range r.onVanish {
+		if err := fn(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// OnAccessChange registers fn to run at the end of every Tx that has set Effects.Access. It runs under
+// the community lock, and must not emit events.
+func (r *Registry) OnAccessChange(fn func(ctx context.Context, tx *txn.Tx) error) {
+	r.onAccess = append(r.onAccess, fn)
+}
+
+// AccessChanged calls the functions registered with OnAccessChange, if tx has changed access.
+func (r *Registry) AccessChanged(ctx context.Context, tx *txn.Tx) error {
+	if !tx.Effects.Access.Community && len(tx.Effects.Access.Channels) == 0 {
+		return nil
+	}
+	for _, fn := range r.onAccess {
 		if err := fn(ctx, tx); err != nil {
 			return err
 		}

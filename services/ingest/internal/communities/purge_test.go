@@ -54,6 +54,11 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 	case "channel_id":
 		return f.Count(fmt.Sprintf(`SELECT id FROM ingest.channels WHERE community_id = %d ORDER BY id OFFSET %d LIMIT 1`,
 			community, n))
+	case "huddle_id":
+		var id string
+		require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
+			`SELECT id::text FROM ingest.huddles WHERE community_id = $1 LIMIT 1`, community).Scan(&id))
+		return id
 	case "role":
 		return "member"
 	case "status":
@@ -64,6 +69,8 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 	switch c.kind {
 	case "bytea":
 		return sum[:]
+	case "uuid":
+		return [16]byte(sum[:])
 	case "text":
 		return fmt.Sprintf("text-%d-%d", community, n)
 	case "timestamp with time zone":
@@ -158,12 +165,13 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	other := f.NewCommunity("other.example", communities.AccessClosed)
 	const rows = 5
 	for _, community := range []int64{f.Community, other} {
-		// Other tables refer to these two.
+		// Other tables refer to these.
 		require.NoError(t, fillTable(f, "ingest.channels", community, rows))
 		require.NoError(t, fillTable(f, "ingest.events", community, rows))
+		require.NoError(t, fillTable(f, "ingest.huddles", community, rows))
 		for _, table := range communityTables(f) {
 			switch table {
-			case "ingest.channels", "ingest.events":
+			case "ingest.channels", "ingest.events", "ingest.huddles":
 			case "ingest.community_hosts": // already has a row
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)

@@ -73,6 +73,7 @@ type transaction struct {
 	due         []*entry                    // stored reminders to republish
 	records     []*busv1.AuditRecord
 	revocations []txn.Revocation
+	rosters     []*busv1.HuddleRoster
 	published   Published // set after the commit
 }
 

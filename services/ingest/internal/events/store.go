@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/authstate"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -44,6 +45,8 @@ type Config struct {
 	Publish func(context.Context, Published)
 	// OnRevoke is called for each revocation after its commit. It must not block.
 	OnRevoke func(context.Context, txn.Revocation)
+	// OnRoster is called for each changed huddle roster after its commit. It must not block.
+	OnRoster func(context.Context, *busv1.HuddleRoster)
 }
 
 // Store writes events. It is safe for concurrent use and starts no goroutines.

@@ -115,6 +115,10 @@ func (t *transaction) newTx(conn *pgx.Conn) *txn.Tx {
 // applyEffects adds tx's effects to the transaction. budget is the number of bytes reserved for the
 // events that tx emits.
 func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
+	if err := t.cfg.Commands.AccessChanged(ctx, tx); err != nil {
+		return err
+	}
+	t.rosters = append(t.rosters, tx.Effects.Rosters...)
 	t.records = append(t.records, tx.Effects.Audit...)
 	t.revocations = append(t.revocations, tx.Effects.Revocations...)
 	for _, ev := range tx.Effects.Erased {
@@ -129,8 +133,13 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 	return t.sign(ctx, tx, traceparent, budget)
 }
 
-// announce passes on the log batches and revocations. It must be called only after the commit.
+// announce passes on the rosters, log batches and revocations. It must be called only after the commit.
 func (t *transaction) announce(ctx context.Context) {
+	if t.cfg.OnRoster != nil {
+		for _, roster := range t.rosters {
+			t.cfg.OnRoster(ctx, roster)
+		}
+	}
 	if t.cfg.Publish != nil && len(t.published) > 0 {
 		t.cfg.Publish(ctx, t.published)
 	}

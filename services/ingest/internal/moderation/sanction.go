@@ -141,6 +141,7 @@ func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 
 // timeOut denies the target write access.
 func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
+	tx.Effects.Access.Community = true
 	return tx.Exec(ctx, "store timeout", sqlTimeOut, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -83,6 +84,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 	moderation.Register(r)
 	repositories.Register(r)
 	workflows.Register(r)
+	huddle.Register(r)
 }
 
 // Parser returns a parser for all commands. It needs no database.

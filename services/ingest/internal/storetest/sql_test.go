@@ -6,6 +6,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -63,6 +64,9 @@ func statements(t *testing.T) map[string]string {
 
 func (d declarations) collect(file *ast.File) {
 	for _, decl := range file.Decls {
+		if fn, ok := decl.(*ast.FuncDecl); ok && fn.Recv == nil {
+			d[file.Name.Name+"."+fn.Name.Name] = &ast.FuncLit{Type: fn.Type, Body: fn.Body}
+		}
 		general, ok := decl.(*ast.GenDecl)
 		if !ok {
 			continue
@@ -90,6 +94,13 @@ func (d declarations) evaluate(t *testing.T, pkg string, expr ast.Expr) string {
 	case *ast.Ident:
 		return d.evaluate(t, pkg, d[pkg+"."+e.Name])
 	case *ast.CallExpr:
+		if fn, ok := d[pkg+"."+types.ExprString(e.Fun)].(*ast.FuncLit); ok { // its body is one return statement
+			scope := maps.Clone(d)
+			for i, param := range fn.Type.Params.List[0].Names {
+				scope[pkg+"."+param.Name] = &ast.BasicLit{Value: strconv.Quote(d.evaluate(t, pkg, e.Args[i]))}
+			}
+			return scope.evaluate(t, pkg, fn.Body.List[0].(*ast.ReturnStmt).Results[0])
+		}
 		args := make([]reflect.Value, len(e.Args))
 		for i, arg := range e.Args {
 			args[i] = reflect.ValueOf(d.evaluate(t, pkg, arg))

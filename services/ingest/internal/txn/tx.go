@@ -82,6 +82,17 @@ type Effects struct {
 	Erased      []*nostr.Event
 	Audit       []*busv1.AuditRecord
 	Revocations []Revocation
+	Access      AccessChange
+	// Rosters holds the huddle rosters to announce after the commit.
+	Rosters []*busv1.HuddleRoster
+}
+
+// AccessChange records where a Tx may have taken away a right to read or write.
+type AccessChange struct {
+	// Community is true if any channel may be affected.
+	Community bool
+	// Channels holds the database keys of the affected channels.
+	Channels []int64
 }
 
 // Enter takes a community's lock, binds tx to the community and loads its state.
@@ -121,6 +132,7 @@ func (tx *Tx) BumpACL(ctx context.Context) error {
 		return nil
 	}
 	tx.aclBumped = true
+	tx.Effects.Access.Community = true
 	var version int64
 	err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community).Scan(&version)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -169,5 +181,6 @@ func (tx *Tx) RevokeAll() { tx.revoke(Revocation{All: true}) }
 
 func (tx *Tx) revoke(r Revocation) {
 	r.Community = tx.Community
+	tx.Effects.Access.Community = true
 	tx.Effects.Revocations = append(tx.Effects.Revocations, r)
 }

@@ -1,0 +1,55 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Reports whether a channel has anything other than commands, system messages, state events and
+// huddle guidelines. Index: events_channel.
+const sqlHasContent = `
+SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
+    AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`
+
+// CheckWritable rejects a command in a missing, hidden or archived channel.
+func (ch *Channel) CheckWritable() policy.Verdict { return ch.checkWritable(false) }
+
+// Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
+// Enter returns false if the channel is full.
+func Enter(ctx context.Context, tx *txn.Tx, h string) (bool, error) {
+	tx.Channel = h
+	ch, err := loadForMember(ctx, tx, tx.Actor)
+	if err != nil || ch.ActorRole != "" {
+		return true, err
+	}
+	if ch.Members >= MaxMembers {
+		return false, nil
+	}
+	tx.Audit(audit.ChannelJoined, audit.User(tx.Actor).In(h).With("cause", "huddle"))
+	return true, setRole(ctx, tx, ch, tx.Actor, ch.capRole(RoleMember))
+}
+
+// Retire archives h, the backing channel of a finished huddle. It deletes the channel instead if nobody
+// has written in it, because archived channels count toward the quotas.
+func Retire(ctx context.Context, tx *txn.Tx, h string) error {
+	ch, err := Load(ctx, tx, h, nostr.PubKey{})
+	if err != nil {
+		return err
+	}
+	var hasContent bool
+	switch err := tx.Conn.QueryRow(ctx, sqlHasContent, tx.Community, ch.ID).Scan(&hasContent); {
+	case err != nil:
+		return fmt.Errorf("check channel for content: %w", err)
+	case !hasContent:
+		tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "huddle"))
+		return destroy(ctx, tx, ch)
+	case ch.Archived:
+		return nil
+	}
+	return archive(ctx, tx, ch, "huddle")
+}

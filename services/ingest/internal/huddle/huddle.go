@@ -1,0 +1,194 @@
+// Package huddle keeps the state of voice rooms: it executes the commands that start and end a
+// huddle, admits audio sockets, and ejects the peers that lose access (ADR 88).
+//
+// A huddle is started in a parent channel and has a private backing channel. Its roster changes only
+// under the community lock, which puts the revisions in order. Audio never passes through ingest.
+package huddle
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// MaxPeers is the maximum number of sockets in a room.
+	MaxPeers = 25
+	// MaxPeersPerKey is the maximum number of sockets that one key has in a room.
+	MaxPeersPerKey = 3
+	// MaxRooms is the maximum number of huddles in a community.
+	MaxRooms = 64
+	// MaxRoomsPerUser is the maximum number of those that one user and their agents have started.
+	MaxRoomsPerUser = 4
+
+	// lease is how long a peer stays in the roster without a renewal.
+	lease = 15 * time.Second
+	// grace is how long an empty room waits for its peers to reconnect.
+	grace = 15 * time.Second
+	// startGrace is how long a new room waits for its first peer.
+	startGrace = time.Minute
+
+	// backingTTL is the idle time in seconds that marks a backing channel in Buzz.
+	backingTTL      = 3600
+	maxContentBytes = 512
+)
+
+var (
+	// Returns whether user $2 can post in channel $3, whether the user created channel $4, whether a huddle
+	// would share that channel or be nested, and the number of huddles in the community and by the user and
+	// their agents.
+	// Indexes: channels_pkey, huddles_pkey, agents_pkey.
+	sqlMayStart = `
+SELECT EXISTS (SELECT FROM ingest.channels p WHERE p.community_id = $1 AND p.id = $3 AND ` + posts("$2") + `),
+    EXISTS (SELECT FROM ingest.channels b WHERE b.community_id = $1 AND b.id = $4 AND b.created_by = $2),
+    count(*) FILTER (WHERE r.channel_id IN ($3, $4) OR r.parent_id = $4) > 0, count(*),
+    count(*) FILTER (WHERE NOT r.ended AND ` + responsible("r.started_by") + ` = ` + responsible("$2") + `)
+FROM ingest.huddles r WHERE r.community_id = $1`
+
+	sqlStart = `
+INSERT INTO ingest.huddles (community_id, channel_id, h, parent_id, started_by, ends_at)
+VALUES ($1, $2, $3, $4, $5, now() + make_interval(secs => $6))`
+
+	// Finds the huddle with backing channel $2 in parent channel $3. Index: huddles_pkey.
+	sqlFindByName = `
+SELECT id FROM ingest.huddles WHERE community_id = $1 AND h = $2 AND parent_id = $3 AND NOT ended LIMIT 1`
+)
+
+// responsible returns the owner of an agent in community $1, and otherwise the key itself.
+func responsible(key string) string {
+	return `coalesce((SELECT a.owner FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = ` + key + `), ` +
+		key + `)`
+}
+
+// posts is true if the key has access to community $1 and can post in its channel p.
+func posts(key string) string {
+	return `(` + access.Admitted("$1", key) + ` AND ` + access.SeesChannel("$1", "p", key) +
+		` AND (NOT p.restricted OR ` + access.InChannel("$1", "p.id", key) + `))`
+}
+
+// entitled is true if the key may take part in huddle r of parent channel p: it can post in p, or it
+// is a bot that someone who can has added to the backing channel.
+func entitled(key string) string {
+	return `(` + posts(key) + ` OR ` + access.Admitted("$1", key) + ` AND EXISTS (
+        SELECT FROM ingest.channel_members bot
+        WHERE bot.community_id = $1 AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
+            AND bot.role = 'bot' AND ` + posts("bot.added_by") + ` OFFSET 0))`
+}
+
+// speaks is like entitled, but is false during a timeout.
+func speaks(key string) string {
+	return `(` + entitled(key) + ` AND NOT coalesce(` + access.TimedOutUntil("$1", key) + ` > now(), false))`
+}
+
+// Register adds the huddle commands to r, and makes every loss of access eject the affected peers.
+func Register(r *command.Registry) {
+	object := func(tx *txn.Tx, backing string) audit.Object { return audit.Channel(backing).In(tx.Channel) }
+	command.Register(r, command.Handler[string]{
+		Kind: nostr.KindHuddleStarted, Parse: parseBacking, Execute: start, Action: audit.HuddleStarted, Object: object,
+	})
+	command.Register(r, command.Handler[string]{
+		Kind: nostr.KindHuddleEnded, Parse: parseBacking, Execute: end, Action: audit.HuddleEnded, Object: object,
+	})
+	r.OnAccessChange(enforce)
+}
+
+// content is the content of kinds 48100 to 48103.
+type content struct {
+	Channel   string `json:"ephemeral_channel_id"`
+	Revision  int64  `json:"roster_revision,omitempty"`
+	Admission string `json:"admission_id,omitempty"`
+}
+
+// parseBacking returns the ID of the backing channel that a command names.
+func parseBacking(c *policy.Candidate) (string, policy.Verdict) {
+	if len(c.Event.Content) > maxContentBytes {
+		return "", policy.Invalid(fmt.Sprintf("huddle content exceeds %d bytes", maxContentBytes))
+	}
+	var parsed content
+	err := json.Unmarshal([]byte(c.Event.Content), &parsed)
+	if err != nil || uuid.Validate(parsed.Channel) != nil || !nostr.ValidChannelID(parsed.Channel) {
+		return "", policy.Invalid("huddle content must be JSON with a UUID in ephemeral_channel_id")
+	}
+	return parsed.Channel, policy.Verdict{}
+}
+
+func start(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
+	parent, err := channel.Load(ctx, tx, tx.Channel, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	backing, err := channel.Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	var canPost, created, started bool
+	var total, byUser int
+	err = tx.Conn.QueryRow(ctx, sqlMayStart, tx.Community, tx.Actor[:], parent.ID, backing.ID).
+		Scan(&canPost, &created, &started, &total, &byUser)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("count huddles: %w", err)
+	case !canPost:
+		return policy.NotChannelMember, nil
+	case parent.Archived:
+		return policy.ChannelArchived, nil
+	case !created || backing.ActorRole != channel.RoleOwner: // also covers missing and hidden channels
+		return policy.Invalid("a huddle needs a backing channel that you created and own"), nil
+	case backing.ID == parent.ID, !backing.Private, backing.Archived, backing.Type != channel.Stream,
+		backing.TTL != backingTTL:
+		return policy.Invalid("the backing channel must be another private, unarchived stream with a ttl of 3600"), nil
+	case started:
+		return policy.Verdict{Reason: fault.Exists, Message: "one of the channels already belongs to a huddle"}, nil
+	case total >= MaxRooms:
+		return policy.Restricted(fmt.Sprintf("the community has reached its limit of %d huddles at a time", MaxRooms)), nil
+	case byUser >= MaxRoomsPerUser:
+		return policy.Restricted(
+			fmt.Sprintf("you and your agents have reached the limit of %d huddles at a time", MaxRoomsPerUser)), nil
+	}
+	return policy.Verdict{}, tx.Exec(ctx, "start huddle", sqlStart,
+		tx.Community, backing.ID, h, parent.ID, tx.Actor[:], startGrace.Seconds())
+}
+
+// end ejects all peers. The backing channel stays writable for the grace period, because Buzz's
+// clients go on to remove its agents and archive it.
+func end(ctx context.Context, tx *txn.Tx, h string) (policy.Verdict, error) {
+	parent, err := channel.Load(ctx, tx, tx.Channel, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := parent.CheckWritable(); !v.Accepted() {
+		return v, nil
+	}
+	var id uuid.UUID
+	switch err := tx.Conn.QueryRow(ctx, sqlFindByName, tx.Community, h, parent.ID).Scan(&id); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return policy.Invalid("this channel has no such huddle in progress"), nil
+	case err != nil:
+		return policy.Verdict{}, fmt.Errorf("find huddle: %w", err)
+	}
+	r, err := load(ctx, tx.Reader, id)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if r.starter != tx.Actor && !parent.ActingRole().Manages() {
+		return policy.Invalid("only the user who started a huddle or an owner/admin of the channel may end it"), nil
+	}
+	r.ended = true
+	r.changed = true
+	r.eject()
+	return policy.Verdict{}, r.save(ctx, tx)
+}

@@ -1,0 +1,359 @@
+package huddle
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+var (
+	// Returns one row per peer, or one without a peer if the room is empty.
+	// Indexes: huddles_pkey, huddle_peers_pkey, channels_pkey, channel_members_pkey.
+	sqlLoad = `
+SELECT r.h, b.id IS NOT NULL, coalesce(p.h, ''), r.started_by, r.revision, r.indexes_used, r.protocol, r.last_left,
+    r.ended, r.ends_at <= now(),
+    b.id IS NULL OR b.archived_at IS NOT NULL OR p.id IS NULL OR p.archived_at IS NOT NULL,
+    s.admission, s.pubkey, coalesce(s.peer_index, 0), coalesce(s.epoch, 0), coalesce(s.joined_revision, 0),
+    coalesce(s.left_revision, 0), coalesce(s.expires_at, now()), coalesce(s.expires_at <= now(), false),
+    coalesce(` + speaks("s.pubkey") + ` AND ` + access.InChannel("$1", "r.channel_id", "s.pubkey") + `, false)
+FROM ingest.huddles r
+LEFT JOIN ingest.channels b ON b.community_id = $1 AND b.id = r.channel_id
+LEFT JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
+LEFT JOIN ingest.huddle_peers s ON s.community_id = $1 AND s.huddle_id = r.id
+WHERE r.community_id = $1 AND r.id = $2
+ORDER BY s.joined_revision`
+
+	// Finds all huddles if $2 is true, and otherwise those that depend on channels $3. Index: huddles_pkey.
+	sqlAffected = `
+SELECT id FROM ingest.huddles
+WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`
+
+	// Removes the members of the backing channel whose membership came from the parent channel, and who
+	// have lost it. They could otherwise go on reading the huddle's chat and transcript.
+	// Indexes: huddles_pkey, channels_pkey, channel_members_pkey, agents_pkey.
+	sqlDropMembers = `
+WITH dropped AS (
+    DELETE FROM ingest.channel_members m
+    USING ingest.huddles r JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
+    WHERE r.community_id = $1 AND r.id = $2 AND m.community_id = $1 AND m.channel_id = r.channel_id
+        AND (m.role = 'bot' OR m.pubkey = r.started_by OR m.added_by = ` + responsible("m.pubkey") + `)
+        AND NOT ` + entitled("m.pubkey") + `
+    RETURNING m.channel_id, m.pubkey
+), bumped AS (
+    UPDATE ingest.channels c SET acl_version = acl_version + 1,
+        members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
+    WHERE c.community_id = $1 AND c.id IN (SELECT channel_id FROM dropped)
+)
+SELECT pubkey FROM dropped`
+)
+
+// Indexes: huddles_pkey, huddle_peers_pkey.
+const (
+	sqlSaveRoom = `
+UPDATE ingest.huddles SET revision = $3, indexes_used = $4, protocol = $5, last_left = $6, ended = $7,
+    ends_at = now() + make_interval(secs => $8)
+WHERE community_id = $1 AND id = $2`
+
+	sqlDeleteRoom = `DELETE FROM ingest.huddles WHERE community_id = $1 AND id = $2`
+
+	sqlInsertPeer = `
+INSERT INTO ingest.huddle_peers
+    (community_id, huddle_id, admission, pubkey, peer_index, epoch, joined_revision, expires_at)
+VALUES ($1, $2, $3, $4, $5, $6, $7, clock_timestamp() + make_interval(secs => $8))`
+
+	sqlEjectPeer = `
+UPDATE ingest.huddle_peers SET left_revision = $4 WHERE community_id = $1 AND huddle_id = $2 AND admission = $3`
+
+	sqlDeletePeer = `DELETE FROM ingest.huddle_peers WHERE community_id = $1 AND huddle_id = $2 AND admission = $3`
+)
+
+// Peer indexes and epochs each fit in a byte. Index 255 is not used.
+const (
+	indexCount = 255
+	epochCount = 256
+)
+
+// peer is an audio socket.
+type peer struct {
+	admission    uuid.UUID
+	key          nostr.PubKey
+	index, epoch int64
+	// joined and left are roster revisions. left is 0 while the peer is in the room.
+	joined, left int64
+	expiresAt    time.Time
+	expired      bool
+	allowed      bool
+}
+
+// room is a huddle as one statement saw it. Its methods change the copy, and save writes it back.
+type room struct {
+	id        uuid.UUID
+	community int64
+	// backing and parent are channel IDs. parent is empty if that channel was deleted.
+	backing, parent string
+	hasBacking      bool
+	starter         nostr.PubKey
+	revision        int64
+	indexesUsed     int64
+	protocol        uint32
+	lastLeft        []byte
+	ended           bool // a user has published the end
+	due             bool // the grace period is over
+	closed          bool // one of the channels is archived or deleted
+
+	peers    []*peer
+	departed []*peer // those whose departure has not been published
+	removed  []string
+	changed  bool
+	writes   pgx.Batch
+}
+
+// load returns a room, or nil if it does not exist.
+func load(ctx context.Context, db txn.Reader, id uuid.UUID) (*room, error) {
+	rows, err := db.Conn.Query(ctx, sqlLoad, db.Community, id)
+	if err != nil {
+		return nil, fmt.Errorf("read huddle: %w", err)
+	}
+	r := &room{id: id, community: db.Community}
+	var starter, key []byte
+	var admission uuid.NullUUID
+	var row peer
+	tag, err := pgx.ForEachRow(rows, []any{
+		&r.backing, &r.hasBacking, &r.parent, &starter, &r.revision, &r.indexesUsed, &r.protocol, &r.lastLeft,
+		&r.ended, &r.due, &r.closed,
+		&admission, &key, &row.index, &row.epoch, &row.joined, &row.left, &row.expiresAt, &row.expired, &row.allowed,
+	}, func() error {
+		r.starter = nostr.PubKey(starter)
+		if !admission.Valid {
+			return nil
+		}
+		p := row
+		p.admission = admission.UUID
+		p.key = nostr.PubKey(key)
+		if p.left == 0 {
+			r.peers = append(r.peers, &p)
+		} else {
+			r.departed = append(r.departed, &p)
+			r.removed = append(r.removed, p.admission.String())
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read huddle: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil, nil //nolint:nilnil // a finished huddle is not an error
+	}
+	return r, nil
+}
+
+func (r *room) roster() *busv1.HuddleRoster {
+	roster := &busv1.HuddleRoster{
+		Room: r.id.String(), Revision: uint64(r.revision), Ended: r.ended || r.closed, Removed: r.removed,
+	}
+	for _, p := range r.peers {
+		roster.Peers = append(roster.Peers, &busv1.HuddlePeer{
+			Admission: p.admission.String(), Pubkey: p.key[:], Index: uint32(p.index), Epoch: uint32(p.epoch),
+			Revision: uint64(p.joined),
+		})
+	}
+	return roster
+}
+
+// find returns the peer with the given admission, or nil.
+func (r *room) find(admission uuid.UUID) *peer {
+	for _, p := range r.peers {
+		if p.admission == admission {
+			return p
+		}
+	}
+	return nil
+}
+
+// add admits a peer. The room must not be full.
+func (r *room) add(admission uuid.UUID, key nostr.PubKey) *peer {
+	for slices.ContainsFunc(r.peers, func(p *peer) bool { return p.index == r.indexesUsed%indexCount }) {
+		r.indexesUsed++
+	}
+	r.revision++
+	p := &peer{
+		admission: admission, key: key, joined: r.revision,
+		index: r.indexesUsed % indexCount, epoch: r.indexesUsed / indexCount % epochCount,
+	}
+	r.indexesUsed++
+	r.peers = append(r.peers, p)
+	r.changed = true
+	r.writes.Queue(sqlInsertPeer, r.community, r.id, admission, key[:], p.index, p.epoch, p.joined, lease.Seconds())
+	return p
+}
+
+// depart takes a peer out of the roster.
+func (r *room) depart(p *peer) {
+	r.revision++
+	p.left = r.revision
+	r.peers = slices.DeleteFunc(r.peers, func(other *peer) bool { return other == p })
+	r.departed = append(r.departed, p)
+	r.lastLeft = p.key[:]
+	r.changed = true
+	r.writes.Queue(sqlEjectPeer, r.community, r.id, p.admission, p.left)
+}
+
+// remove is like depart, but also tells the client not to reconnect.
+func (r *room) remove(p *peer) {
+	r.depart(p)
+	r.removed = append(r.removed, p.admission.String())
+}
+
+// eject removes the peers that have no access.
+func (r *room) eject() {
+	for _, p := range slices.Clone(r.peers) {
+		if r.ended || r.closed || !p.allowed {
+			r.remove(p)
+		}
+	}
+}
+
+// needsSettling reports whether the roster is out of date or has unpublished departures.
+func (r *room) needsSettling() bool {
+	return r.closed || len(r.departed) > 0 ||
+		slices.ContainsFunc(r.peers, func(p *peer) bool { return p.expired || !p.allowed })
+}
+
+// prune removes the peers that have no access or whose gateway has stopped renewing them.
+func (r *room) prune() {
+	r.eject()
+	for _, p := range slices.Clone(r.peers) {
+		if p.expired {
+			r.depart(p)
+		}
+	}
+}
+
+// save writes the changes, restarts the grace period and announces the roster. It emits no events.
+func (r *room) save(ctx context.Context, tx *txn.Tx) error {
+	if r.changed {
+		r.writes.Queue(sqlSaveRoom,
+			r.community, r.id, r.revision, r.indexesUsed, r.protocol, r.lastLeft, r.ended, grace.Seconds())
+		tx.Effects.Rosters = append(tx.Effects.Rosters, r.roster())
+	}
+	if r.writes.Len() == 0 {
+		return nil
+	}
+	if err := tx.Conn.SendBatch(ctx, &r.writes).Close(); err != nil {
+		return fmt.Errorf("save huddle: %w", err)
+	}
+	return nil
+}
+
+// settle publishes the departures and the join of newcomer, which may be nil. It then saves the room,
+// and finishes it if its channels are gone or it has stayed empty.
+func (r *room) settle(ctx context.Context, tx *txn.Tx, newcomer *peer) error {
+	if r.parent != "" {
+		// An emitted event takes its channel's key and ACL version from the loaded state.
+		if _, err := channel.Load(ctx, tx, r.parent, nostr.PubKey{}); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(r.departed, func(a, b *peer) int { return cmp.Compare(a.left, b.left) })
+	for _, p := range r.departed {
+		r.emit(tx, nostr.KindHuddleLeft, p.key, content{Revision: p.left, Admission: p.admission.String()})
+		r.writes.Queue(sqlDeletePeer, r.community, r.id, p.admission)
+	}
+	if p := newcomer; p != nil {
+		r.emit(tx, nostr.KindHuddleJoined, p.key, content{Revision: p.joined, Admission: p.admission.String()})
+	}
+	if err := r.save(ctx, tx); err != nil {
+		return err
+	}
+	if r.closed || r.due && !r.changed && len(r.peers) == 0 {
+		return r.finish(ctx, tx)
+	}
+	return nil
+}
+
+// finish deletes an empty room, publishes its end and retires its backing channel.
+func (r *room) finish(ctx context.Context, tx *txn.Tx) error {
+	if err := tx.Exec(ctx, "delete huddle", sqlDeleteRoom, r.community, r.id); err != nil {
+		return err
+	}
+	if !r.ended {
+		last := r.starter
+		copy(last[:], r.lastLeft)
+		r.emit(tx, nostr.KindHuddleEnded, last, content{})
+		tx.Audit(audit.HuddleEnded, audit.Channel(r.backing).In(r.parent))
+	}
+	if !r.hasBacking {
+		return nil
+	}
+	return channel.Retire(ctx, tx, r.backing)
+}
+
+// emit posts a lifecycle event about a participant in the parent channel.
+func (r *room) emit(tx *txn.Tx, k nostr.Kind, participant nostr.PubKey, c content) {
+	if r.parent == "" {
+		return
+	}
+	c.Channel = r.backing
+	text, _ := json.Marshal(c) // strings and numbers cannot fail
+	tx.Emit(txn.Draft{
+		Kind: k, Channel: r.parent, Tags: nostr.Tags{{"h", r.parent}, {"p", participant.String()}}, Content: string(text),
+	})
+}
+
+// enforce ejects the peers that have lost access through tx. Their departures are published later,
+// because events here could exceed the budget of the command and make it fail.
+func enforce(ctx context.Context, tx *txn.Tx) error {
+	changed := tx.Effects.Access
+	rows, err := tx.Conn.Query(ctx, sqlAffected, tx.Community, changed.Community, changed.Channels)
+	if err != nil {
+		return fmt.Errorf("find huddles: %w", err)
+	}
+	ids, err := pgx.CollectRows(rows, pgx.RowTo[uuid.UUID])
+	if err != nil {
+		return fmt.Errorf("find huddles: %w", err)
+	}
+	for _, id := range ids {
+		r, err := load(ctx, tx.Reader, id)
+		if err != nil {
+			return err
+		}
+		if err := r.dropMembers(ctx, tx); err != nil {
+			return err
+		}
+		r.eject()
+		if err := r.save(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *room) dropMembers(ctx context.Context, tx *txn.Tx) error {
+	rows, err := tx.Conn.Query(ctx, sqlDropMembers, r.community, r.id, policy.MemberListDelay.Seconds())
+	if err != nil {
+		return fmt.Errorf("remove huddle members: %w", err)
+	}
+	var key []byte
+	_, err = pgx.ForEachRow(rows, []any{&key}, func() error {
+		tx.Audit(audit.ChannelMemberRemoved, audit.User(nostr.PubKey(key)).In(r.backing).With("cause", "huddle"))
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("remove huddle members: %w", err)
+	}
+	return nil
+}
