@@ -1,6 +1,7 @@
 import { ActionIcon, Button } from "@mantine/core";
 import { NotebookText, Pin, Star, Users } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
+import { HuddleButton } from "../huddle";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
 import { ActionButton, IconButton, showError } from "../ui/actions";
@@ -34,6 +35,7 @@ function ChannelActions({ channel }: { channel: Channel }) {
           Join channel
         </ActionButton>
       )}
+      <HuddleButton channel={channel} />
       {channel.peers.length !== 1 && (
         <Button
           size="xs"

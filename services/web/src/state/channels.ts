@@ -67,6 +67,12 @@ const followed = new Set<string>();
 
 const idOf = (event: Event) => tagValue(event, "d");
 
+/** The idle time, in seconds, that marks a private channel as the backing channel of a huddle. */
+export const backingChannelTtl = "3600";
+
+const backsHuddle = (event: Event) =>
+  tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
+
 function parseChannel(event: Event): Channel {
   const id = idOf(event);
   const has = (name: string) => tagsNamed(event, name).length > 0;
@@ -114,7 +120,7 @@ function apply(events: Event[], complete: string[] = []) {
   const byId = new Map(state.byId);
   for (const id of new Set([...complete, ...events.map(idOf)])) {
     const event = metadata.get(id);
-    const channel = event ? parseChannel(event) : null;
+    const channel = event && !backsHuddle(event) ? parseChannel(event) : null;
     if (JSON.stringify(channel) !== JSON.stringify(byId.get(id))) byId.set(id, channel);
   }
   useStore.setState({ byId, joined: state.joined && listJoined(byId) });
@@ -234,7 +240,7 @@ export function useAllChannels(enabled = true) {
   const byId = useStore((store) => enabled && store.byId);
   const data = useMemo(() => {
     if (!events || !byId) return undefined;
-    const others = events.filter((event) => !byId.get(idOf(event))).map(parseChannel);
+    const others = events.filter((event) => !byId.get(idOf(event)) && !backsHuddle(event)).map(parseChannel);
     return [...others, ...byId.values()].filter((channel) => channel !== null).sort(byName);
   }, [events, byId]);
   return { data, error, mutate };

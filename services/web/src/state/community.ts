@@ -6,6 +6,7 @@ export interface Community {
   name?: string;
   description?: string;
   self?: string;
+  supported_extensions?: string[];
   /** restricted_writes is true in a closed community. */
   limitation?: { restricted_writes?: boolean };
 }

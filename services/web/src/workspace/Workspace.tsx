@@ -4,6 +4,7 @@ import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { ChannelView } from "../chat/ChannelView";
 import { Search } from "../chat/Search";
+import { HuddleBar } from "../huddle";
 import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
@@ -66,6 +67,7 @@ function Screens({ channels }: { channels: Channel[] }) {
           <Text data-tone="warn">Reconnecting. Your messages are saved.</Text>
         </Group>
       )}
+      <HuddleBar />
       <Switch>
         <Route path="/channels/:id/:thread?">
           {({ id, thread }) => <ChannelView key={id} id={id} thread={thread} />}

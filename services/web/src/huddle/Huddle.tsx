@@ -1,0 +1,82 @@
+import "./huddle.css";
+import { Button, Loader } from "@mantine/core";
+import { Headphones, Mic, MicOff, PhoneOff } from "lucide-react";
+import { useEffect, useRef } from "react";
+import { Link } from "wouter";
+import { type Channel, channelPath, useChannel, useChannelName } from "../state/channels";
+import { useMyRole, useProfiles } from "../state/people";
+import { IconButton } from "../ui/actions";
+import { Avatar, Name } from "../ui/people";
+import { join, leave, setMuted, useCall } from "./call";
+import { useHuddle } from "./lifecycle";
+
+export function HuddleButton({ channel }: { channel: Channel }) {
+  const { loaded, huddle } = useHuddle(channel.id);
+  const inHuddle = useCall((call) => call.channel === channel.id);
+  const isGuest = useMyRole() === "guest";
+  const names = useProfiles(huddle?.participants ?? []).map(({ name }) => name);
+  const latest = useRef(huddle);
+  useEffect(() => {
+    latest.current = huddle;
+  }, [huddle]);
+  if (!loaded || inHuddle || channel.archived || (channel.restricted && !channel.joined)) return null;
+  const onClick = () => join(channel.id, () => latest.current?.id);
+  if (!huddle)
+    return isGuest ? null : <IconButton icon={Headphones} label="Start huddle" onClick={onClick} />;
+  return (
+    <Button
+      size="xs"
+      variant="default"
+      className="huddle-join"
+      leftSection={<Headphones />}
+      aria-label="Join huddle"
+      title={names.join(", ")}
+      onClick={onClick}
+    >
+      Join{names.length > 0 && ` · ${names.length}`}
+    </Button>
+  );
+}
+
+export function HuddleBar() {
+  const channel = useCall((call) => call.channel);
+  return channel ? <Bar channel={channel} /> : null;
+}
+
+function Bar({ channel }: { channel: string }) {
+  const { participants, speaking, muted } = useCall();
+  const name = useChannelName(useChannel(channel));
+  return (
+    <section className="huddle" aria-label="Huddle">
+      <Link className="huddle-channel" href={channelPath(channel)}>
+        <Headphones />
+        <bdi>{name}</bdi>
+      </Link>
+      {participants.length === 0 ? (
+        <p className="huddle-people" role="status">
+          <Loader size={14} /> Connecting…
+        </p>
+      ) : (
+        <ul className="huddle-people" aria-label="Participants">
+          {participants.map((pubkey) => (
+            <li key={pubkey} data-speaking={Boolean(speaking[pubkey])}>
+              <Avatar pubkey={pubkey} size={22} />
+              <Name pubkey={pubkey} />
+            </li>
+          ))}
+        </ul>
+      )}
+      <Button
+        size="xs"
+        variant="default"
+        leftSection={muted ? <MicOff /> : <Mic />}
+        onClick={() => setMuted(!muted)}
+      >
+        {muted ? "Unmute" : "Mute"}
+      </Button>
+      <Button size="xs" color="red.9" leftSection={<PhoneOff />} aria-label="Leave huddle" onClick={leave}>
+        Leave
+      </Button>
+    </section>
+  );
+}

@@ -1,0 +1,134 @@
+// The audio WebSocket, in version 3 of the protocol. See services/docs/reference/huddles.md.
+
+import { Kind, parseObject } from "../relay/events";
+import { relayUrl } from "../relay/http";
+import { sign } from "../relay/session";
+
+/** The pauses between attempts to reconnect. They add up to about the relay's lease and grace period. */
+const retryDelaysMs = [0, 250, 500, 1000, 2000, 2000, 4000, 4000, 8000, 8000];
+const handshakeTimeoutMs = 30_000;
+/** Audio is dropped while about a second of it is waiting to be sent. */
+const maxBufferedBytes = 4096;
+
+export interface Peer {
+  pubkey: string;
+  peer_index: number;
+  epoch: number;
+}
+
+interface Message extends Peer {
+  type: string;
+  challenge: string;
+  peers: Peer[];
+  message: string;
+  code: string;
+}
+
+const refusals: Record<string, string> = {
+  room_full: "This huddle is full.",
+  room_ended: "The huddle has ended.",
+  removed: "You are no longer in this huddle.",
+  huddle_audio_unavailable: "Huddles are turned off on this relay.",
+  "not a member": "This huddle has ended, or you cannot join it.",
+};
+
+interface SocketEvents {
+  /** Receives the roster after each change. It is empty while the socket reconnects. */
+  onRoster(peers: Peer[]): void;
+  onAudio(sender: Peer, frame: Uint8Array): void;
+  /** Called once, if the relay refuses the user or stays unreachable. */
+  onFailure(error: Error): void;
+}
+
+const websocketUrl = (path = "") => relayUrl(path).replace(/^http/, "ws");
+
+/** Joins a huddle, and reconnects until close is called. */
+export function openSocket(channel: string, id: string, events: SocketEvents) {
+  let socket: WebSocket | undefined;
+  let timer: number | undefined; // the handshake timeout or the backoff
+  let failures = 0;
+  let peers: Peer[] = [];
+
+  function setPeers(roster: Peer[]) {
+    peers = roster;
+    events.onRoster(peers);
+  }
+
+  function close() {
+    clearTimeout(timer);
+    if (socket) socket.onclose = socket.onmessage = null;
+    socket?.close();
+    socket = undefined;
+  }
+
+  function fail(error: Error) {
+    close();
+    events.onFailure(error);
+  }
+
+  function connect() {
+    socket = new WebSocket(websocketUrl(`huddle/${encodeURIComponent(id)}/audio`));
+    socket.binaryType = "arraybuffer";
+    socket.onclose = reconnect;
+    socket.onmessage = ({ data }) =>
+      typeof data === "string" ? receive(parseObject<Message>(data)) : receiveAudio(new Uint8Array(data));
+    timer = window.setTimeout(reconnect, handshakeTimeoutMs);
+  }
+
+  function reconnect() {
+    close();
+    setPeers([]);
+    const delay = retryDelaysMs[failures++];
+    if (delay === undefined) fail(new Error("The connection to the huddle was lost."));
+    else timer = window.setTimeout(connect, delay);
+  }
+
+  async function authenticate(challenge: string) {
+    const challenged = socket;
+    try {
+      const event = await sign(Kind.SocketAuth, [
+        ["relay", websocketUrl()],
+        ["challenge", challenge],
+      ]);
+      if (socket === challenged)
+        socket?.send(
+          JSON.stringify({ type: "auth", event, parent_channel_id: channel, protocol_version: 3 }),
+        );
+    } catch (error) {
+      if (socket === challenged) fail(error as Error);
+    }
+  }
+
+  function receive({ type, challenge = "", code, message = "", ...roster }: Partial<Message>) {
+    switch (type) {
+      case "challenge":
+        void authenticate(challenge);
+        break;
+      case "joined":
+      case "roster":
+        clearTimeout(timer);
+        failures = 0;
+        setPeers(roster.peers ?? []);
+        break;
+      case "left":
+        setPeers(peers.filter((peer) => peer.peer_index !== roster.peer_index));
+        break;
+      case "error":
+        if (code === "join_rejected") reconnect();
+        else fail(new Error(refusals[code ?? message] ?? message));
+    }
+  }
+
+  function receiveAudio(data: Uint8Array) {
+    const sender = peers.find((peer) => peer.peer_index === data[0] && peer.epoch === data[1]);
+    if (sender) events.onAudio(sender, data.subarray(2));
+  }
+
+  connect();
+  return {
+    close,
+    send(frame: Uint8Array<ArrayBuffer>) {
+      if (peers.length > 0 && socket && socket.bufferedAmount < maxBufferedBytes) socket.send(frame);
+    },
+  };
+}
