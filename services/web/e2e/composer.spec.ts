@@ -45,6 +45,16 @@ test("a mention tags the person who was picked, and nobody else", async ({ owner
   const page = await openAs(await newPage(), owner);
   const tagged = async (text: string, kind?: number) => tagValues(await stored(owner, text, kind), "p");
 
+  await test.step("pasted text, before any name has loaded", async () => {
+    await composer(page).evaluate(async (input) => {
+      input.focus();
+      document.execCommand("insertText", false, "zero @Sam Lee!");
+      await Promise.resolve(); // React renders in a microtask
+      input.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", bubbles: true }));
+    });
+    expect(await tagged("zero")).toEqual([samLee.pubkey]);
+  });
+
   await test.step("a name that starts with another name", async () => {
     await composer(page).fill("one @sa");
     await expect(page.getByRole("option"), "the banned user is not suggested").toHaveText(["Sam", "Sam Lee"]);

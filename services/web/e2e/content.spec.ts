@@ -68,6 +68,10 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await button(page, "Scout").click();
     await expect(page.getByRole("dialog")).toContainText(/Agent · .*Owned byBob/);
     await page.keyboard.press("Escape");
+    await owner.publish(Kind.RemoveMember, { p: agent.pubkey });
+    await page.goto(`${owner.origin}/#/admin/members`);
+    await expect(page.getByRole("row", { name: "Scout" })).toContainText("Agent of Bob");
+    await link(page, "general").click();
   });
 
   await test.step("a diff", async () => {

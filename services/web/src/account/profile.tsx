@@ -53,9 +53,9 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
   const { roles, online, relayKey } = usePeople();
   const owner = useOwner(pubkey);
   // The role is unknown for a non-member, and to a guest, who cannot read the member list.
-  const role = owner ? "agent" : roles[pubkey];
+  const role = roles[pubkey];
   const presence = online[pubkey] ? "Online" : "Offline";
-  const status = role ? `${humanize(role)} · ${presence}` : presence;
+  const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
   const openConversation = async () => {
     navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
     modals.closeAll();

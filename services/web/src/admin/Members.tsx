@@ -13,13 +13,14 @@ import { useState } from "react";
 import { openProfile } from "../account/profile";
 import { Kind, now } from "../relay/events";
 import { publish } from "../relay/socket";
+import { useOwner } from "../state/agents";
 import { isManager, type Profile, useDirectory, useMyRole, usePeople } from "../state/people";
 import { IconButton, openForm, showError, showSuccess } from "../ui/actions";
 import { humanize, plural } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
-import { Person } from "../ui/people";
+import { AgentBadge, Person } from "../ui/people";
 import { Empty, Status } from "../ui/states";
 import { durations } from "./durations";
 import { Invites, openInvite } from "./Invites";
@@ -65,11 +66,7 @@ function MemberTable() {
                 {!event && loaded && <MissingProfile role={roles[pubkey]} />}
               </UnstyledButton>
             ),
-            Role: ({ pubkey }) => (
-              <Status tone={isManager(roles[pubkey]) ? "warn" : "neutral"}>
-                {humanize(roles[pubkey] ?? "not a member")}
-              </Status>
-            ),
+            Role: ({ pubkey }) => <Role pubkey={pubkey} role={roles[pubkey]} />,
             Actions: (person) => <MemberMenu person={person} />,
           }}
         />
@@ -79,6 +76,11 @@ function MemberTable() {
       )}
     </>
   );
+}
+
+function Role({ pubkey, role }: { pubkey: string; role?: string }) {
+  if (useOwner(pubkey) && !role) return <AgentBadge pubkey={pubkey} withOwner />;
+  return <Status tone={isManager(role) ? "warn" : "neutral"}>{humanize(role ?? "not a member")}</Status>;
 }
 
 /** Explains a key without a profile, such as the operator key that owns the all-in-one's community. */

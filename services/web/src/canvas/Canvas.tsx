@@ -110,7 +110,7 @@ function Document({ channel }: { channel: Channel }) {
     </>
   );
   return (
-    <Page title={`Canvas of ${label}`} actions={actions}>
+    <Page title="Canvas" subtitle={label} actions={actions}>
       {canvas === undefined ? (
         <Loading />
       ) : (

@@ -42,21 +42,18 @@ export function Composer({ channel, thread }: ComposerProps) {
   const label = isPost ? `Start a discussion in ${channelLabel}` : `Message ${channelLabel}`;
   const threadTags = thread ? [["e", thread, "", "reply"]] : [];
   const content = withAttachmentLinks(withTitle(draft.title, draft.text), draft.files);
-  const canSend = content !== "" && !uploads.busy && (!isPost || draft.title.trim() !== "");
+  const canSend = content !== "" && !uploads.busy;
 
   const send = async () => {
     if (!canSend) return;
+    if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
     update(() => emptyDraft);
     typingSentAt.current = 0;
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
-      await sendMessage(
-        channel.id,
-        content,
-        [...threadTags, ...mentions.tags, ...draft.files.map(imetaTag)],
-        kind,
-      );
+      const tags = [...threadTags, ...(await mentions.loadTags()), ...draft.files.map(imetaTag)];
+      await sendMessage(channel.id, content, tags, kind);
     } catch (error) {
       update(({ text, title, files, picked }) => ({
         text: draft.text + text,

@@ -82,13 +82,13 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     if (content.length > maxTextLength) return showError("This message is too long.");
     const isNew = ([name, value]: string[]) =>
       !message.tags.some((tag) => tag[0] === name && tag[1] === value);
+    setBusy(true);
     const tags = [
       ["h", channel.id],
       ["e", message.id],
-      ...mentions.tags.filter(isNew),
+      ...(await mentions.loadTags()).filter(isNew),
       ...tagsNamed(message, "imeta"),
     ];
-    setBusy(true);
     await publish(Kind.Edit, tags, content, Math.max(now(), current.created_at + 1)).then(close, showError);
     setBusy(false);
   };

@@ -5,7 +5,7 @@ import type { Channel } from "../state/channels";
 import { endsInCode, type Reference } from "../ui/markup";
 import { Person } from "../ui/people";
 import { searchEmoji, useEmoji } from "./emoji";
-import { keySuffix, type Target } from "./useMentions";
+import type { Target } from "./useMentions";
 
 const maxSuggestions = 6;
 
@@ -19,16 +19,16 @@ export interface Suggestion {
 }
 
 const Note = ({ children }: { children: ReactNode }) => (
-  <Text size="xs" c="dimmed" ml="auto" flex="none">
+  <Text size="xs" c="dimmed" ml="auto" truncate>
     {children}
   </Text>
 );
 
 function TargetView({ target, channel }: { target: Target; channel: Channel }) {
-  const { person, name, source, group } = target;
+  const { person, name, source, group, hint } = target;
   if (person) {
     const notes = [
-      source !== `@${name}` && keySuffix(person),
+      hint,
       channel.type !== "open" && !(person in channel.members) && "Not in this conversation",
     ];
     return (

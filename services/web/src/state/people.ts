@@ -117,14 +117,25 @@ function lookUp(pubkey: string) {
   if (queued.push(pubkey) === 1) setTimeout(flushLookups, batchDelayMs);
 }
 
+let lookups: Promise<unknown> = Promise.resolve();
+
 function flushLookups() {
   while (queued.length > 0) {
     const authors = queued.splice(0, maxLookupKeys);
-    queryStored({ kinds: [Kind.Profile], authors }, { kinds: [Kind.Presence], authors }).then(
+    const lookup = queryStored({ kinds: [Kind.Profile], authors }, { kinds: [Kind.Presence], authors }).then(
       receive,
       console.warn, // the lookup is repeated after the next reconnect
     );
+    lookups = lookups.then(() => lookup);
   }
+}
+
+/** Loads profiles, and returns those that are known after that or after timeoutMs. */
+export async function loadProfiles(pubkeys: string[], timeoutMs: number): Promise<Profile[]> {
+  pubkeys.forEach(lookUp);
+  flushLookups();
+  await Promise.race([lookups, new Promise((resolve) => setTimeout(resolve, timeoutMs))]);
+  return pubkeys.map(profileOf);
 }
 
 /** Returns a profile for each key, with a placeholder for those that are not known. */

@@ -6,6 +6,8 @@ import { Marked, type TokenizerAndRendererExtension } from "marked";
 const maxDocumentLength = 16_000;
 /** Longer paragraphs of such text are shown unformatted. */
 const maxParagraphLength = 4000;
+/** Longer text is shown unformatted, because it could have too many paragraphs and code blocks. */
+const maxFormattedLength = 70_000;
 
 /** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
 export interface Reference {
@@ -126,10 +128,8 @@ export function toHtml(text: string, references: Reference[]) {
       .map((paragraph) => parse(paragraph, maxParagraphLength))
       .join("");
   };
-  const html =
-    text.length > maxDocumentLength
-      ? splitAtFences(text).map(parseSegment).join("")
-      : parse(text, maxDocumentLength);
+  const isLong = text.length > maxDocumentLength && text.length <= maxFormattedLength;
+  const html = isLong ? splitAtFences(text).map(parseSegment).join("") : parse(text, maxDocumentLength);
   return { html, found };
 }
 
