@@ -91,6 +91,7 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   await chooseFromMenu(button(page, "Channel menu"), "Pinned messages");
   await check(page, "pins", "Go to message");
   await page.keyboard.press("ControlOrMeta+k");
+  await page.getByRole("combobox", { name: "Channel or person" }).fill("d");
   await check(page, "switcher", "Dale Deals");
   await page.keyboard.press("ControlOrMeta+/");
   await check(page, "shortcuts", "Show this list");
