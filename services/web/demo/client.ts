@@ -19,7 +19,7 @@ export class Client {
     this.pubkey = getPublicKey(secret);
   }
 
-  private sign(kind: number, tags: string[][], content = "", createdAt = now()): Event {
+  sign(kind: number, tags: string[][], content = "", createdAt = now()): Event {
     return finalizeEvent({ kind, tags, content, created_at: createdAt }, this.secret);
   }
 
@@ -38,6 +38,15 @@ export class Client {
     const result = await (response.headers["content-type"]?.startsWith("text/plain") ? text : json)(response);
     if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${JSON.stringify(result)}`);
     return result as T;
+  }
+
+  get<T>(path: string): Promise<T> {
+    const tags = [
+      ["u", this.origin + path],
+      ["method", "GET"],
+      ["nonce", randomUUID()],
+    ];
+    return this.send("GET", path, "", this.sign(Kind.HttpAuth, tags));
   }
 
   post<T>(path: string, data: unknown): Promise<T> {

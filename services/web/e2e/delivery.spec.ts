@@ -26,7 +26,7 @@ test("killing a gateway loses and repeats no message", async ({ owner, newPage }
   await expect(texts(bob)).toHaveText(["before"]);
   await expect(texts(alice)).toHaveText(["before"]);
   const reloads: string[] = [];
-  alice.on("request", (request) => request.postData()?.includes("top_level") && reloads.push(request.url()));
+  alice.on("request", (request) => request.url().endsWith("/api/history") && reloads.push(request.url()));
 
   // Freezing the gateway first guarantees that messages are in flight in both directions.
   const { pid } = replica("gateway", 0);
@@ -86,7 +86,7 @@ test("unsent messages survive a reload, and an unusable cursor reloads history",
   await expect(texts(page)).toHaveText(["backdated", "queued"]);
 });
 
-/** Inserts older copies of a message, ten per second. Signing this many would take minutes. */
+/** Inserts older copies of a message, one per second. Signing this many would take minutes. */
 function insertHistory(messageId: string, count: number) {
   const sql = `
     WITH original AS (SELECT * FROM ingest.events WHERE id = '\\x${messageId}'),
@@ -98,7 +98,7 @@ function insertHistory(messageId: string, count: number) {
     SELECT e.community_id, head.seq + 1 - n, ingest.ord(copy.at, copy.id), e.author_key, copy.at,
       now(), e.channel_id, e.kind, length(sent.body), false, true, copy.id, e.pubkey, sent.body
     FROM original e, head, generate_series(1, ${count}) n,
-      LATERAL (SELECT decode(lpad(to_hex(n), 64, '0'), 'hex') AS id, e.created_at - 1 - n / 10 AS at) copy,
+      LATERAL (SELECT decode(lpad(to_hex(n), 64, '0'), 'hex') AS id, e.created_at - n AS at) copy,
       LATERAL (SELECT convert_to((
         (SELECT ingest.unpack(body)::jsonb FROM original) ||
         jsonb_build_object('id', encode(copy.id, 'hex'), 'created_at', copy.at, 'content', n::text)
@@ -112,7 +112,9 @@ test("a channel with 50,000 messages needs little JavaScript and a bounded DOM",
   newPage,
 }) => {
   insertHistory(await owner.publish(Kind.Message, general, "newest"), 50_000);
-  const page = await openAs(await newPage(), owner);
+  const page = await newPage();
+  await page.setViewportSize({ width: 1360, height: 500 }); // so that one page does not trigger the next
+  await openAs(page, owner);
   await expect(message(page, "newest")).toBeInViewport();
 
   const scriptBytes = await page.evaluate(() =>
@@ -124,7 +126,7 @@ test("a channel with 50,000 messages needs little JavaScript and a bounded DOM",
   expect(scriptBytes).toBeGreaterThan(0);
   expect(scriptBytes).toBeLessThan(300_000);
 
-  for (let oldest = 99; oldest < 500; oldest += 100) {
+  for (let oldest = 49; oldest < 500; oldest += 50) {
     await page.getByRole("log").evaluate((log) => log.scrollTo(0, 0));
     await expect(
       texts(page).getByText(String(oldest + 1), { exact: true }),

@@ -73,7 +73,11 @@ export async function say(scope: Scope, text: string) {
 
 /** Clicks a button in a message's toolbar. */
 export async function act(target: Locator, name: string) {
-  await target.hover();
+  // A list ignores the pointer while it scrolls.
+  await expect(async () => {
+    await target.hover();
+    await button(target, name).click({ trial: true, timeout: 2000 });
+  }).toPass({ timeout: 30_000 });
   await button(target, name).click();
 }
 

@@ -96,6 +96,25 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
   await page.keyboard.press("ControlOrMeta+/");
   await check(page, "shortcuts", "Show this list");
   await page.keyboard.press("Escape");
+  const root = await owner.publish(
+    Kind.Message,
+    { h: "engineering" },
+    "Who can review the **retry budget**?",
+  );
+  await team.tomas.publish(Kind.Message, { h: "engineering", e: [root, "", "reply"] }, "I can, after lunch.");
+  await team.priya.publish(
+    Kind.Message,
+    { h: "incidents", p: owner.pubkey },
+    "@Maya Chen, is the write-up fine?",
+  );
+  await link(page, "Inbox").click();
+  await check(page, "inbox", "after lunch");
+  await page.getByRole("button", { name: "notifications" }).click();
+  await check(page, "alerts", "Desktop notifications");
+  await page.keyboard.press("Escape");
+  await page.goto(`${owner.origin}/#/m/${root}`);
+  await act(message(page, "Yes please"), "Mark unread");
+  await check(page, "unread", "Mark as read");
   await link(page, "Search").click();
   await page.getByRole("searchbox").fill("checkout");
   await check(page, "search", "No orders were lost");

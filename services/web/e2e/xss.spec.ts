@@ -22,7 +22,7 @@ ${payload}
 async function expectInert(page: Page, selector: string) {
   await expect(page.locator(selector).getByText(payload).first()).toBeVisible();
   const injected =
-    "[onerror], [onload], [onclick], iframe, body script, [href^='javascript' i], [href^=data], [src*=tracker]";
+    "[onerror], [onload], [onclick], iframe, body script, [href^='javascript' i], body [href^=data], [src*=tracker]";
   await expect(page.locator(injected)).toHaveCount(0);
 }
 
@@ -49,6 +49,8 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await mallory.publish(Kind.Reaction, { h, e }, payload);
   await mallory.publish(Kind.Report, { e: [e, "spam"], p: mallory.pubkey }, payload);
   await mallory.publish(Kind.UpdatePins, { h, e });
+  const mention = await mallory.publish(Kind.Message, { h, p: owner.pubkey }, payload);
+  await mallory.publish(Kind.Message, { h, e: [mention, "", "reply"] }, payload);
   const d = randomUUID();
   const steps = [{ id: "a", name: payload, action: "request_approval", from: "any", message: payload }];
   await mallory.publish(
@@ -89,6 +91,7 @@ test("payloads in user-controlled fields are inert even without the CSP", async 
   await page.getByRole("searchbox").fill("needle");
   await expectInert(page, "a.card");
   for (const [path, selector] of Object.entries({
+    inbox: "[aria-label=Threads] .markdown",
     "admin/members": "table",
     browse: ".listing",
     workflows: "a.card",

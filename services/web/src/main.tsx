@@ -12,10 +12,12 @@ import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
 import { isTransient } from "./relay/http";
+import { restoreSession } from "./relay/session";
 import { Boundary } from "./ui/states";
 import { cssVariables, styleNonce, theme } from "./ui/theme";
 
 setNonce(styleNonce); // for the scroll lock of dialogs
+restoreSession();
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <MantineProvider

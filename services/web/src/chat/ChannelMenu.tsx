@@ -2,6 +2,8 @@ import { Menu } from "@mantine/core";
 import {
   Archive,
   ArchiveRestore,
+  Bell,
+  BellOff,
   DoorOpen,
   EllipsisVertical,
   Pencil,
@@ -14,6 +16,7 @@ import {
 } from "lucide-react";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
+import { setMuted, useMuted } from "../state/mute";
 import { isManager } from "../state/people";
 import { IconButton, showError } from "../ui/actions";
 import { openChannelMembers } from "./ChannelMembers";
@@ -31,6 +34,7 @@ import { openWebhooks } from "./Webhooks";
 export function ChannelMenu({ channel }: { channel: Channel }) {
   const role = useChannelRole(channel);
   const starred = stars.use(channel.id);
+  const muted = useMuted(channel.id);
   const manages = isManager(role);
   const editable = channel.type !== "direct" && !channel.archived;
   return (
@@ -45,6 +49,14 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
             onClick={() => stars.set(channel.id, !starred).catch(showError)}
           >
             {starred ? "Remove star" : "Star"}
+          </Menu.Item>
+        )}
+        {channel.joined && (
+          <Menu.Item
+            leftSection={muted ? <Bell /> : <BellOff />}
+            onClick={() => setMuted(channel.id, !muted).catch(showError)}
+          >
+            {muted ? "Unmute" : "Mute"}
           </Menu.Item>
         )}
         <Menu.Item leftSection={<Users />} onClick={() => openChannelMembers(channel.id)}>

@@ -1,11 +1,10 @@
 import "./chat.css";
 import { Text } from "@mantine/core";
-import { useDocumentVisibility } from "@mantine/hooks";
 import { Lock, X } from "lucide-react";
 import { useEffect } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { channelPath, useChannel, useChannelLoading } from "../state/channels";
-import { markRead, useFeed, watch } from "../state/messages";
+import { watch } from "../state/messages";
 import { IconButton } from "../ui/actions";
 import { Header } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
@@ -14,16 +13,18 @@ import { ChannelLabel } from "./ChannelLabel";
 import { Composer } from "./Composer";
 import { MessageList } from "./MessageList";
 
+interface ChannelViewProps {
+  id: string;
+  thread?: string;
+  /** The ID of a message to highlight, in the thread if there is one. */
+  message?: string;
+}
+
 /** A channel, with one of its threads beside it if thread is set. */
-export function ChannelView({ id, thread }: { id: string; thread?: string }) {
+export function ChannelView({ id, thread, message }: ChannelViewProps) {
   const channel = useChannel(id);
   const loading = useChannelLoading(id);
-  const visible = useDocumentVisibility() === "visible";
-  const newest = useFeed(id, (feed) => feed.timeline.rows.at(-1)?.created_at);
   useEffect(() => channel && watch(channel.id), [channel]);
-  useEffect(() => {
-    if (visible && newest) markRead(id, newest);
-  }, [id, newest, visible]);
 
   if (loading) return <Loading />;
   if (!channel) {
@@ -40,7 +41,7 @@ export function ChannelView({ id, thread }: { id: string; thread?: string }) {
     <div className="channel">
       <section className="pane" aria-label="Channel">
         <ChannelHeader channel={channel} />
-        <MessageList channel={channel} />
+        <MessageList channel={channel} target={thread ? undefined : message} />
         <Composer channel={channel} />
       </section>
       {thread && (
@@ -52,7 +53,7 @@ export function ChannelView({ id, thread }: { id: string; thread?: string }) {
             </Text>
             <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(id))} />
           </header>
-          <MessageList channel={channel} thread={thread} />
+          <MessageList channel={channel} thread={thread} target={message} />
           <Composer channel={channel} thread={thread} />
         </section>
       )}

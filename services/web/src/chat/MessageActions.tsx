@@ -10,6 +10,7 @@ import { humanize } from "../ui/format";
 import { editKey, isEditable, startEditing } from "./MessageEditor";
 import { PinButton } from "./Pins";
 import { ReactionPicker } from "./Reactions";
+import { ReadActions } from "./ReadActions";
 
 /** The report types of NIP-56. */
 const reportTypes = ["spam", "profanity", "impersonation", "malware", "nudity", "illegal", "other"];
@@ -78,6 +79,7 @@ export function MessageActions({ message, reactions, channel, inThread }: Action
       {isEditable(message) && (
         <IconButton icon={Pencil} label="Edit" onClick={() => startEditing(editKey(message, inThread))} />
       )}
+      <ReadActions message={message} channel={channel} />
       {!mine && <IconButton icon={Flag} label="Report" onClick={() => openReport(message)} />}
       {(mine || manages) && (
         <IconButton icon={Trash2} label="Delete" onClick={() => confirmDelete(message)} />

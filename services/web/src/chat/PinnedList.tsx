@@ -3,9 +3,10 @@ import { modals } from "@mantine/modals";
 import { Pin } from "lucide-react";
 import useSWR from "swr";
 import { Link } from "wouter";
-import { type Event, Kind, messageKinds, oldestFirst, tagValue, threadRoot } from "../relay/events";
+import { type Event, Kind, messageKinds, oldestFirst, tagValue } from "../relay/events";
 import { queryStored } from "../relay/socket";
-import { type Channel, channelPath, useChannel } from "../state/channels";
+import { type Channel, useChannel } from "../state/channels";
+import { contextPath } from "../state/links";
 import { openDialog } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Person } from "../ui/people";
@@ -72,12 +73,7 @@ function PinnedItem({ channel, target, events }: { channel: Channel; target: str
         <Text size="xs" c="dimmed">
           {formatDateTime(message.created_at)}
         </Text>
-        <Anchor
-          component={Link}
-          size="xs"
-          to={channelPath(channel.id, threadRoot(message) ?? message.id)}
-          onClick={() => modals.closeAll()}
-        >
+        <Anchor component={Link} size="xs" to={contextPath(message)} onClick={() => modals.closeAll()}>
           Go to message
         </Anchor>
       </Group>

@@ -4,9 +4,9 @@ import { SearchIcon, SearchX } from "lucide-react";
 import useSWRInfinite from "swr/infinite";
 import { Link } from "wouter";
 import { create } from "zustand";
-import { type Event, messageKinds, tagValue, threadRoot } from "../relay/events";
+import { type Event, messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
-import { channelPath } from "../state/channels";
+import { contextPath } from "../state/links";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Person } from "../ui/people";
@@ -96,7 +96,7 @@ function Result({ event, snippet }: Hit) {
     match ? <mark key={i}>{text}</mark> : stripMarkers(text),
   );
   return (
-    <Link className="card" to={channelPath(channel, threadRoot(event) ?? event.id)}>
+    <Link className="card" to={contextPath(event)}>
       <Group gap="xs" mb={6}>
         <Person pubkey={event.pubkey} />
         <Text size="xs" c="dimmed">

@@ -1,23 +1,29 @@
-import { useCallback, useLayoutEffect, useRef, useState } from "react";
+import { type RefObject, useCallback, useLayoutEffect, useRef, useState } from "react";
 
 const tolerancePixels = 40;
 
-/** Keeps an element scrolled to the bottom as it or its content resizes, until the user scrolls up. */
-export function useStickToBottom() {
-  const scroller = useRef<HTMLDivElement>(null);
-  const following = useRef(true);
+/**
+ * Keeps an element scrolled to the bottom as it or its content resizes, until the user scrolls up.
+ * It has no effect unless enabled. If it starts disabled, it follows only once the bottom is reached.
+ */
+export function useStickToBottom(scroller: RefObject<HTMLElement | null>, enabled: boolean) {
+  const following = useRef(enabled);
   const [atBottom, setAtBottom] = useState(true);
 
   const scrollToBottom = useCallback(() => {
     following.current = true;
     scroller.current?.scrollTo({ top: scroller.current.scrollHeight });
-  }, []);
+  }, [scroller]);
 
   useLayoutEffect(() => {
     const element = scroller.current;
-    if (!element) return;
+    if (!element || !enabled) {
+      following.current = false;
+      return;
+    }
     let previous = { top: 0, max: 0 };
-    element.onscroll = () => {
+    const measure = () => {
+      if (element.clientHeight === 0) return; // hidden behind a thread
       const top = element.scrollTop;
       const max = element.scrollHeight - element.clientHeight;
       const resized = Math.abs(max - previous.max); // measuring rows also moves the position
@@ -26,10 +32,14 @@ export function useStickToBottom() {
       previous = { top, max };
       setAtBottom(following.current);
     };
-    const observer = new ResizeObserver(() => following.current && scrollToBottom());
+    const observer = new ResizeObserver(() => (following.current ? scrollToBottom() : measure()));
     for (const target of [element, ...element.children]) observer.observe(target);
-    return () => observer.disconnect();
-  }, [scrollToBottom]);
+    element.addEventListener("scroll", measure);
+    return () => {
+      observer.disconnect();
+      element.removeEventListener("scroll", measure);
+    };
+  }, [scroller, enabled, scrollToBottom]);
 
-  return { scroller, atBottom, scrollToBottom };
+  return { atBottom, scrollToBottom };
 }

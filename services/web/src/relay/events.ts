@@ -32,6 +32,7 @@ export const Kind = {
   Members: 13534,
   Presence: 20001,
   Typing: 20002,
+  ReadPosition: 20078,
   SocketAuth: 22242,
   MediaAuth: 24242,
   HttpAuth: 27235,
@@ -43,8 +44,6 @@ export const Kind = {
   /** Unlike a thread summary, it has no h tag. */
   ChannelPins: 39005,
   ThreadSummary: 39005,
-  WindowBounds: 39006,
-  ThreadBounds: 39007,
   RichMessage: 40002,
   Edit: 40003,
   Diff: 40008,
@@ -78,7 +77,8 @@ export const messageKinds: number[] = [
 /** Returns the relay's current time in Unix seconds. */
 export const now = () => Math.floor((Date.now() + clockOffsetMs()) / 1000);
 
-export const tagsNamed = (event: Event, name: string) => event.tags.filter((tag) => tag[0] === name);
+export const tagsNamed = (event: Pick<Event, "tags">, name: string) =>
+  event.tags.filter((tag) => tag[0] === name);
 
 export const tagValues = (event: Event, name: string) => tagsNamed(event, name).map((tag) => tag[1] ?? "");
 
@@ -92,16 +92,13 @@ export const webhookName = (event: Event) => tagValue(event, "apiary:webhook");
 export const isHex32 = (text: string) => /^[0-9a-f]{64}$/.test(text);
 
 /** Returns the ID of the thread that a message replies to (NIP-10), if any. */
-export function threadRoot(event: Event): string | undefined {
+export function threadRoot(event: Pick<Event, "tags">): string | undefined {
   const marked = (marker: string) => tagsNamed(event, "e").find((tag) => tag[3] === marker)?.[1];
   return marked("reply") && (marked("root") ?? marked("reply"));
 }
 
-/** An event's position in a timeline. */
-export type Position = Pick<Event, "created_at" | "id">;
-
-/** Sorts in the exact reverse of the relay's order, so that older pages are always prepended. */
-export const oldestFirst = (a: Position, b: Position) =>
+/** Sorts by the authors' clocks, in the exact reverse of the order of a query (NIP-01). */
+export const oldestFirst = (a: Event, b: Event) =>
   a.created_at - b.created_at || Number(a.id < b.id) - Number(a.id > b.id);
 
 /** Parses a JSON object. Anything else yields an empty object. Field types are not checked. */

@@ -35,7 +35,7 @@ interface Session {
   pendingName?: string;
 }
 
-export const useSession = create(persist<Session>(() => ({}), { name: "session" }));
+export const useSession = create(persist<Session>(() => ({}), { name: "session", skipHydration: true }));
 
 /** Returns the user's public key. It is constant once set, because signing out reloads the page. */
 export const me = () => useSession.getState().pubkey ?? "";
@@ -103,13 +103,17 @@ export function signOut() {
   location.reload();
 }
 
-// Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
-addEventListener("storage", () => {
-  const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
-  if ((state?.pubkey ?? "") === me()) return;
-  sessionStorage.clear();
-  location.reload();
-});
+/** Loads the saved session. It must be called before the first render. */
+export function restoreSession() {
+  void useSession.persist.rehydrate();
+  // Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
+  addEventListener("storage", () => {
+    const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
+    if ((state?.pubkey ?? "") === me()) return;
+    sessionStorage.clear();
+    location.reload();
+  });
+}
 
 function currentSigner(): Promise<Signer> {
   const { credentials } = useSession.getState();

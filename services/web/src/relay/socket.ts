@@ -35,6 +35,10 @@ interface Subscription {
   onGap?(): void;
   /** Called after the stored events, but not after a successful resume. */
   onStart?(): void;
+  /** Called when the subscription is up to date: after onStart, and after each resume. */
+  onCaughtUp?(): void;
+  /** Resumes the subscription when access to one of its channels ends. */
+  outlivesChannels?: boolean;
   /** Called when the relay refuses or revokes the subscription. */
   onRevoked?(): void;
 }
@@ -45,8 +49,8 @@ type Frame =
   | ["EVENT", subscription: string, event: Event]
   | ["CURSOR" | "CLOSED", subscription: string, text: string];
 
-const url = relayUrl().replace(/^http/, "ws");
-const subscriptions = new Map<string, Subscription & { cursor: string }>();
+const socketUrl = () => relayUrl().replace(/^http/, "ws");
+const subscriptions = new Map<string, Subscription & { cursor: string; caughtUp?: boolean }>();
 const awaitingOk = new Map<string, (accepted: boolean, message: string) => void>();
 let socket: WebSocket | undefined;
 let timer: number | undefined; // the idle timeout while connected, and the backoff otherwise
@@ -66,8 +70,14 @@ function schedule(action: () => void, delayMs: number) {
 
 /** Opens the connection and keeps it open until access is denied. */
 export function connect() {
+  addEventListener("offline", () => socket && reconnect());
+  addEventListener("online", () => useConnection.getState().status === "offline" && open());
+  open();
+}
+
+function open() {
   if (socket) return;
-  socket = new WebSocket(url);
+  socket = new WebSocket(socketUrl());
   socket.onclose = reconnect;
   socket.onmessage = ({ data }) => {
     schedule(reconnect, idleTimeoutMs);
@@ -87,18 +97,15 @@ function disconnect(state: Connection) {
 
 function reconnect() {
   disconnect({ status: "offline" });
-  schedule(connect, Math.min(500 * 2 ** failures++, 10_000) * (0.5 + Math.random() / 2));
+  schedule(open, Math.min(500 * 2 ** failures++, 10_000) * (0.5 + Math.random() / 2));
 }
-
-addEventListener("offline", () => socket && reconnect());
-addEventListener("online", () => useConnection.getState().status === "offline" && connect());
 
 async function authenticate(challenge: string) {
   const challenged = socket;
   const offsetMs = clockOffsetMs();
   try {
     const event = await sign(Kind.SocketAuth, [
-      ["relay", url],
+      ["relay", socketUrl()],
       ["challenge", challenge],
     ]);
     if (socket !== challenged) return;
@@ -127,12 +134,20 @@ function receive(frame: Frame) {
       subscription?.onEvent(frame[2]);
       break;
     case "CURSOR":
-      if (subscription?.cursor === "") subscription.onStart?.();
-      if (subscription) subscription.cursor = frame[2];
+      handleCursor(frame[1], frame[2]);
       break;
     case "CLOSED":
       handleClosed(frame[1], frame[2]);
   }
+}
+
+function handleCursor(id: string, cursor: string) {
+  const subscription = subscriptions.get(id);
+  if (!subscription) return;
+  if (subscription.cursor === "") subscription.onStart?.();
+  if (!subscription.caughtUp) subscription.onCaughtUp?.();
+  subscription.cursor = cursor;
+  subscription.caughtUp = true;
 }
 
 function handleClosed(id: string, reason: string) {
@@ -140,6 +155,8 @@ function handleClosed(id: string, reason: string) {
   if (!subscription) return;
   if (isRetryable(reason)) {
     setTimeout(() => sendRequest(id), 1000 + Math.random() * 2000);
+  } else if (subscription.outlivesChannels && reason === "restricted: channel access revoked") {
+    sendRequest(id);
   } else if (subscription.cursor && reason.startsWith("invalid:")) {
     subscription.cursor = "";
     subscription.onGap?.();
@@ -154,6 +171,7 @@ function sendRequest(id: string) {
   const subscription = subscriptions.get(id);
   if (!subscription || !isOnline()) return;
   const [first, ...rest] = subscription.filters;
+  subscription.caughtUp = false;
   send("REQ", id, { ...first, cursor: subscription.cursor }, ...rest);
 }
 

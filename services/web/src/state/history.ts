@@ -1,106 +1,199 @@
-import { useMemo } from "react";
-import useSWRInfinite from "swr/infinite";
-import {
-  type Event,
-  Kind,
-  messageKinds,
-  oldestFirst,
-  type Position,
-  parseObject,
-  tagValue,
-  threadRoot,
-} from "../relay/events";
-import { query } from "../relay/http";
-import { addEvents, useFeed } from "./messages";
-import { useOutbox } from "./outbox";
-import { usePeople } from "./people";
-import { isTopLevel, merge, rowKinds } from "./timeline";
+// A bounded window onto a channel or thread, in the order in which the relay received the messages.
 
-const pageSize = 100;
+import { createStore } from "zustand";
+import type { Event } from "../relay/events";
+import { HttpError } from "../relay/http";
+import { deletedBy, isPlaceholder, isRowOf, placeholder, rowKinds, type Scope } from "./timeline";
 
-interface PageKey {
-  channel: string;
-  thread?: string;
-  before?: Position;
+/** A window that exceeds maxRows is trimmed to trimmedRows. */
+export const maxRows = 400;
+const trimmedRows = 250;
+
+/** Selects a page relative to an event. Without any field, it selects the newest page. */
+export interface Anchor {
+  before?: string;
+  after?: string;
+  around?: string;
 }
 
-/** The content of a bounds event. */
-interface Bounds {
-  next_cursor?: Position | null;
+export interface Page {
+  /** In arrival order. Events that are neither rows nor placeholders serve only as anchors. */
+  entries: Event[];
+  /** The first message of a thread, unless it was deleted. */
+  root?: Event;
+  hasOlder: boolean;
+  hasNewer: boolean;
 }
 
-function pageFilters({ channel, thread, before }: PageKey): object[] {
-  const scope = { "#h": [channel] };
-  const page = {
-    ...scope,
-    limit: pageSize,
-    include_aux: true,
-    until: before?.created_at,
-    before_id: before?.id,
-  };
-  if (!thread) return [{ ...page, kinds: rowKinds, top_level: true, include_summaries: true }];
-  return [
-    { ...page, kinds: messageKinds, "#e": [thread], thread_window: true },
-    { ...scope, ids: [thread] },
-    { ...scope, kinds: [Kind.Edit, Kind.Reaction], "#e": [thread] },
-  ];
+export interface Source {
+  /** Fails with status 404 if the anchor has been deleted. */
+  fetchPage(anchor: Anchor): Promise<Page>;
+  hasReplies(id: string): boolean;
 }
 
-/** Returns the events that end approval requests: decisions, and the ends of their runs. */
-function fetchOutcomes(channel: string, requests: Event[]) {
-  const scope = { "#h": [channel], since: Math.min(...requests.map((event) => event.created_at)) };
-  return query(
-    {
-      ...scope,
-      kinds: [Kind.ApprovalGranted, Kind.ApprovalDenied],
-      "#d": requests.map((e) => tagValue(e, "d")),
-    },
-    { ...scope, kinds: [Kind.RunFailed, Kind.RunCanceled] },
-  );
+export interface HistoryState {
+  rows: Event[];
+  hasOlder: boolean;
+  hasNewer: boolean;
+  /** Where the window was last opened: at a row, or else at the end. Unset until the first page. */
+  opening?: { serial: number; row?: string };
+  /** Why the last request failed. */
+  error?: unknown;
 }
 
-/** Adds a page of history to the channel's timeline. */
-async function loadPage(key: PageKey): Promise<Bounds> {
-  const events = await query(...pageFilters(key));
-  const requests = events.filter(({ kind }) => kind === Kind.ApprovalRequested);
-  if (requests.length > 0) events.push(...(await fetchOutcomes(key.channel, requests)));
-  addEvents(key.channel, events);
-  return parseObject<Bounds>(
-    events.find(({ kind }) => kind === Kind.WindowBounds || kind === Kind.ThreadBounds)?.content,
-  );
+const isMissing = (error: unknown) => error instanceof HttpError && error.status === 404;
+
+function without(events: Event[], others: Event[]): Event[] {
+  const ids = new Set(others.map(({ id }) => id));
+  return events.filter(({ id }) => !ids.has(id));
 }
 
-/** Within one second, a workflow's response goes after the message that may have triggered it. */
-function displayOrder(a: Event, b: Event): number {
-  const { relayKey } = usePeople.getState();
-  return a.created_at - b.created_at || Number(a.pubkey === relayKey) - Number(b.pubkey === relayKey);
-}
+/** Must receive the channel's live events from before its first request. */
+export class History {
+  readonly store = createStore<HistoryState>(() => ({ rows: [], hasOlder: false, hasNewer: false }));
+  #page: Page = { entries: [], hasOlder: false, hasNewer: false };
+  /** Live rows that are in no page. They follow the entries. */
+  #live: Event[] = [];
+  /** The user's accepted messages that have not been delivered yet. */
+  #acknowledged: Event[] = [];
+  /** The request in flight, with the events received since it was sent. */
+  #request?: { received: Event[] };
+  #retry = async () => {};
 
-/** Returns the rows of a watched channel or of one of its threads, including unsent messages. */
-export function useHistory(channel: string, thread?: string) {
-  const [epoch, stored] = useFeed(channel, (feed) => [feed.epoch, feed.timeline.rows] as const);
-  const unsent = useOutbox((outbox) => outbox.events);
-  // History is loaded after the subscription has started, so that no event falls between them.
-  const pages = useSWRInfinite(
-    (_, previous: Bounds | null) =>
-      epoch ? { epoch, channel, thread, before: previous?.next_cursor ?? undefined } : null,
-    loadPage,
-    { revalidateFirstPage: false },
-  );
-  const oldest = pages.data?.at(-1)?.next_cursor;
-  const rows = useMemo(
-    () =>
-      merge(
-        stored,
-        unsent.filter((event) => tagValue(event, "h") === channel),
-      )
-        .filter((row) => (thread ? row.id === thread || threadRoot(row) === thread : isTopLevel(row)))
-        .filter((row) => !oldest || oldestFirst(row, oldest) >= 0) // older rows may have gaps
-        .sort(displayOrder),
-    [stored, unsent, channel, thread, oldest],
-  );
-  const loadOlder = () => {
-    if (oldest && pages.size === pages.data?.length) void pages.setSize(pages.size + 1);
-  };
-  return { pages, rows, hasOlder: Boolean(oldest), loadOlder };
+  constructor(
+    readonly scope: Scope,
+    private readonly source: Source,
+  ) {}
+
+  get rows() {
+    return this.store.getState().rows;
+  }
+
+  /** Moves the window to a row. It moves to the end if there is no such row. */
+  async open(row?: string): Promise<void> {
+    const serial = (this.store.getState().opening?.serial ?? 0) + 1;
+    if (serial > 1 && this.rows.some(({ id }) => id === row)) {
+      this.#request = undefined;
+      return this.#publish({ opening: { serial, row }, error: undefined });
+    }
+    const replace = (page: Page) => {
+      this.#page = page;
+      this.#live = [];
+      return { opening: { serial, row } };
+    };
+    this.#retry = () => this.open(row);
+    await this.#load({ around: row }, replace, row ? () => this.open() : undefined);
+  }
+
+  loadOlder = () => this.#extend("before");
+
+  loadNewer = () => this.#extend("after");
+
+  /** Repeats the request that failed. */
+  retry = () => this.#retry();
+
+  async #extend(side: "before" | "after"): Promise<void> {
+    if (this.#request || !(side === "before" ? this.#page.hasOlder : this.#page.hasNewer)) return;
+    const anchors = this.#entries().filter((entry) => !isPlaceholder(entry));
+    const anchor = anchors.at(side === "before" ? 0 : -1);
+    if (!anchor) return this.open();
+    const add = ({ entries, hasOlder, hasNewer }: Page) => {
+      const held = this.#page.entries;
+      this.#live = without(this.#live, entries);
+      this.#page =
+        side === "before"
+          ? { ...this.#page, entries: [...without(entries, held), ...held], hasOlder }
+          : { ...this.#page, entries: [...held, ...without(entries, held)], hasNewer };
+      return {};
+    };
+    this.#retry = () => this.#extend(side);
+    await this.#load({ [side]: anchor.id }, add, () => {
+      this.#remove([anchor.id]);
+      return this.#extend(side);
+    });
+  }
+
+  /** Fetches and applies a page, unless a later request supersedes it. */
+  async #load(anchor: Anchor, apply: (page: Page) => Partial<HistoryState>, onMissing?: () => Promise<void>) {
+    const request = { received: [] };
+    this.#request = request;
+    try {
+      const page = await this.source.fetchPage(anchor);
+      if (this.#request !== request) return;
+      this.#request = undefined;
+      const changes = apply(page);
+      for (const event of request.received) this.#apply(event);
+      this.#publish({ ...changes, error: undefined });
+    } catch (error) {
+      if (this.#request !== request) return;
+      this.#request = undefined;
+      if (isMissing(error) && onMissing) await onMissing();
+      else this.#publish({ error });
+    }
+  }
+
+  /** Applies a live event of the channel. */
+  receive(event: Event) {
+    if (!isRowOf(event, this.scope) && deletedBy(event).length === 0) return;
+    this.#request?.received.push(event);
+    this.#apply(event);
+    this.#publish();
+  }
+
+  /** Shows the user's message at the end until its place is known. */
+  acknowledge(event: Event) {
+    if (!isRowOf(event, this.scope) || this.#page.hasNewer) return;
+    this.#acknowledged = [...without(this.#acknowledged, [event]), event];
+    this.#publish();
+  }
+
+  #apply(event: Event) {
+    const same = ({ id }: Event) => id === event.id;
+    if (!isRowOf(event, this.scope)) this.#remove(deletedBy(event));
+    // The subscription was behind the page, so what it has delivered so far belongs before this row.
+    else if (this.#page.entries.some(same)) this.#live = [];
+    else if (!this.#page.hasNewer && !this.#live.some(same)) this.#live.push(event);
+  }
+
+  #remove(ids: string[]) {
+    const remove = (entry: Event) => {
+      if (!ids.includes(entry.id) || isPlaceholder(entry)) return [entry];
+      return !this.scope.thread && this.source.hasReplies(entry.id)
+        ? [placeholder(entry.id, entry.created_at)]
+        : [];
+    };
+    const { root, entries } = this.#page;
+    this.#page = { ...this.#page, root: root && remove(root)[0], entries: entries.flatMap(remove) };
+    this.#live = this.#live.flatMap(remove);
+    this.#acknowledged = this.#acknowledged.flatMap(remove);
+  }
+
+  /** Drops rows from the end that is farther from the given row, if the window is too large. */
+  trim(keep: string) {
+    const entries = this.#entries();
+    if (entries.length <= maxRows || this.#request) return;
+    const index = entries.findIndex(({ id }) => id === keep);
+    const count = Math.max(trimmedRows, Math.ceil(entries.length * 0.6));
+    this.#page =
+      index < entries.length / 2
+        ? { ...this.#page, entries: entries.slice(0, count), hasNewer: true }
+        : { ...this.#page, entries: entries.slice(-count), hasOlder: true };
+    this.#live = [];
+    this.#publish();
+  }
+
+  #entries = () => [...this.#page.entries, ...this.#live];
+
+  #publish(changes: Partial<HistoryState> = {}) {
+    const { root, hasOlder, hasNewer } = this.#page;
+    const { thread } = this.scope;
+    const rows = this.#entries().filter((entry) => rowKinds.includes(entry.kind) || isPlaceholder(entry));
+    this.#acknowledged = hasNewer ? [] : without(this.#acknowledged, rows);
+    rows.push(...this.#acknowledged);
+    if (thread && !hasOlder) {
+      const first = root ?? (rows[0] && placeholder(thread, rows[0].created_at));
+      if (first) rows.unshift(first);
+    }
+    this.store.setState({ rows, hasOlder, hasNewer, ...changes });
+  }
 }

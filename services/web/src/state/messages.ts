@@ -1,14 +1,18 @@
+// Live events of the watched channels. Only the channels on screen keep any of them.
+
+import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
-import { persist } from "zustand/middleware";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind } from "../relay/events";
+import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
-import { applyEvents, emptyTimeline, rowKinds, type Timeline } from "./timeline";
+import type { History } from "./history";
+import { applyEvents, emptyTimeline, prune, rowKinds, type Timeline } from "./timeline";
 
-/** Unread messages are counted up to this number. */
-export const maxUnread = 100;
 export const typingTimeoutMs = 6000;
+
+/** The relay's default limit is 2,048. */
+const maxChannelsPerSubscription = 2000;
 
 const liveKinds = [
   ...rowKinds,
@@ -34,18 +38,12 @@ interface Feed {
 
 const emptyFeed: Feed = { timeline: emptyTimeline, epoch: 0, typing: [] };
 const useFeeds = create(() => new Map<string, Feed>());
+const histories = new Set<History>();
+const eventListeners = new Set<(event: Event) => void>();
+const catchUpListeners = new Set<() => void>();
 const watched = new Set<string>();
+const queued: string[] = [];
 let lastEpoch = 0;
-
-/** The timestamp of the newest message seen in each channel. */
-const useReadMarks = create(persist<Record<string, number>>(() => ({}), { name: "read" }));
-addEventListener("storage", ({ key }) => key === "read" && useReadMarks.persist.rehydrate());
-
-export const readMark = (channel: string) => Number(useReadMarks.getState()[channel]) || 0;
-
-export function markRead(channel: string, time: number) {
-  if (time > readMark(channel)) useReadMarks.setState({ [channel]: time });
-}
 
 export const feedOf = (channel: string) => useFeeds.getState().get(channel) ?? emptyFeed;
 
@@ -53,12 +51,39 @@ export const feedOf = (channel: string) => useFeeds.getState().get(channel) ?? e
 export const useFeed = <T>(channel: string, select: (feed: Feed) => T) =>
   useFeeds(useShallow((feeds) => select(feeds.get(channel) ?? emptyFeed)));
 
-function update(channel: string, changes: Partial<Feed>) {
-  useFeeds.setState((feeds) => new Map(feeds).set(channel, { ...feedOf(channel), ...changes }), true);
+function update(channels: string[], changes: Partial<Feed>) {
+  const feeds = new Map(useFeeds.getState());
+  for (const channel of channels) feeds.set(channel, { ...feedOf(channel), ...changes });
+  useFeeds.setState(feeds, true);
 }
 
+const historiesOf = (channel: string) => [...histories].filter(({ scope }) => scope.channel === channel);
+
+/** Records the reactions, edits, summaries and deletions among events, if the channel is on screen. */
 export function addEvents(channel: string, events: Event[]) {
-  update(channel, { timeline: applyEvents(feedOf(channel).timeline, events) });
+  const open = historiesOf(channel);
+  if (open.length === 0) return;
+  const timeline = applyEvents(feedOf(channel).timeline, events);
+  update([channel], { timeline: prune(timeline, () => open.flatMap((history) => history.rows)) });
+}
+
+/** Delivers a channel's live events to history until the returned function is called. */
+export function attach(history: History) {
+  const { channel } = history.scope;
+  histories.add(history);
+  return () => {
+    histories.delete(history);
+    if (historiesOf(channel).length === 0) update([channel], { timeline: emptyTimeline });
+  };
+}
+
+/** Returns the rows that are loaded for a channel or thread on screen, in arrival order. */
+export const loadedRows = (channel: string, thread?: string) =>
+  historiesOf(channel).find(({ scope }) => scope.thread === thread)?.rows ?? [];
+
+/** Keeps showing a message that the relay has accepted, until it is delivered. */
+export function acknowledge(event: Event) {
+  for (const history of historiesOf(tagValue(event, "h"))) history.acknowledge(event);
 }
 
 export const useAnnotations = (channel: string, target: string) =>
@@ -66,42 +91,69 @@ export const useAnnotations = (channel: string, target: string) =>
     (timeline.annotations.get(target) ?? []).filter(({ id }) => !timeline.deleted.has(id)),
   );
 
-export function useUnread(channel: string): Event[] {
-  const mark = useReadMarks(() => readMark(channel));
-  return useFeed(channel, ({ timeline }) =>
-    timeline.rows.slice(-maxUnread).filter((row) => row.created_at > mark && row.pubkey !== me()),
-  );
+/** Reports the stored events of watched channels, at least once. It returns a function to stop. */
+export function onChannelEvent(listener: (event: Event) => void) {
+  eventListeners.add(listener);
+  return () => void eventListeners.delete(listener);
 }
 
-function receive(channel: string, event: Event) {
-  const typing = feedOf(channel).typing.filter(({ pubkey }) => pubkey !== event.pubkey);
+/** Calls listener whenever a subscription has started, or has delivered what it missed. */
+export const onCaughtUp = (listener: () => void) => void catchUpListeners.add(listener);
+
+function setTyping(channel: string, keep: (event: Event) => boolean, ...added: Event[]) {
+  const { typing } = feedOf(channel);
+  if (added.length > 0 || !typing.every(keep))
+    update([channel], { typing: [...typing.filter(keep), ...added] });
+}
+
+function receive(event: Event) {
+  // A reaction or deletion can omit its channel. Its target's ID is unique, so a guess is harmless.
+  const channel = tagValue(event, "h") || ([...histories][0]?.scope.channel ?? "");
+  const byOthers = ({ pubkey }: Event) => pubkey !== event.pubkey;
   if (event.kind !== Kind.Typing) {
-    update(channel, { typing, timeline: applyEvents(feedOf(channel).timeline, [event]) });
-  } else if (event.pubkey !== me()) {
-    update(channel, { typing: [...typing, event] });
-    const expire = () => update(channel, { typing: feedOf(channel).typing.filter((e) => e !== event) });
-    setTimeout(expire, typingTimeoutMs);
+    setTyping(channel, byOthers);
+    addEvents(channel, [event]);
+    for (const history of historiesOf(channel)) history.receive(event);
+    for (const listener of eventListeners) listener(event);
+  } else if (event.pubkey !== me() && historiesOf(channel).length > 0) {
+    setTyping(channel, byOthers, event);
+    setTimeout(() => setTyping(channel, (other) => other !== event), typingTimeoutMs);
   }
 }
 
+function follow(channels: string[], ...stored: Filter[]) {
+  subscribe({
+    filters: [{ "#h": channels, kinds: liveKinds, limit: 0 }, ...stored],
+    onEvent: receive,
+    onGap: () => update(channels, emptyFeed),
+    onStart: () => update(channels, { epoch: ++lastEpoch }),
+    onCaughtUp: () => {
+      for (const listener of catchUpListeners) listener();
+    },
+    outlivesChannels: true,
+    onRevoked: () => {
+      for (const channel of channels) watched.delete(channel);
+      update(channels, emptyFeed);
+    },
+  });
+}
+
 /**
- * Follows a channel until access to it ends. Each channel has its own subscription, because a cursor
+ * Follows a channel. Calls in one task share a subscription. Later calls get another, because a cursor
  * is valid only for an unchanged set of channels.
  */
 export function watch(channel: string) {
   if (watched.has(channel)) return;
   watched.add(channel);
-  subscribe({
-    filters: [
-      { "#h": [channel], kinds: liveKinds, limit: 0 },
-      { "#h": [channel], kinds: rowKinds, since: readMark(channel) + 1, limit: maxUnread },
-    ],
-    onEvent: (event) => receive(channel, event),
-    onGap: () => update(channel, emptyFeed),
-    onStart: () => update(channel, { epoch: ++lastEpoch }),
-    onRevoked: () => {
-      watched.delete(channel);
-      update(channel, emptyFeed);
-    },
+  if (queued.push(channel) > 1) return;
+  queueMicrotask(() => {
+    while (queued.length > 0) follow(queued.splice(0, maxChannelsPerSubscription));
   });
+}
+
+/** Like watch, but also reports the latest message, which can arrive before a new conversation is known. */
+export function watchFromLatest(channel: string) {
+  if (watched.has(channel)) return;
+  watched.add(channel);
+  follow([channel], { "#h": [channel], kinds: rowKinds, limit: 1 });
 }

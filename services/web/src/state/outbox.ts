@@ -2,11 +2,11 @@
 // idempotent, so a lost acknowledgment or a second tab cannot create a duplicate.
 
 import { create } from "zustand";
-import { type Event, Kind, now, oldestFirst, tagValue } from "../relay/events";
+import { type Event, Kind, now, oldestFirst, tagValue, threadRoot } from "../relay/events";
 import { nonceTag } from "../relay/http";
 import { sign } from "../relay/session";
 import { isOnline, onOnline, Rejection, submit } from "../relay/socket";
-import { addEvents, feedOf } from "./messages";
+import { acknowledge, loadedRows } from "./messages";
 
 const keyPrefix = "outbox:";
 const retryDelayMs = 2000;
@@ -25,7 +25,7 @@ function storedEvents(): Event[] {
     .sort(oldestFirst);
 }
 
-export const useOutbox = create<Outbox>(() => ({ events: storedEvents(), errors: {} }));
+export const useOutbox = create<Outbox>(() => ({ events: [], errors: {} }));
 
 export function discard(event: Event) {
   localStorage.removeItem(keyPrefix + event.id);
@@ -41,7 +41,7 @@ async function sendNext() {
   sending = true;
   try {
     await submit(event);
-    addEvents(tagValue(event, "h"), [event]);
+    acknowledge(event);
     discard(event);
   } catch (error) {
     if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error.message } });
@@ -51,11 +51,15 @@ async function sendNext() {
   void sendNext();
 }
 
-onOnline(sendNext);
+/** Loads the unsent messages, and sends them whenever the connection is up. */
+export function syncOutbox() {
+  useOutbox.setState({ events: storedEvents() });
+  onOnline(sendNext);
+}
 
-/** Timestamps are in whole seconds, so a quick response must be dated ahead to keep its order. */
-function nextTimestamp(channel: string): number {
-  const recent = [...feedOf(channel).timeline.rows.slice(-10), ...useOutbox.getState().events];
+/** The outbox and other clients sort by whole seconds, so a quick response must be dated ahead. */
+function nextTimestamp(channel: string, thread?: string): number {
+  const recent = [...loadedRows(channel, thread).slice(-10), ...useOutbox.getState().events];
   const candidates = recent.map((event) => event.created_at + 1);
   return Math.max(now(), ...candidates.filter((time) => time <= now() + maxLeadSeconds));
 }
@@ -67,7 +71,12 @@ export async function sendMessage(
   tags: string[][],
   kind: number = Kind.Message,
 ) {
-  const event = await sign(kind, [["h", channel], ...tags, nonceTag()], content, nextTimestamp(channel));
+  const event = await sign(
+    kind,
+    [["h", channel], ...tags, nonceTag()],
+    content,
+    nextTimestamp(channel, threadRoot({ tags })),
+  );
   localStorage.setItem(keyPrefix + event.id, JSON.stringify(event));
   useOutbox.setState({ events: storedEvents() });
   void sendNext();

@@ -1,4 +1,5 @@
-// The content of one channel as immutable data. Events can be applied repeatedly and in any order.
+// What has happened to a channel's messages, as immutable data.
+// Events can be applied repeatedly and in any order.
 
 import {
   type Event,
@@ -14,23 +15,55 @@ import {
 /** Kinds that are shown as rows. */
 export const rowKinds = [...messageKinds, Kind.ApprovalRequested];
 
+/** A channel's main view, or one of its threads. Each has its own history and read position. */
+export interface Scope {
+  channel: string;
+  /** The ID of the thread's first message. */
+  thread?: string;
+}
+
+export const scopeKey = ({ channel, thread }: Scope) => `${channel} ${thread ?? ""}`;
+
 export interface Timeline {
-  /** Messages, replies and approval requests, oldest first. */
-  rows: Event[];
   /** Reactions, edits, thread summaries and approval outcomes by their target, oldest first. */
   annotations: ReadonlyMap<string, Event[]>;
   deleted: ReadonlySet<string>;
 }
 
-export const emptyTimeline: Timeline = { rows: [], annotations: new Map(), deleted: new Set() };
+export const emptyTimeline: Timeline = { annotations: new Map(), deleted: new Set() };
 
 /** Returns the events of both lists without duplicates, oldest first. */
-export function merge(a: Event[], b: Event[]): Event[] {
+function merge(a: Event[], b: Event[]): Event[] {
   return [...a, ...b].sort(oldestFirst).filter((event, i, all) => event.id !== all[i - 1]?.id);
 }
 
 /** Reports whether a row belongs in the channel's main view. */
 export const isTopLevel = (row: Event) => !threadRoot(row) || tagValue(row, "broadcast") === "1";
+
+/** Returns the scope in which a row counts as unread. */
+export const scopeOf = (row: Event): Scope => ({
+  channel: tagValue(row, "h"),
+  thread: isTopLevel(row) ? undefined : threadRoot(row),
+});
+
+/** Reports whether an event is listed in a scope of its channel. */
+export const isRowOf = (event: Event, { thread }: Scope) =>
+  rowKinds.includes(event.kind) && (thread ? threadRoot(event) === thread : isTopLevel(event));
+
+const placeholderKind = -1;
+
+/** Returns the row that stands for a deleted message whose thread remains. */
+export const placeholder = (id: string, createdAt: number): Event => ({
+  id,
+  kind: placeholderKind,
+  created_at: createdAt,
+  pubkey: "",
+  content: "",
+  tags: [],
+  sig: "",
+});
+
+export const isPlaceholder = (row: Event) => row.kind === placeholderKind;
 
 function targetOf(event: Event): string | undefined {
   switch (event.kind) {
@@ -49,7 +82,8 @@ function targetOf(event: Event): string | undefined {
   }
 }
 
-function deletedBy(event: Event): string[] {
+/** Returns the IDs of the events that an event deletes. */
+export function deletedBy(event: Event): string[] {
   if (event.kind === Kind.Deletion || event.kind === Kind.RemoveMessage) return tagValues(event, "e");
   if (event.kind !== Kind.SystemMessage) return [];
   const { type, target_event_id: id } = parseObject<Record<string, string>>(event.content);
@@ -65,9 +99,18 @@ export function applyEvents(timeline: Timeline, events: Event[]): Timeline {
     if (target) annotations.set(target, merge(annotations.get(target) ?? [], [event]));
     for (const id of deletedBy(event)) deleted.add(id);
   }
-  const rows = merge(
-    timeline.rows,
-    events.filter((event) => rowKinds.includes(event.kind)),
-  );
-  return { rows: rows.filter((row) => !deleted.has(row.id)), annotations, deleted };
+  return { annotations, deleted };
+}
+
+/** The number of annotated and deleted events that a timeline keeps besides those of its rows. */
+const maxRecent = 1000;
+
+/** Drops the oldest entries that no row refers to, once there are many. */
+export function prune(timeline: Timeline, rows: () => Event[]): Timeline {
+  if (timeline.annotations.size + timeline.deleted.size < 4 * maxRecent) return timeline;
+  const held = new Set(rows().flatMap((row) => [row.id, tagValue(row, "d"), tagValue(row, "run")]));
+  const annotations = [...timeline.annotations]
+    .filter(([target], i, all) => held.has(target) || i >= all.length - maxRecent)
+    .map(([target, events]) => [target, events.filter(({ id }) => !timeline.deleted.has(id))] as const);
+  return { annotations: new Map(annotations), deleted: new Set([...timeline.deleted].slice(-maxRecent)) };
 }

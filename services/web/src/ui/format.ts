@@ -50,3 +50,6 @@ export function describeError(error: unknown): string {
   const explanation = explanations.find(([pattern]) => pattern.test(message))?.[1];
   return explanation ?? capitalize(message.replace(/^actor not authorized: /, "not allowed: "));
 }
+
+/** Formats the number on a badge. */
+export const formatCount = (count: number) => (count > 99 ? "99+" : String(count));

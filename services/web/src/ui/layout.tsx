@@ -2,6 +2,7 @@ import { Burger, Drawer, Group, Stack, Table, Text, Title } from "@mantine/core"
 import { useDocumentTitle, useMediaQuery } from "@mantine/hooks";
 import { createContext, type PropsWithChildren, type ReactNode, use, useState } from "react";
 import { Link, useRoute } from "wouter";
+import { titlePrefix, useAttention } from "./attention";
 import logo from "./logo.svg";
 import { Boundary } from "./states";
 
@@ -94,10 +95,18 @@ interface HeaderProps {
 
 export function Header({ title, icon, subtitle, actions }: HeaderProps) {
   const setDrawer = use(SetDrawer);
-  useDocumentTitle(`${title} · Apiary`);
+  const attention = useAttention();
+  useDocumentTitle(`${titlePrefix(attention)}${title} · Apiary`);
   return (
     <header className="pane-header">
-      <Burger hiddenFrom="sm" size="sm" aria-label="Open navigation" onClick={() => setDrawer(true)} />
+      <Burger
+        hiddenFrom="sm"
+        size="sm"
+        className="burger"
+        data-unread={attention.unread}
+        aria-label={attention.unread ? "Open navigation, unread messages" : "Open navigation"}
+        onClick={() => setDrawer(true)}
+      />
       {icon}
       <div className="pane-title">
         <h1>{title}</h1>

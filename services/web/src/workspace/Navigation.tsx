@@ -2,6 +2,7 @@ import "./workspace.css";
 import { Box, Group, Text, UnstyledButton, VisuallyHidden } from "@mantine/core";
 import {
   Archive,
+  BellOff,
   BookUser,
   Compass,
   FolderGit2,
@@ -22,12 +23,13 @@ import { openEditProfile } from "../account/profile";
 import { useOpenReportCount } from "../admin/openReports";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
-import { tagValues } from "../relay/events";
+import { InboxLink } from "../inbox/InboxLink";
 import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
-import { maxUnread, useUnread } from "../state/messages";
+import { useMuted } from "../state/mute";
 import { isManager, useIsGuest, useMyRole } from "../state/people";
+import { maxUnread, useUnread } from "../state/unread";
 import { IconButton } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { NavItem, useCloseDrawer } from "../ui/layout";
@@ -55,6 +57,7 @@ export function Navigation() {
           {modifierKey()} K
         </Text>
       </UnstyledButton>
+      <InboxLink />
       <NavItem to="/search" icon={<Search />} label="Search" />
       <NavItem to="/people" icon={<BookUser />} label="People" />
       <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
@@ -163,9 +166,10 @@ interface ItemProps {
 }
 
 function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
-  const events = useUnread(channel.id);
-  const unread = events.length;
-  const mentions = events.filter((event) => tagValues(event, "p").includes(me())).length;
+  const counts = useUnread(channel.id);
+  const muted = useMuted(channel.id);
+  const { mentions } = counts;
+  const unread = muted ? mentions : counts.unread;
   const isDirect = channel.type === "direct";
   const active = current || unread > 0;
   const shown = active || !optional;
@@ -181,7 +185,9 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
         icon={<ChannelIcon channel={channel} />}
         label={name}
         tabIndex={tabStop ? 0 : -1}
+        quiet={muted}
       >
+        {muted && <BellOff role="img" aria-label="Muted" />}
         {!channel.joined && (
           <Text span size="xs" fs="italic">
             not joined

@@ -3,15 +3,19 @@ import { lazy, useEffect } from "react";
 import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { ChannelView } from "../chat/ChannelView";
+import { Permalink } from "../chat/Permalink";
 import { Search } from "../chat/Search";
 import { HuddleBar } from "../huddle";
+import { Alerts, queueAlert } from "../inbox/Alerts";
 import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
 import { type Channel, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
-import { watch } from "../state/messages";
+import { channelRoute } from "../state/links";
+import { syncOutbox } from "../state/outbox";
 import { syncPeople } from "../state/people";
+import { syncUnread, watchJoined } from "../state/unread";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
 import { Async } from "../ui/states";
@@ -21,6 +25,7 @@ import { useShortcuts } from "./shortcuts";
 
 const Admin = lazy(() => import("../admin/Admin"));
 const Browse = lazy(() => import("./Browse"));
+const Inbox = lazy(() => import("../inbox/Inbox"));
 const People = lazy(() => import("./People"));
 const Canvas = lazy(() => import("../canvas/Canvas"));
 const Repositories = lazy(() => import("../repositories/Repositories"));
@@ -33,6 +38,8 @@ function start(relayKey: string) {
   started = true;
   syncPeople(relayKey);
   syncChannels();
+  syncUnread(queueAlert);
+  syncOutbox();
   connect();
 }
 
@@ -46,21 +53,16 @@ export function Workspace({ relayKey }: { relayKey: string }) {
   if (status === "denied") return <NoAccess reason={reason} />;
   if (channels.error instanceof HttpError && channels.error.status === 403)
     return <NoAccess reason={channels.error} />;
-  return (
-    <Async result={channels}>
-      {(all) => <Screens channels={all.filter((channel) => !channel.archived)} />}
-    </Async>
-  );
+  return <Async result={channels}>{(all) => <Screens channels={all} />}</Async>;
 }
 
 function Screens({ channels }: { channels: Channel[] }) {
   const offline = useConnection(({ status }) => status === "offline");
   useShortcuts();
-  useEffect(() => {
-    for (const { id } of channels) watch(id);
-  }, [channels]);
+  useEffect(() => watchJoined(channels), [channels]);
   return (
     <Shell title={useCommunityName()} navigation={<Navigation />} footer={<UserButton />}>
+      <Alerts />
       {offline && (
         <Group role="status" justify="center" gap="xs" p={6} bg="var(--highlight)" wrap="nowrap">
           <Loader size={14} />
@@ -69,9 +71,11 @@ function Screens({ channels }: { channels: Channel[] }) {
       )}
       <HuddleBar />
       <Switch>
-        <Route path="/channels/:id/:thread?">
-          {({ id, thread }) => <ChannelView key={id} id={id} thread={thread} />}
+        <Route<{ id: string; thread?: string; message?: string }> path={channelRoute}>
+          {({ id, thread, message }) => <ChannelView key={id} id={id} thread={thread} message={message} />}
         </Route>
+        <Route path="/m/:id">{({ id }) => <Permalink id={id} />}</Route>
+        <Route path="/inbox" component={Inbox} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
         <Route path="/repositories" component={Repositories} />
         <Route path="/search" component={Search} />

@@ -1,0 +1,52 @@
+import { type Event, Kind, messageKinds, now, oldestFirst, parseObject, tagValue } from "../relay/events";
+import { query } from "../relay/http";
+import { me } from "../relay/session";
+import { fetchOutcomes } from "../state/pages";
+import { names } from "../state/readState";
+import { rowKinds } from "../state/timeline";
+
+/** The number of recent mentions and approval requests that are loaded, read or not. */
+const maxRecent = 50;
+
+export interface Items {
+  /** By ID. Deleted messages are missing. */
+  messages: Map<string, Event>;
+  /** The latest edit of each message, by the message's ID. */
+  edits: Map<string, Event>;
+  /** The recent messages that name the user, newest first. */
+  mentions: Event[];
+  /** The requests that await a decision, newest first. */
+  approvals: Event[];
+}
+
+function isPending(request: Event, outcomes: Event[]): boolean {
+  const { expires_at = 0, run_id } = parseObject<{ expires_at: number; run_id: string }>(request.content);
+  const ends = (outcome: Event) =>
+    outcome.kind === Kind.RunFailed || outcome.kind === Kind.RunCanceled
+      ? tagValue(outcome, "run") === run_id
+      : tagValue(outcome, "d") === tagValue(request, "d");
+  return expires_at > now() && !outcomes.some(ends);
+}
+
+/** Loads the user's recent mentions and approval requests, and the messages with the given IDs. */
+export async function fetchItems(ids: string[]): Promise<Items> {
+  const forMe = { "#p": [me()], limit: maxRecent };
+  const found = await query(
+    { ...forMe, kinds: messageKinds },
+    { ...forMe, kinds: [Kind.ApprovalRequested] },
+    ...(ids.length > 0 ? [{ ids, kinds: rowKinds }] : []),
+  );
+  const requests = found.filter(({ kind }) => kind === Kind.ApprovalRequested);
+  const [outcomes, edits] = await Promise.all([
+    fetchOutcomes(requests),
+    found.length > 0 ? query({ kinds: [Kind.Edit], "#e": found.map(({ id }) => id) }) : [],
+  ]);
+  return {
+    messages: new Map(found.map((message) => [message.id, message])),
+    edits: new Map(edits.sort(oldestFirst).map((edit) => [tagValue(edit, "e"), edit])),
+    mentions: found.filter(
+      (event) => messageKinds.includes(event.kind) && event.pubkey !== me() && names(event, me()),
+    ),
+    approvals: requests.filter((request) => isPending(request, outcomes)),
+  };
+}

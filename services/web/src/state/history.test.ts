@@ -1,0 +1,151 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import type { Event } from "../relay/events";
+import { HttpError } from "../relay/http";
+import { type Anchor, History, maxRows, type Page } from "./history";
+import { deletionOf, fakeEvent, settle } from "./testing";
+import { isPlaceholder } from "./timeline";
+
+const ids = (rows: Event[]) => rows.map(({ id }) => id);
+
+/** A channel whose live events and responses are delivered only when told to. Clocks run backward. */
+function setUp(count: number, pageSize = 4) {
+  const log: Event[] = [];
+  const events: Event[] = [];
+  const responses: (() => void)[] = [];
+  let posted = 0;
+  const post = () => {
+    const event = fakeEvent(String(posted), { created_at: -posted });
+    posted++;
+    log.push(event);
+    events.push(event);
+    return event;
+  };
+  const remove = (index: number) => {
+    for (const { id } of log.splice(index, 1)) events.push(deletionOf(id));
+  };
+  const read = ({ before, after, around }: Anchor): Page => {
+    const anchor = before ?? after ?? around;
+    const index = log.findIndex(({ id }) => id === anchor);
+    if (anchor && index < 0) throw new HttpError(404, "not found");
+    let start = (anchor ? index : log.length) - pageSize;
+    if (after) start = index + 1;
+    if (around) start = index - pageSize / 2;
+    const end = start + pageSize;
+    return { entries: log.slice(Math.max(start, 0), end), hasOlder: start > 0, hasNewer: end < log.length };
+  };
+  const history = new History(
+    { channel: "a" },
+    {
+      fetchPage: async (anchor) => {
+        const page = read(anchor);
+        await new Promise<void>((resolve) => responses.push(resolve));
+        return page;
+      },
+      hasReplies: (id) => id === "root",
+    },
+  );
+  const deliver = () => {
+    for (const event of events.splice(0, 1)) history.receive(event);
+  };
+  const respond = async () => {
+    await settle();
+    responses.shift()?.();
+    await settle();
+  };
+  const drain = async () => {
+    await settle();
+    while (events.length + responses.length > 0) {
+      deliver();
+      await respond();
+    }
+  };
+  for (let i = 0; i < count; i++) post();
+  events.length = 0;
+  return { log, history, post, remove, deliver, respond, drain };
+}
+
+const action = fc.constantFrom(
+  "post",
+  "post",
+  "remove",
+  "deliver",
+  "respond",
+  "older",
+  "newer",
+  "open",
+  "latest",
+);
+
+test("the window is always a gapless part of the channel, in arrival order", () =>
+  fc.assert(
+    fc.asyncProperty(
+      fc.array(fc.tuple(action, fc.nat(40)), { maxLength: 60, size: "max" }),
+      async (steps) => {
+        const { log, history, post, remove, deliver, respond, drain } = setUp(12);
+        void history.open();
+        for (const [name, n] of steps) {
+          const actions = {
+            post,
+            deliver,
+            respond,
+            remove: () => remove(n % log.length),
+            older: () => void history.loadOlder(),
+            newer: () => void history.loadNewer(),
+            open: () => void history.open(String(n)),
+            latest: () => void history.open(),
+          };
+          await actions[name]();
+        }
+        await drain();
+        const { rows, hasOlder, hasNewer } = history.store.getState();
+        const start = ids(log).indexOf(rows[0]?.id ?? "");
+        if (rows.length > 0) assert.deepEqual(ids(rows), ids(log.slice(start, start + rows.length)));
+        if (rows.length > 0 && !hasOlder) assert.equal(start, 0);
+        if (rows.length > 0 && !hasNewer) assert.equal(rows.at(-1), log.at(-1));
+      },
+    ),
+    { numRuns: 500, seed: 1 },
+  ));
+
+test("paging through a long channel in both directions keeps a bounded window", async () => {
+  const { log, history, drain } = setUp(2000, 50);
+  void history.open("1000");
+  await drain();
+  for (const [more, load, end] of [
+    ["hasOlder", history.loadOlder, 0],
+    ["hasNewer", history.loadNewer, -1],
+  ] as const) {
+    while (history.store.getState()[more]) {
+      void load();
+      await drain();
+      history.trim(history.rows.at(end)?.id ?? "");
+      assert.ok(history.rows.length <= maxRows);
+    }
+    assert.equal(history.rows.at(end), log.at(end));
+  }
+});
+
+test("an acknowledged message is shown once, and takes its place when it is delivered", async () => {
+  const { history, post, drain } = setUp(0);
+  void history.open();
+  await drain();
+  post();
+  history.acknowledge(post());
+  assert.deepEqual(ids(history.rows), ["1"]);
+  await drain();
+  assert.deepEqual(ids(history.rows), ["0", "1"]);
+});
+
+test("a deleted message with replies leaves a placeholder", async () => {
+  const { history, drain } = setUp(1);
+  void history.open();
+  await drain();
+  for (const event of [fakeEvent("root"), deletionOf("root"), deletionOf("root"), deletionOf("0")])
+    history.receive(event);
+  assert.deepEqual(
+    history.rows.map((row) => [row.id, isPlaceholder(row)]),
+    [["root", true]],
+  );
+});

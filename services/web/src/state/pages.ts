@@ -1,0 +1,125 @@
+// Connects a History to the relay and to React.
+
+import { useEffect, useMemo, useRef } from "react";
+import { useStore } from "zustand";
+import { type Event, Kind, messageKinds, parseObject, tagValue, threadRoot } from "../relay/events";
+import { api, isTransient, query } from "../relay/http";
+import { type Anchor, History, type Page } from "./history";
+import { addEvents, attach, feedOf, useFeed } from "./messages";
+import { useOutbox } from "./outbox";
+import { deletedBy, isRowOf, placeholder, rowKinds, type Scope } from "./timeline";
+import { unreadIn, useUnreadLoaded } from "./unread";
+
+const pageSize = 50;
+const retryDelayMs = 2000;
+/** The relay accepts 128 filters in a query. */
+const maxDeletedRoots = 100;
+
+/** The response of POST /api/history. */
+interface HistoryResponse {
+  messages: Event[];
+  related: Event[];
+  has_older: boolean;
+  has_newer: boolean;
+}
+
+/** Returns the events that end approval requests: decisions, and the ends of their runs. */
+export async function fetchOutcomes(requests: Event[]): Promise<Event[]> {
+  if (requests.length === 0) return [];
+  const scope = {
+    "#h": [...new Set(requests.map((request) => tagValue(request, "h")))],
+    since: Math.min(...requests.map((request) => request.created_at)),
+  };
+  return query(
+    {
+      ...scope,
+      kinds: [Kind.ApprovalGranted, Kind.ApprovalDenied],
+      "#d": requests.map((request) => tagValue(request, "d")),
+    },
+    { ...scope, kinds: [Kind.RunFailed, Kind.RunCanceled] },
+  );
+}
+
+/** Returns which of the deleted messages still have replies. */
+async function findOrphanedThreads(channel: string, deleted: string[]) {
+  const filters = deleted
+    .slice(0, maxDeletedRoots)
+    .map((id) => ({ "#h": [channel], "#e": [id], kinds: messageKinds, limit: 1 }));
+  return new Set(filters.length > 0 ? (await query(...filters)).map(threadRoot) : []);
+}
+
+/**
+ * The relay does not keep a deleted message's place, so a channel's pages include the deletions, and
+ * a thread without its first message is listed where that was deleted.
+ */
+async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
+  const kinds = thread ? rowKinds : [...rowKinds, Kind.Deletion, Kind.RemoveMessage];
+  const request = { channel, thread, kinds, limit: pageSize, ...anchor };
+  const { messages, related, has_older, has_newer } = await api<HistoryResponse>(
+    "POST",
+    "api/history",
+    request,
+  );
+  const [outcomes, orphaned] = await Promise.all([
+    fetchOutcomes(messages.filter(({ kind }) => kind === Kind.ApprovalRequested)),
+    findOrphanedThreads(channel, messages.flatMap(deletedBy)),
+  ]);
+  addEvents(channel, [...related, ...outcomes]);
+  const placeholders = (event: Event) =>
+    deletedBy(event)
+      .filter((id) => orphaned.delete(id))
+      .map((id) => placeholder(id, event.created_at));
+  return {
+    entries: messages.flatMap((event) => [event, ...placeholders(event)]),
+    root: related.find(({ id }) => id === thread),
+    hasOlder: has_older,
+    hasNewer: has_newer,
+  };
+}
+
+function hasReplies(channel: string, id: string): boolean {
+  const annotations = feedOf(channel).timeline.annotations.get(id);
+  const summary = annotations?.findLast(({ kind }) => kind === Kind.ThreadSummary);
+  return Boolean(parseObject(summary?.content).descendant_count);
+}
+
+function createHistory(scope: Scope) {
+  return new History(scope, {
+    fetchPage: (anchor) => fetchPage(scope, anchor),
+    hasReplies: (id) => hasReplies(scope.channel, id),
+  });
+}
+
+/**
+ * Loads a watched channel or one of its threads: at the target, or else at the first unread message,
+ * or else at the end. The rows end with the unsent messages.
+ */
+export function useHistory(channel: string, thread?: string, target?: string) {
+  // Pages are loaded after the subscription has started, so that no event falls between them.
+  const epoch = useFeed(channel, (feed) => feed.epoch);
+  const ready = useUnreadLoaded() && epoch > 0;
+  // A new epoch discards the old rows.
+  const history = useMemo(() => createHistory({ channel, thread }), [channel, thread, epoch]);
+  const opened = useRef<History>(undefined);
+  const state = useStore(history.store);
+  useEffect(() => attach(history), [history]);
+  useEffect(() => {
+    if (!ready || (opened.current === history && !target)) return;
+    opened.current = history;
+    void history.open(target ?? unreadIn(history.scope)?.first);
+  }, [history, ready, target]);
+  useEffect(() => {
+    if (state.error) {
+      const timer = isTransient(state.error) ? setTimeout(history.retry, retryDelayMs) : undefined;
+      return () => clearTimeout(timer);
+    }
+    if (state.rows.length === 0) void (state.hasOlder ? history.loadOlder() : history.loadNewer());
+  }, [history, state]);
+
+  const outbox = useOutbox(({ events }) => events);
+  return useMemo(() => {
+    const own = outbox.filter((event) => tagValue(event, "h") === channel && isRowOf(event, history.scope));
+    const unsent = state.hasNewer ? [] : own.filter(({ id }) => !state.rows.some((row) => row.id === id));
+    return { ...state, history, rows: [...state.rows, ...unsent], lastUnsent: own.at(-1)?.id };
+  }, [state, history, outbox, channel]);
+}

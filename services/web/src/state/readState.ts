@@ -1,0 +1,261 @@
+// Unread counts: the relay's last answer, plus the messages that have arrived since. No timestamp is
+// involved. See services/docs/reference/read-state.md.
+
+import { createStore } from "zustand";
+import { type Event, tagValue, tagValues, threadRoot } from "../relay/events";
+import { isTransient } from "../relay/http";
+import { deletedBy, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
+
+/** Unread messages are counted up to this number. */
+export const maxUnread = 100;
+/** The relay's limit on the marks or channels of one request. */
+const maxBatch = 100;
+/** More live messages than this are exchanged for a new answer. */
+const maxArrivals = 1000;
+const maxRemembered = 5000;
+
+/** The unread messages of one scope. */
+export interface Unread extends Scope {
+  unread: number;
+  mentions: number;
+  /** The IDs of the first and last unread message, in arrival order. */
+  first: string;
+  last: string;
+  /** The IDs of the latest unread mentions. */
+  mentionIds: string[];
+}
+
+/** Moves a read position to just after message or, with unread, to just before it. */
+export interface Mark extends Scope {
+  message?: string;
+  unread?: boolean;
+}
+
+interface Counts extends Scope {
+  unread: number;
+  mentions: number;
+  first_unread: string;
+  last_unread: string;
+  mention_ids: string[];
+}
+
+/** The response of GET /api/unread and POST /api/read. */
+export interface Answer {
+  channels: Counts[];
+  threads: Counts[];
+  following: string[];
+}
+
+export interface Environment {
+  me(): string;
+  hasJoined(channel: string): boolean;
+  /** Returns the counts of the channels, or of all channels. */
+  fetch(channels?: string[]): Promise<Answer>;
+  /** Returns the counts of the marks' channels. */
+  save(marks: Mark[]): Promise<Answer>;
+  /** Waits between requests, given the number of consecutive failures. */
+  pause(failures: number): Promise<void>;
+}
+
+export interface Arrival extends Scope {
+  id: string;
+  key: string;
+  own: boolean;
+  mention: boolean;
+  counts: boolean;
+}
+
+/** Reports whether a message names a user. A workflow's first p tag only attributes it to its owner. */
+export const names = (event: Event, pubkey: string) =>
+  tagValues(event, "p").includes(pubkey, tagValue(event, "buzz:workflow") ? 1 : 0);
+
+const namesEveryone = (event: Event) =>
+  tagValues(event, "mention").some((audience) => audience === "channel" || audience === "here");
+
+function remember(set: Set<string>, value: string) {
+  set.add(value);
+  if (set.size > maxRemembered) set.delete(set.values().next().value as string);
+}
+
+function add(before: Unread | undefined, { channel, thread, id, mention }: Arrival): Unread {
+  return {
+    channel,
+    thread,
+    unread: Math.min((before?.unread ?? 0) + 1, maxUnread),
+    mentions: Math.min((before?.mentions ?? 0) + Number(mention), maxUnread),
+    first: before?.first ?? id,
+    last: id,
+    mentionIds: [...(before?.mentionIds ?? []), ...(mention ? [id] : [])].slice(-maxUnread),
+  };
+}
+
+/** One device's view of the user's read positions. It sends one request at a time. */
+export class ReadState {
+  /** scopes has an entry, by scopeKey, for each scope with unread messages. */
+  readonly store = createStore(() => ({ loaded: false, scopes: new Map<string, Unread>() }));
+  #answered = new Map<string, Unread>();
+  /** The live messages that the answers may not include, in arrival order. */
+  #arrivals: Arrival[] = [];
+  /** Messages that the answers account for, along with all earlier ones of their scope. */
+  #covered = new Set<string>();
+  #following = new Set<string>();
+  /** Unsaved marks. The first #sending of them are in flight. */
+  #marks: Mark[] = [];
+  #sending = 0;
+  #stale: Set<string> | "all" = new Set();
+  #running = false;
+
+  constructor(private readonly environment: Environment) {}
+
+  /** Applies a live event. It returns the arrival if the event is a new unread message. */
+  receive(event: Event): Arrival | undefined {
+    const scope = scopeOf(event);
+    if (deletedBy(event).length > 0) this.#recount(scope.channel);
+    if (!rowKinds.includes(event.kind) || this.#arrivals.some(({ id }) => id === event.id)) return;
+    const own = event.pubkey === this.environment.me();
+    const joined = this.environment.hasJoined(scope.channel);
+    const named = names(event, this.environment.me());
+    const mention = named || (joined && !scope.thread && namesEveryone(event));
+    if (own || named) remember(this.#following, threadRoot(event) ?? event.id);
+    const followed = scope.thread ? named || this.#following.has(scope.thread) : named || joined;
+    const arrival = { ...scope, id: event.id, key: scopeKey(scope), own, mention, counts: !own && followed };
+    this.#arrivals.push(arrival);
+    this.#dropCovered();
+    if (this.#arrivals.length > maxArrivals) this.refresh();
+    this.#publish();
+    return arrival.counts ? arrival : undefined;
+  }
+
+  /** Recounts after a deletion. Without a channel, it could have been in any. */
+  #recount(channel: string) {
+    const affected = [...this.store.getState().scopes.values()].some(
+      (scope) => !channel || scope.channel === channel,
+    );
+    if (affected || this.#running) this.refresh(channel ? [channel] : undefined);
+  }
+
+  /** Applies the marks that another device has saved. */
+  receiveMarks(marks: Mark[]) {
+    for (const mark of marks) this.#cover(mark, mark.message);
+    this.refresh(marks.map(({ channel }) => channel));
+  }
+
+  /** Saves a mark. The counts of a partly read scope change only when the relay has answered. */
+  mark(mark: Mark) {
+    const previous = this.#marks.findLastIndex((other) => scopeKey(other) === scopeKey(mark));
+    const replaceable = previous >= this.#sending && !mark.unread && !this.#marks[previous]?.unread;
+    if (replaceable) this.#marks[previous] = mark;
+    else this.#marks.push(mark);
+    this.#publish();
+    void this.#run();
+  }
+
+  /** Reloads the counts of the channels, or of all channels. */
+  refresh(channels?: string[]) {
+    const stale = this.#stale !== "all" && channels && new Set([...this.#stale, ...channels]);
+    this.#stale = stale && stale.size <= maxBatch ? stale : "all";
+    void this.#run();
+  }
+
+  async #run() {
+    if (this.#running) return;
+    this.#running = true;
+    let failures = 0;
+    const isStale = () => this.#stale === "all" || this.#stale.size > 0;
+    while (this.#marks.length > 0 || isStale()) {
+      try {
+        if (this.#marks.length > 0) await this.#save();
+        if (isStale()) await this.#fetch();
+        failures = 0;
+      } catch {
+        failures++;
+      }
+      this.#publish();
+      await this.environment.pause(failures);
+    }
+    this.#running = false;
+  }
+
+  async #save() {
+    const keys = this.#marks.slice(0, maxBatch).map(scopeKey);
+    const repeated = keys.findIndex((key, i) => keys.indexOf(key) < i); // a request has one mark per scope
+    const marks = this.#marks.slice(0, repeated < 0 ? maxBatch : repeated);
+    const earlier = new Set(this.#arrivals);
+    this.#sending = marks.length;
+    try {
+      const answer = await this.environment.save(marks);
+      for (const mark of marks) this.#cover(mark, mark.message);
+      this.#marks.splice(0, marks.length);
+      this.#accept(
+        answer,
+        earlier,
+        marks.map(({ channel }) => channel),
+      );
+    } catch (error) {
+      if (!isTransient(error)) this.#marks.splice(0, marks.length);
+      throw error;
+    } finally {
+      this.#sending = 0;
+    }
+  }
+
+  async #fetch() {
+    const channels = this.#stale === "all" ? undefined : [...this.#stale];
+    const earlier = new Set(this.#arrivals);
+    this.#stale = new Set();
+    try {
+      this.#accept(await this.environment.fetch(channels), earlier, channels);
+    } catch (error) {
+      if (isTransient(error)) this.refresh(channels);
+      throw error;
+    } finally {
+      this.store.setState({ loaded: true }); // channels must open even without counts
+    }
+  }
+
+  /** Replaces the counts of the channels. earlier has the arrivals from before the request. */
+  #accept(answer: Answer, earlier: Set<Arrival>, channels?: string[]) {
+    const replaced = ({ channel }: Scope) => channels?.includes(channel) ?? true;
+    this.#answered = new Map([...this.#answered].filter(([, scope]) => !replaced(scope)));
+    for (const { first_unread, last_unread, mention_ids, ...counts } of [
+      ...answer.channels,
+      ...answer.threads,
+    ]) {
+      const unread = { ...counts, first: first_unread, last: last_unread, mentionIds: mention_ids };
+      this.#answered.set(scopeKey(counts), unread);
+      this.#cover(counts, last_unread);
+    }
+    this.#arrivals = this.#arrivals.filter((arrival) => !earlier.has(arrival) || !replaced(arrival));
+    for (const root of answer.following.filter((root) => !this.#following.has(root))) {
+      remember(this.#following, root);
+      for (const arrival of this.#arrivals) arrival.counts ||= arrival.thread === root && !arrival.own;
+    }
+    this.#dropCovered();
+    this.#publish();
+  }
+
+  #cover(scope: Scope, id?: string) {
+    if (id) remember(this.#covered, scopeKey(scope) + id);
+  }
+
+  /** An answer can be ahead of the subscription, which then delivers messages that are counted or read. */
+  #dropCovered() {
+    const lastCovered = new Map<string, number>();
+    for (const [i, { key, id }] of this.#arrivals.entries())
+      if (this.#covered.has(key + id)) lastCovered.set(key, i);
+    this.#arrivals = this.#arrivals.filter(({ key }, i) => i > (lastCovered.get(key) ?? -1));
+  }
+
+  #publish() {
+    const scopes = new Map(this.#answered);
+    const pending = new Map(
+      this.#marks.map((mark) => [scopeKey(mark), mark.unread ? undefined : mark.message]),
+    );
+    for (const [key, { last }] of this.#answered) if (pending.get(key) === last) scopes.delete(key);
+    for (const arrival of this.#arrivals) {
+      if (pending.get(arrival.key) === arrival.id) scopes.delete(arrival.key);
+      else if (arrival.counts) scopes.set(arrival.key, add(scopes.get(arrival.key), arrival));
+    }
+    this.store.setState({ scopes });
+  }
+}

@@ -1,0 +1,115 @@
+// Connects the ReadState to the relay and to React.
+
+import { useStore } from "zustand";
+import { useShallow } from "zustand/shallow";
+import { type Event, Kind, parseObject } from "../relay/events";
+import { api, get, nonceTag } from "../relay/http";
+import { me } from "../relay/session";
+import { subscribe } from "../relay/socket";
+import type { Channel } from "./channels";
+import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
+import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
+import { type Scope, scopeKey } from "./timeline";
+
+export { maxUnread };
+
+const requestIntervalMs = 1000;
+const maxBackoffMs = 15_000;
+
+/** Identifies this tab's marks among the live ones. */
+let client = "";
+let joined = new Set<string>();
+
+const readState = new ReadState({
+  me,
+  hasJoined: (channel) => joined.has(channel),
+  fetch: (channels) =>
+    get(channels ? `api/unread?${new URLSearchParams(channels.map((id) => ["channel", id]))}` : "api/unread"),
+  save: (marks) => api("POST", "api/read", { marks, client }),
+  pause: (failures) =>
+    new Promise((resolve) => setTimeout(resolve, Math.min(requestIntervalMs * 2 ** failures, maxBackoffMs))),
+});
+
+/** The keys of the scopes that the user has marked as unread, and that scrolling must leave so. */
+const held = new Set<string>();
+
+export const unreadIn = (scope: Scope) => readState.store.getState().scopes.get(scopeKey(scope));
+
+/** Selects from the scopes that have unread messages. Results are compared shallowly. */
+export const useUnreadScopes = <T>(select: (scopes: Unread[]) => T) =>
+  useStore(
+    readState.store,
+    useShallow(({ scopes }) => select([...scopes.values()])),
+  );
+
+/** Reports whether the first request for the counts has ended. */
+export const useUnreadLoaded = () => useStore(readState.store, ({ loaded }) => loaded);
+
+export function total(scopes: Unread[], count: (scope: Unread) => number): number {
+  return Math.min(
+    scopes.reduce((sum, scope) => sum + count(scope), 0),
+    maxUnread,
+  );
+}
+
+/** Returns the counts of a channel and its followed threads, each at most maxUnread. */
+export const useUnread = (channel: string) =>
+  useUnreadScopes((all) => {
+    const scopes = all.filter((scope) => scope.channel === channel);
+    return {
+      unread: total(scopes, ({ unread }) => unread),
+      mentions: total(scopes, ({ mentions }) => mentions),
+    };
+  });
+
+/** Records that the user has seen a scope up to a message. */
+export function markSeen(scope: Scope, message: string) {
+  if (!held.has(scopeKey(scope))) readState.mark({ ...scope, message });
+}
+
+/** Marks the known messages of a scope as read. Those that are still on their way remain unread. */
+export function markAllRead({ channel, thread }: Scope) {
+  const message = unreadIn({ channel, thread })?.last;
+  release({ channel, thread });
+  if (message) readState.mark({ channel, thread, message });
+}
+
+/** Marks a message and all later ones as unread. markSeen then has no effect until release. */
+export function markUnread(scope: Scope, message: string) {
+  held.add(scopeKey(scope));
+  readState.mark({ ...scope, message, unread: true });
+}
+
+export const isHeld = (scope: Scope) => held.has(scopeKey(scope));
+
+export const release = (scope: Scope) => void held.delete(scopeKey(scope));
+
+/** Sets the channels that the user has joined, and watches them. */
+export function watchJoined(channels: Channel[]) {
+  const { loaded } = readState.store.getState();
+  const before = joined;
+  joined = new Set(channels.map(({ id }) => id));
+  for (const { id, type } of channels) (loaded && type === "direct" ? watchFromLatest : watch)(id);
+  const changed = [...before, ...joined].filter((id) => before.has(id) !== joined.has(id));
+  if (changed.length > 0 && loaded) readState.refresh(changed);
+  else if (joined.size === 0) readState.refresh(); // there is no subscription to catch up
+}
+
+/** Keeps the counts up to date, and reports each new unread message. */
+export function syncUnread(onUnread: (event: Event, arrival: Arrival) => void) {
+  client = nonceTag().join(":");
+  onChannelEvent((event) => {
+    const arrival = readState.receive(event);
+    if (arrival) onUnread(event, arrival);
+  });
+  onCaughtUp(() => readState.refresh());
+  subscribe({
+    filters: [{ kinds: [Kind.ReadPosition], "#p": [me()], limit: 0 }],
+    onEvent: (event) => {
+      const saved = parseObject<{ marks: Mark[]; client: string }>(event.content);
+      if (saved.client !== client) readState.receiveMarks(saved.marks ?? []);
+    },
+  });
+  // Live marks are best effort, and mentions in channels that are not watched have no live event.
+  addEventListener("focus", () => readState.store.getState().loaded && readState.refresh());
+}
