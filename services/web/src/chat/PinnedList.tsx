@@ -9,7 +9,7 @@ import { type Channel, useChannel } from "../state/channels";
 import { contextPath } from "../state/links";
 import { openDialog } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
-import { Person } from "../ui/people";
+import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { MessageBody } from "./Message";
 import { PinButton } from "./Pins";
@@ -65,7 +65,7 @@ function PinnedItem({ channel, target, events }: { channel: Channel; target: str
   return (
     <Stack className="card" gap={6}>
       <Group justify="space-between" wrap="nowrap">
-        <Person pubkey={message.pubkey} />
+        <Author message={message} />
         <PinButton channel={channel} id={target} />
       </Group>
       <MessageBody event={message} edit={edit} />

@@ -9,7 +9,7 @@ import { api } from "../relay/http";
 import { contextPath } from "../state/links";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
-import { Person } from "../ui/people";
+import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { ChannelLabel } from "./ChannelLabel";
 
@@ -98,7 +98,7 @@ function Result({ event, snippet }: Hit) {
   return (
     <Link className="card" to={contextPath(event)}>
       <Group gap="xs" mb={6}>
-        <Person pubkey={event.pubkey} />
+        <Author message={event} />
         <Text size="xs" c="dimmed">
           <ChannelLabel id={channel} /> · {formatDateTime(event.created_at)}
         </Text>

@@ -1,5 +1,6 @@
 import { Group, MultiSelect, Text } from "@mantine/core";
 import { useState } from "react";
+import { type Event, webhookName } from "../relay/events";
 import { useImage } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
@@ -66,6 +67,21 @@ export function Person({ pubkey }: { pubkey: string }) {
         <Name pubkey={pubkey} />
       </Text>
       <AgentBadge pubkey={pubkey} />
+    </Group>
+  );
+}
+
+/** Like Person, for a message outside its channel. It marks the message of an incoming webhook. */
+export function Author({ message }: { message: Event }) {
+  const webhook = webhookName(message);
+  if (!webhook) return <Person pubkey={message.pubkey} />;
+  return (
+    <Group gap="xs" wrap="nowrap" miw={0}>
+      <Avatar pubkey={message.pubkey} size={24} />
+      <Text fw={550} truncate>
+        <bdi>{webhook}</bdi>
+      </Text>
+      <Status>Bot</Status>
     </Group>
   );
 }
