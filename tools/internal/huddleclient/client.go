@@ -248,6 +248,6 @@ func (c *Conn) SendJSON(ctx context.Context, message any) error {
 func (c *Conn) Close() {
 	c.cancel()
 	_ = c.ws.CloseNow()
-	for range c.messages { //nolint:revive // waits for the reader
+	for range c.messages { // waits for the reader
 	}
 }
