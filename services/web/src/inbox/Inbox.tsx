@@ -111,12 +111,12 @@ function Excerpt({ message, items }: { message: Event; items: Items }) {
 
 function Byline({ message }: { message: Event }) {
   return (
-    <>
+    <Group gap="2px 10px" flex={1} miw={0}>
       <Person pubkey={message.pubkey} />
       <Text size="xs" c="dimmed">
         <ChannelLabel id={tagValue(message, "h")} /> · {formatDateTime(message.created_at)}
       </Text>
-    </>
+    </Group>
   );
 }
 
@@ -128,10 +128,10 @@ function Card({
 }: PropsWithChildren<{ message: Event; to: string; isNew: boolean }>) {
   return (
     <article className="card">
-      <Group gap="xs" mb={6}>
+      <Group gap="xs" mb={6} wrap="nowrap" align="start">
         <Byline message={message} />
         {isNew && <Status tone="warn">New</Status>}
-        <Anchor component={Link} to={to} size="sm" ml="auto">
+        <Anchor component={Link} to={to} size="sm" flex="none">
           Open
         </Anchor>
       </Group>
@@ -145,7 +145,7 @@ function ThreadCard({ scope, items }: { scope: Unread; items: Items }) {
   const last = items.messages.get(scope.last);
   return (
     <article className="card">
-      <Group gap="xs" mb={6}>
+      <Group gap="xs" mb={6} wrap="nowrap" align="start">
         {root ? (
           <Byline message={root} />
         ) : (
@@ -153,7 +153,7 @@ function ThreadCard({ scope, items }: { scope: Unread; items: Items }) {
             A thread in <ChannelLabel id={scope.channel} />
           </Text>
         )}
-        <Group gap="xs" ml="auto">
+        <Group gap="xs" ml="auto" flex="none">
           <Anchor component={Link} to={channelPath(scope.channel, scope.thread)} size="sm">
             {formatCount(scope.unread)} new {scope.unread === 1 ? "reply" : "replies"}
           </Anchor>
