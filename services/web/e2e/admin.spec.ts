@@ -69,11 +69,11 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
 
   await test.step("change settings on a phone", async () => {
     await page.setViewportSize({ width: 390, height: 820 });
-    await button(page, "Open navigation").click();
+    await page.getByRole("button", { name: "Open navigation" }).click();
     await link(page, "Settings").click();
     await field(page, "Name").fill("Orchard");
     await button(page, "Save details").click();
-    await button(page, "Open navigation").click();
+    await page.getByRole("button", { name: "Open navigation" }).click();
     await expect(page.getByRole("heading", { name: "Orchard" })).toBeVisible();
   });
 });
