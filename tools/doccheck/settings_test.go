@@ -26,7 +26,8 @@ func defaults(t *testing.T) map[string]string {
 func TestSettings_CitedFlagsExist(t *testing.T) {
 	t.Parallel()
 	values := defaults(t)
-	for _, flag := range strings.Fields("config.file storage.path web.listen-address cluster.listen-address alertmanager.url") {
+	const alertmanagerFlags = "config.file storage.path web.listen-address cluster.listen-address alertmanager.url"
+	for flag := range strings.FieldsSeq(alertmanagerFlags) {
 		values[flag] = ""
 	}
 	for _, name := range markdownFiles(t) {

@@ -40,7 +40,8 @@ var webhookRows = []row{
 			created := h.createWebhook()
 			path := "/webhooks/" + created.ID.String()
 			return func() bool {
-				_, inHeader := h.send(http.MethodPost, path, http.Header{"Authorization": {"Bearer " + created.Secret}}, `{"text":"a"}`)
+				bearer := http.Header{"Authorization": {"Bearer " + created.Secret}}
+				_, inHeader := h.send(http.MethodPost, path, bearer, `{"text":"a"}`)
 				_, inPath := h.send(http.MethodPost, path+"/"+created.Secret, http.Header{}, `{"text":"b"}`)
 				require.Equal(h, inHeader, inPath, h.lastResponse)
 				return inPath

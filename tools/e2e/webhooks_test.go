@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -152,10 +153,12 @@ func testWebhookAlertThreads(f *webhookFixture) {
 
 func testWebhookRetries(f *webhookFixture) {
 	var senders sync.WaitGroup
-	for range 6 {
-		senders.Go(func() { assert.Equal(f, "200 ok", f.request(f.path(), `{"text":"down"}`)) })
+	responses := make([]string, 6)
+	for i := range responses {
+		senders.Go(func() { responses[i] = f.request(f.path(), `{"text":"down"}`) })
 	}
 	senders.Wait()
+	require.Equal(f, []string{"200 ok"}, slices.Compact(responses))
 	f.requireMessages(1)
 	f.deliver(`{"text":"up"}`)
 	f.deliver(`{"text":"down"}`)
@@ -276,8 +279,8 @@ func testWebhookVanish(f *webhookFixture) {
 
 func testWebhookLimits(f *webhookFixture) {
 	response := ""
-	for i := 0; i < 2000 && !strings.HasPrefix(response, "429"); i++ {
-		response = f.request(f.path(), "{}")
+	for i := 0; i < 50 && !strings.HasPrefix(response, "429"); i++ {
+		response = f.request(f.path(), strings.Repeat(" ", 1<<20))
 	}
 	require.Regexp(f, "^429 .*this webhook", response)
 	for range 19 {

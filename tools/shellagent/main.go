@@ -7,7 +7,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"log"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -17,7 +17,8 @@ import (
 
 func main() {
 	if len(os.Args) < 2 {
-		log.Fatal("usage: shellagent COMMAND [ARGUMENT...]")
+		fmt.Fprintln(os.Stderr, "usage: shellagent COMMAND [ARGUMENT...]")
+		os.Exit(2)
 	}
 	connected := make(chan struct{})
 	var conn *acp.Connection

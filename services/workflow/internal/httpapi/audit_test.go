@@ -58,7 +58,8 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		{"POST /api/webhooks", "webhook.created"},
 		{"DELETE /api/webhooks/{id}", "webhook.revoked"},
 	} {
-		values := strings.NewReplacer("webhooks/{id}", "webhooks/"+run.Webhook, "{id}", id, "{run}", run.ID, "{name}", "TOKEN")
+		values := strings.NewReplacer("webhooks/{id}", "webhooks/"+run.Webhook,
+			"{id}", id, "{run}", run.ID, "{name}", "TOKEN")
 		method, path, _ := strings.Cut(values.Replace(tt.pattern), " ")
 		body := strings.NewReader(`{"origin":"https://a.test","value":"hunter2"}`)
 		if path == "/api/webhooks" {

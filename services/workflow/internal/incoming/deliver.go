@@ -64,7 +64,8 @@ WITH finished AS (
 UPDATE workflow.webhooks SET last_delivery = $2, last_posted_at = now() WHERE id = $1`
 
 	sqlSaveThread = `
-INSERT INTO workflow.webhook_threads (webhook, key, root, resolved, expires_at) VALUES ($1, $2, $3, $4, now() + $5::interval)
+INSERT INTO workflow.webhook_threads (webhook, key, root, resolved, expires_at)
+VALUES ($1, $2, $3, $4, now() + $5::interval)
 ON CONFLICT (webhook, key) DO UPDATE
 SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.expires_at`
 )

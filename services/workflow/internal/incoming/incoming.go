@@ -43,7 +43,8 @@ const (
 	sqlChannel = `
 SELECT c.id, c.h, c.archived, workflow.channel_role($1, c.id, $2, false) IN ('owner', 'admin'),
     workflow.channel_role($1, c.id, $2, true) IS NOT NULL,
-    EXISTS (SELECT FROM workflow.channel_moderators m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2)
+    EXISTS (SELECT FROM workflow.channel_moderators m
+        WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $2)
 FROM workflow.webhook_channels c
 WHERE c.community_id = $1 AND workflow.channel_role($1, c.id, $2, false) IS NOT NULL AND `
 
@@ -129,7 +130,8 @@ func (s *Service) administered(
 func (s *Service) Create(ctx context.Context, caller httpauth.Caller, req webhook.Request) (*webhook.Webhook, error) {
 	name := strings.TrimSpace(req.Name)
 	if !isLabel(name) {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("the name must have 1 to %d printable characters", webhook.MaxNameLength))
+		return nil, fault.New(fault.Invalid,
+			fmt.Sprintf("the name must have 1 to %d printable characters", webhook.MaxNameLength))
 	}
 	if !isLabel(req.Channel) {
 		return nil, errNoChannel
@@ -219,7 +221,8 @@ func (s *Service) Revoke(ctx context.Context, caller httpauth.Caller, id uuid.UU
 		if tag.RowsAffected() == 0 {
 			return ErrNotFound
 		}
-		return commitlog.AppendAudit(ctx, tx, auditRecord(int64(caller.Community), "webhook.revoked", id, ch.ID, caller.PubKey[:]))
+		record := auditRecord(int64(caller.Community), "webhook.revoked", id, ch.ID, caller.PubKey[:])
+		return commitlog.AppendAudit(ctx, tx, record)
 	})
 }
 

@@ -98,7 +98,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	if d.hook, err = s.authenticate(ctx, req); err != nil {
 		return d, err
 	}
-	if err := s.rates.charge(d.hook, time.Now()); err != nil {
+	if err := s.rates.charge(d.hook, len(req.Body), time.Now()); err != nil {
 		return d, err
 	}
 	switch {

@@ -34,9 +34,11 @@ func parseAlerts(root value) (Message, error) {
 	group := cmp.Or(root.text("groupKey"), labelList(root.fields("groupLabels")))
 	m.Thread = fmt.Sprintf("alerts:%q%q%q", root.text("orgId"), root.text("receiver"), group)
 	slices.SortStableFunc(alerts, func(a, b value) int {
-		return cmp.Or(cmp.Compare(a.text("status"), b.text("status")), cmp.Compare(a.text("fingerprint"), b.text("fingerprint")))
+		return cmp.Or(cmp.Compare(a.text("status"), b.text("status")),
+			cmp.Compare(a.text("fingerprint"), b.text("fingerprint")))
 	})
-	m.Occurrence = strings.Join(each(alerts, func(a value) string { return a.text("fingerprint") + a.text("startsAt") }), " ")
+	occurrences := each(alerts, func(a value) string { return a.text("fingerprint") + a.text("startsAt") })
+	m.Occurrence = strings.Join(occurrences, " ")
 	if m.Resolved {
 		m.Occurrence += alerts[0].text("endsAt")
 	}

@@ -20,12 +20,14 @@ func parseGitHub(event string, root value) Message {
 	topic, noun := githubTopic(root)
 	if topic.has("number") {
 		// Discussions, issues and pull requests share one sequence of numbers.
-		m.Thread = "github:" + cmp.Or(root.text("repository.id"), root.text("repository.full_name")) + "#" + topic.text("number")
+		repository := cmp.Or(root.text("repository.id"), root.text("repository.full_name"))
+		m.Thread = "github:" + repository + "#" + topic.text("number")
 		action, details = describeTopicEvent(event, root, topic, noun)
 	} else {
 		action, details = describeRepositoryEvent(event, root)
 	}
-	place := link(cmp.Or(root.text("repository.full_name"), root.text("organization.login")), root.text("repository.html_url"))
+	name := cmp.Or(root.text("repository.full_name"), root.text("organization.login"))
+	place := link(name, root.text("repository.html_url"))
 	actor := escape(cmp.Or(root.text("sender.login"), root.text("pusher.name")))
 	m.Text = join("\n", join(": ", place, join(" ", bold(actor), action)), details)
 	return m
@@ -108,7 +110,8 @@ func describeRepositoryEvent(event string, root value) (action, details string) 
 		subject = root.get("alert")
 	}
 	title := cmp.Or(subject.text("name"), subject.text("title"), subject.text("login"), subject.text("environment"))
-	state := cmp.Or(subject.text("conclusion"), root.text("state"), root.text("deployment_status.state"), root.text("action"))
+	state := cmp.Or(subject.text("conclusion"), root.text("state"),
+		root.text("deployment_status.state"), root.text("action"))
 	return "· " + join(" ",
 		words(event),
 		link(cmp.Or(root.text("context"), title), cmp.Or(subject.text("html_url"), subject.text("target_url"))),

@@ -85,7 +85,8 @@ func quote(text string) string {
 
 // join is like strings.Join, but skips blank parts.
 func join(separator string, parts ...string) string {
-	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return strings.TrimSpace(part) == "" }), separator)
+	isBlank := func(part string) bool { return strings.TrimSpace(part) == "" }
+	return strings.Join(slices.DeleteFunc(parts, isBlank), separator)
 }
 
 // each converts every item.

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -28,7 +27,7 @@ func TestFromMrkdwn_ConvertsOutsideCode(t *testing.T) {
 		"&gt; quoted\nnot quoted":               "> quoted\n\nnot quoted",
 		"a\x00`b`":                              "a`b`",
 	} {
-		assert.Equal(t, want, fromMrkdwn(input), input)
+		require.Equal(t, want, fromMrkdwn(input), input)
 	}
 }
 
@@ -42,7 +41,8 @@ var conversions = []struct{ name, event, body, want string }{
 		body: `{"attachments":[{"title":"Disk full","title_link":"http://a.test","text":"*90%*","fallback":"unused",
 			"fields":[{"title":"Hosts","value":3}],"actions":[{"type":"button","text":"Fix","url":"http://b.test"}]},
 			{"fallback":"only a fallback","footer":"CI"}]}`,
-		want: "> **[Disk full](http://a.test)**\n> **90%**\n> **Hosts**: 3\n> [Fix](http://b.test)\n\n> only a fallback\n> CI",
+		want: "> **[Disk full](http://a.test)**\n> **90%**\n> **Hosts**: 3\n> [Fix](http://b.test)\n\n" +
+			"> only a fallback\n> CI",
 	},
 	{
 		name: "blocks replace the text",
@@ -58,7 +58,8 @@ var conversions = []struct{ name, event, body, want string }{
 		name: "rich text",
 		body: `{"blocks":[{"type":"rich_text","elements":[{"type":"rich_text_section","elements":[
 			{"type":"text","text":"Hi ","style":{"bold":true}},{"type":"user","user_id":"U1"},{"type":"emoji","name":"tada"}]},
-			{"type":"rich_text_list","style":"ordered","elements":[{"elements":[{"type":"link","url":"http://a.test","text":"a"}]}]},
+			{"type":"rich_text_list","style":"ordered",
+				"elements":[{"elements":[{"type":"link","url":"http://a.test","text":"a"}]}]},
 			{"type":"rich_text_preformatted","elements":[{"type":"text","text":"*x*"}]}]}]}`,
 		want: "**Hi** @U1🎉\n\n1. [a](http://a.test)\n\n```\n*x*\n```",
 	},
@@ -97,7 +98,8 @@ var conversions = []struct{ name, event, body, want string }{
 	},
 	{
 		name: "other event", event: "workflow_run",
-		body: `{"action":"completed","sender":{"login":"kim"},"workflow_run":{"name":"CI","head_branch":"main","conclusion":"failure"}}`,
+		body: `{"action":"completed","sender":{"login":"kim"},
+			"workflow_run":{"name":"CI","head_branch":"main","conclusion":"failure"}}`,
 		want: "**kim** · workflow run CI `main` **failure**",
 	},
 }
@@ -106,7 +108,7 @@ func TestParse_ConvertsEachFormat(t *testing.T) {
 	for _, tt := range conversions {
 		m, err := Parse([]byte(tt.body), tt.event)
 		require.NoError(t, err, tt.name)
-		assert.Equal(t, tt.want, m.Text, tt.name)
+		require.Equal(t, tt.want, m.Text, tt.name)
 	}
 }
 
@@ -126,7 +128,7 @@ func TestParse_ExplainsBadInput(t *testing.T) {
 		`{"attachments":[{"color":"no"}]}`: "nothing to post",
 	} {
 		_, err := Parse([]byte(body), "")
-		assert.ErrorContains(t, err, want, body)
+		require.ErrorContains(t, err, want, body)
 	}
 }
 
