@@ -75,7 +75,7 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
     await expect(page.getByText("Disabled by an admin")).toBeVisible();
     await link(page, "Definition").click();
     await button(page, "Make a copy").click();
-    await expect(page.getByLabel("Channel", { exact: true })).toHaveValue(h);
+    await expect(page.getByRole("combobox", { name: "Channel" })).toHaveValue(h);
     await button(page, "Save workflow").click();
     await expect(button(page, "Run")).toBeVisible();
     await page.goto(`${owner.origin}/#/workflows/${d}/edit`);

@@ -7,7 +7,7 @@ import { upload } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
-import { saveProfile, usePeople, useProfile } from "../state/people";
+import { saveProfile, useIsGuest, usePeople, useProfile } from "../state/people";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
@@ -56,6 +56,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
   const role = roles[pubkey];
   const presence = online[pubkey] ? "Online" : "Offline";
   const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
+  const isGuest = useIsGuest();
   const openConversation = async () => {
     navigate(channelPath(await changeChannel(Kind.OpenConversation, ["p", pubkey])));
     modals.closeAll();
@@ -83,7 +84,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </Group>
       )}
       <CopyField label="Public key" value={npubEncode(pubkey)} />
-      {pubkey !== me() && pubkey !== relayKey && (
+      {pubkey !== me() && pubkey !== relayKey && !isGuest && (
         <ActionButton size="sm" variant="filled" action={openConversation}>
           Send a message
         </ActionButton>

@@ -1,4 +1,4 @@
-import { ActionIcon, Button } from "@mantine/core";
+import { ActionIcon, Button, Group } from "@mantine/core";
 import { NotebookText, Pin, Star, Users } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
 import { HuddleButton } from "../huddle";
@@ -60,7 +60,9 @@ function ChannelActions({ channel }: { channel: Channel }) {
           {channel.pins.length}
         </Button>
       )}
-      <IconButton icon={NotebookText} label="Canvas" onClick={() => navigate(`/canvas/${channel.id}`)} />
+      <Group visibleFrom="sm">
+        <IconButton icon={NotebookText} label="Canvas" onClick={() => navigate(`/canvas/${channel.id}`)} />
+      </Group>
       {channel.joined && <StarButton id={channel.id} />}
       <ChannelMenu channel={channel} />
     </>

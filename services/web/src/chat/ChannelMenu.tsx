@@ -6,6 +6,7 @@ import {
   BellOff,
   DoorOpen,
   EllipsisVertical,
+  NotebookText,
   Pencil,
   Pin,
   Star,
@@ -14,6 +15,7 @@ import {
   Users,
   Webhook,
 } from "lucide-react";
+import { navigate } from "wouter/use-hash-location";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
 import { setMuted, useMuted } from "../state/mute";
@@ -64,6 +66,9 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         </Menu.Item>
         <Menu.Item leftSection={<Pin />} onClick={() => openPins(channel.id)}>
           Pinned messages
+        </Menu.Item>
+        <Menu.Item leftSection={<NotebookText />} onClick={() => navigate(`/canvas/${channel.id}`)}>
+          Canvas
         </Menu.Item>
         {editable && role && (
           <Menu.Item leftSection={<Pencil />} onClick={() => openEditChannel(channel, manages)}>

@@ -8,7 +8,7 @@ import { type Profile, useDirectory, useIsGuest, usePeople } from "../state/peop
 import { IconButton, showError } from "../ui/actions";
 import { humanize, plural } from "../ui/format";
 import { Page } from "../ui/layout";
-import { Avatar } from "../ui/people";
+import { AgentBadge, Avatar } from "../ui/people";
 import { Status } from "../ui/states";
 import { Listing } from "./Listing";
 
@@ -47,6 +47,7 @@ function Row({ person, role, mayWrite }: { person: Profile; role?: string; mayWr
           </Text>
         </div>
       </UnstyledButton>
+      <AgentBadge pubkey={pubkey} />
       {role && role !== "member" && <Status>{humanize(role)}</Status>}
       {pubkey === me() && <Status tone="info">You</Status>}
       {pubkey !== me() && mayWrite && (
