@@ -1,4 +1,5 @@
 import { expect, type Page } from "@playwright/test";
+import { Client } from "../demo/client";
 import { Kind } from "../src/relay/events";
 import { button, composer, field, link, openAs, test } from "./fixtures";
 
@@ -103,4 +104,9 @@ test("a guest is offered only what a guest may do", async ({ owner, newPage }) =
   await page.keyboard.press("Escape");
   await link(page, "People").click();
   await expect(page.getByRole("main").getByRole("listitem")).toHaveText([/Gus/]);
+});
+
+test("anyone may create a channel in an open community without members", async ({ operator, newPage }) => {
+  const page = await openAs(await newPage(), new Client(operator.origin.replace("operator.", "")));
+  await expect(button(page, "New channel")).toBeVisible();
 });

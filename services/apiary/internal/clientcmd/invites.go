@@ -3,6 +3,7 @@ package clientcmd
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -25,7 +26,7 @@ func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 		}
 		header := []any{"ID", "ROLE", "USES", "EXPIRES", "CREATED BY"}
 		return command.List(env, invites, header, func(i sdk.OpenInvite) []any {
-			uses := fmt.Sprint(i.Uses)
+			uses := strconv.FormatUint(uint64(i.Uses), 10)
 			if i.MaxUses > 0 {
 				uses += fmt.Sprintf(" of %d", i.MaxUses)
 			}

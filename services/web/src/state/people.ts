@@ -5,6 +5,7 @@ import { type Event, isHex32, Kind, now, parseObject, tagsNamed, tagValue } from
 import { query } from "../relay/http";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
+import { useCommunity } from "./community";
 
 /** The relay's limit on keys per presence query. */
 const maxLookupKeys = 500;
@@ -47,9 +48,16 @@ export const isManager = (role?: string) => role === "owner" || role === "admin"
 
 export const useMyRole = () => usePeople((state) => state.roles[me()]);
 
-/** Reports whether the user is a guest, who cannot read the member list, or may yet turn out to be. */
-export const useIsGuest = () =>
-  usePeople(({ roles }) => roles[me()] === "guest" || Object.keys(roles).length === 0);
+/**
+ * Reports whether the user is a guest, or may yet turn out to be. A guest cannot read the member list.
+ * An open community may have no members, so a missing list proves nothing there.
+ */
+export function useIsGuest(): boolean {
+  const closed = Boolean(useCommunity().data?.limitation?.restricted_writes);
+  return usePeople(
+    ({ roles, loaded }) => !loaded || roles[me()] === "guest" || (closed && Object.keys(roles).length === 0),
+  );
+}
 
 const placeholders = new Map<string, Profile>();
 
