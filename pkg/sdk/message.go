@@ -223,7 +223,7 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 	for i, e := range events {
 		messages[i] = Message{
 			ID: e.ID, Author: e.PubKey, AuthorName: names[e.PubKey], Time: time.Unix(e.CreatedAt, 0).UTC(),
-			Text: e.Content, ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
+			Text: textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
 		}
 		messages[i].Channel, _ = e.Channel()
 		byID[e.ID.String()] = &messages[i]
@@ -244,6 +244,18 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 		}
 	}
 	return messages, nil
+}
+
+// textOf returns the content of a message, or a description of an approval request.
+func textOf(e Event) string {
+	var request struct {
+		Message string `json:"message"`
+		Token   string `json:"token"`
+	}
+	if e.Kind != nostr.KindApprovalRequested || json.Unmarshal([]byte(e.Content), &request) != nil {
+		return e.Content
+	}
+	return "Approval requested: " + request.Message + " (token " + request.Token + ")"
 }
 
 // target returns the ID that the relay authorized: an edit's first e tag, or a reaction's last.

@@ -1,11 +1,15 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // Unread summarizes what the user has not read, in all channels or in up to 100 given ones.
@@ -31,4 +35,43 @@ func (c *Client) Mark(ctx context.Context, marks ...readstate.Mark) (summary rea
 func (c *Client) Timeline(ctx context.Context, request readstate.PageRequest) (page readstate.Page[Event], err error) {
 	err = c.read(ctx, "/api/history", request, &page)
 	return page, err
+}
+
+// UnreadMessages returns up to limit (at most 100) messages of a timeline, starting with the first
+// unread one. It does not mark them read.
+func (c *Client) UnreadMessages(ctx context.Context, in readstate.Timeline, limit int) ([]Message, error) {
+	summary, err := c.Unread(ctx, in.Channel)
+	timelines := slices.Concat(summary.Channels, summary.Threads)
+	i := slices.IndexFunc(timelines, func(u readstate.Unread) bool { return u.Timeline == in })
+	if i < 0 {
+		return nil, err
+	}
+	first := timelines[i].First
+	page, err := c.Timeline(ctx, readstate.PageRequest{Timeline: in, Around: first, Limit: 2 * limit})
+	if err != nil {
+		return nil, err
+	}
+	events := page.Messages[max(slices.IndexFunc(page.Messages, func(e Event) bool { return e.ID == first }), 0):]
+	return c.render(ctx, events[:min(limit, len(events))])
+}
+
+// ThreadOf returns the timeline of the thread that a channel message starts or replies in, or
+// ErrNotFound.
+func (c *Client) ThreadOf(ctx context.Context, message *nostr.Event) (readstate.Timeline, error) {
+	channel, ok := message.Channel()
+	if !ok {
+		return readstate.Timeline{}, c.notFound("channel message", message.ID)
+	}
+	thread := readstate.Timeline{Channel: channel, Thread: message.ID}
+	for !Parent(message).IsZero() {
+		thread.Thread = cmp.Or(markedID(message, "root"), Parent(message)) // the root tag is optional
+		ancestor, err := c.Event(ctx, thread.Thread)
+		if errors.Is(err, ErrNotFound) {
+			break // the root was deleted
+		} else if err != nil {
+			return thread, err
+		}
+		message = ancestor.Event
+	}
+	return thread, nil
 }

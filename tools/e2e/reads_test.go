@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -268,7 +268,8 @@ func (f *readFixture) spread(messages []*nostr.Event) (ids []nostr.ID) {
 		}
 		_, err := db.Exec(f.Context(), `
 WITH reply AS (UPDATE ingest.replies SET created_at = $2 WHERE id = $1)
-UPDATE ingest.events SET created_at = $2, ord = ingest.ord($2, id), committed_at = to_timestamp($3::bigint), imported = $4
+UPDATE ingest.events
+SET created_at = $2, ord = ingest.ord($2, id), committed_at = to_timestamp($3::bigint), imported = $4
 WHERE id = $1`, m.ID[:], created, committed, imported)
 		require.NoError(f, err)
 		ids = append(ids, m.ID)
@@ -319,8 +320,9 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 		}
 	}
 
-	require.Equal(t, []nostr.ID{root.ID, reaction.ID}, idsOf(page(readstate.PageRequest{Timeline: f.thread(root)}).Related))
-	related := page(readstate.PageRequest{Timeline: f.top}).Related
+	related := page(readstate.PageRequest{Timeline: f.thread(root)}).Related
+	require.Equal(t, []nostr.ID{root.ID, reaction.ID}, idsOf(related))
+	related = page(readstate.PageRequest{Timeline: f.top}).Related
 	require.Len(t, related, 2)
 	require.Equal(t, nostr.KindThreadSummary, related[0].Kind)
 	require.Equal(t, reaction.ID, related[1].ID)

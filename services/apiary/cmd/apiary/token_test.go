@@ -21,7 +21,7 @@ func manageTokens(t *testing.T, dir, url string) {
 	require.Zero(t, code, stderr)
 	require.Regexp(t, `^apiary_\w+\n$`, run("create digest --scope messages:read --channel general --expires 7d"))
 	_, row, _ := strings.Cut(run("list"), "\n")
-	require.Regexp(t, `^\w{16} +digest +messages:read +general +\S+ +never`, row)
+	require.Regexp(t, `^\w{16} +digest +messages:read +General +\S+ +never`, row)
 	run("revoke " + strings.Fields(row)[0])
 	require.Empty(t, run("list --json"))
 }

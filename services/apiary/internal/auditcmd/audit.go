@@ -47,13 +47,13 @@ func (p *pastTime) UnmarshalText(text []byte) error {
 // auditFlags select and format entries.
 type auditFlags struct {
 	command.ClientFlags `embed:""`
-	Action              string   `help:"Match this action, such as user.banned." env:"-" placeholder:"ACTION"`
-	Actor               string   `help:"Match actions by this key, in hex or as npub." env:"-" placeholder:"PUBKEY"`
-	Object              string   `help:"Match actions on this object, such as a public key, event ID or hostname." env:"-" placeholder:"ID"`
-	Channel             string   `help:"Match actions in this channel." env:"-" placeholder:"ID"`
-	Since               pastTime `help:"Match actions at or after this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
-	Until               pastTime `help:"Match actions before this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
-	Limit               int      `help:"Maximum number of existing entries to print." default:"20" env:"-"`
+	Action              string          `help:"Match this action, such as user.banned." env:"-" placeholder:"ACTION"`
+	Actor               command.User    `help:"Match actions by this user, by name or public key." env:"-" placeholder:"USER"`
+	Object              string          `help:"Match actions on this object, such as a public key, event ID or hostname." env:"-" placeholder:"ID"`
+	Channel             command.Channel `help:"Match actions in this channel." env:"-" placeholder:"CHANNEL"`
+	Since               pastTime        `help:"Match actions at or after this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
+	Until               pastTime        `help:"Match actions before this RFC 3339 time, UTC date or age (such as 7d)." env:"-" placeholder:"TIME"`
+	Limit               int             `help:"Maximum number of existing entries to print." default:"20" env:"-"`
 }
 
 func (f *auditFlags) print(ctx context.Context, env command.Env, follow bool) error {
@@ -67,8 +67,11 @@ func (f *auditFlags) print(ctx context.Context, env command.Env, follow bool) er
 		object = id.String()
 	}
 	filter := url.Values{
-		"action": {f.Action}, "actor": {f.Actor}, "object": {object}, "channel": {f.Channel},
+		"action": {f.Action}, "object": {object}, "channel": {f.Channel.ID},
 		"since": {string(f.Since)}, "until": {string(f.Until)},
+	}
+	if f.Actor.Text != "" {
+		filter.Set("actor", f.Actor.Key.String())
 	}
 	return f.With(ctx, env, "read audit log", func(ctx context.Context, relay *sdk.Client) error {
 		p := &auditPrinter{log: auditlog.Client{HTTP: relay.HTTP()}, env: env, filter: filter, limit: f.Limit, follow: follow}

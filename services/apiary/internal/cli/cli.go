@@ -101,6 +101,9 @@ func New(args []string, in io.Reader) *Commands {
 // Run executes the selected command.
 func (c *Commands) Run(ctx context.Context, loaded *config.Loaded, std boot.Streams) error {
 	env := command.Env{In: c.in, Out: std.Out, Err: std.Err, JSON: c.JSON, Program: c.args[0], Loaded: loaded}
+	if err := command.Resolve(ctx, env, loaded.Selected()); err != nil {
+		return err
+	}
 	return loaded.Selected().(command.Command).Run(ctx, env)
 }
 

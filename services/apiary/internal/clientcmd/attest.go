@@ -34,7 +34,7 @@ func (c *attestCmd) Run(_ context.Context, env command.Env) error {
 
 type revokeCmd struct {
 	sendFlags `embed:""`
-	Agent     command.PubKey `arg:"" help:"Public key of the agent, in hex or as npub."`
+	Agent     command.User `arg:"" help:"Name or public key of the agent."`
 }
 
 func (c *revokeCmd) Run(ctx context.Context, env command.Env) error {

@@ -25,42 +25,47 @@ type channelCommands struct {
 type channelCreateCmd struct {
 	sendFlags `embed:""`
 	ID        string `arg:"" optional:"" help:"Channel ID, made of letters, digits, - and _. Default: a random ID."`
-	Name      string `help:"Display name, which no other channel may have." env:"-" required:""`
+	Name      string `help:"Display name, which no other channel may have. Default: the ID." env:"-"`
 	About     string `help:"Description of the channel." env:"-" placeholder:"TEXT"`
 	Type      string `help:"Channel type: stream, forum or workflow." enum:"stream,forum,workflow" default:"stream" env:"-"`
 	Private   bool   `help:"Hide the channel from non-members." env:"-"`
 }
 
 func (c *channelCreateCmd) Run(ctx context.Context, env command.Env) error {
-	opts := sdk.ChannelOptions{ID: c.ID, Name: c.Name, About: c.About, Type: c.Type, Private: c.Private, UniqueName: true}
+	opts := sdk.ChannelOptions{
+		ID: c.ID, Name: cmp.Or(c.Name, c.ID), About: c.About, Type: c.Type, Private: c.Private, UniqueName: true,
+	}
+	if opts.Name == "" {
+		return command.Usagef("specify an ID or --name")
+	}
 	return c.create(ctx, env, sdk.CreateChannel(opts))
 }
 
 // channelFlags are shared by the commands that act on an existing channel.
 type channelFlags struct {
 	sendFlags `embed:""`
-	Channel   string `arg:"" help:"Channel ID."`
+	Channel   command.Channel `arg:"" help:"Channel name or ID."`
 }
 
 type channelAddCmd struct {
 	channelFlags `embed:""`
-	Pubkey       command.PubKey `arg:"" help:"Public key, in hex or as npub."`
-	Role         string         `help:"Channel role: owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
+	User         command.User `arg:"" help:"Name or public key."`
+	Role         string       `help:"Channel role: owner, admin, member, guest or bot." enum:"owner,admin,member,guest,bot" default:"member" env:"-"`
 }
 
 func (c *channelAddCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.AddMember(c.Channel, c.Pubkey.Key, c.Role),
-		"added %s to %s as %s", c.Pubkey.Text, c.Channel, c.Role)
+	return c.execute(ctx, env, sdk.AddMember(c.Channel.ID, c.User.Key, c.Role),
+		"added %s to %s as %s", c.User.Text, c.Channel.Text, c.Role)
 }
 
 type channelRemoveCmd struct {
 	channelFlags `embed:""`
-	Pubkey       command.PubKey `arg:"" help:"Public key, in hex or as npub."`
+	User         command.User `arg:"" help:"Name or public key."`
 }
 
 func (c *channelRemoveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
-		receipt, err := relay.Publish(ctx, sdk.RemoveMember(c.Channel, c.Pubkey.Key))
+		receipt, err := relay.Publish(ctx, sdk.RemoveMember(c.Channel.ID, c.User.Key))
 		if err != nil {
 			return err
 		}
@@ -71,17 +76,21 @@ func (c *channelRemoveCmd) Run(ctx context.Context, env command.Env) error {
 		for _, agent := range response.Agents {
 			env.Notef("the user's agent %s is still a member, because someone else added it", agent)
 		}
-		return env.Print(receipt, "removed %s from %s", c.Pubkey.Text, c.Channel)
+		return env.Print(receipt, "removed %s from %s", c.User.Text, c.Channel.Text)
 	})
 }
 
 type channelJoinCmd struct {
 	channelFlags `embed:""`
-	Code         string `help:"Invite code for the channel." env:"-"`
+	Code         string `help:"Invite code for the channel, which must then be given by its ID." env:"-"`
 }
 
 func (c *channelJoinCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.JoinChannel(c.Channel, c.Code), "joined %s", c.Channel)
+	channel := c.Channel.ID
+	if c.Code != "" {
+		channel = c.Channel.Text // a channel named like the hidden one's ID must not receive the code
+	}
+	return c.execute(ctx, env, sdk.JoinChannel(channel, c.Code), "joined %s", c.Channel.Text)
 }
 
 type channelLeaveCmd struct {
@@ -89,7 +98,7 @@ type channelLeaveCmd struct {
 }
 
 func (c *channelLeaveCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.LeaveChannel(c.Channel), "left %s", c.Channel)
+	return c.execute(ctx, env, sdk.LeaveChannel(c.Channel.ID), "left %s", c.Channel.Text)
 }
 
 type channelDeleteCmd struct {
@@ -97,7 +106,7 @@ type channelDeleteCmd struct {
 }
 
 func (c *channelDeleteCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.DeleteChannel(c.Channel), "deleted %s", c.Channel)
+	return c.execute(ctx, env, sdk.DeleteChannel(c.Channel.ID), "deleted %s", c.Channel.Text)
 }
 
 type channelListCmd struct {
@@ -123,7 +132,7 @@ type channelMembersCmd struct {
 
 func (c *channelMembersCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list members", func(ctx context.Context, relay *sdk.Client) error {
-		members, err := relay.Members(ctx, c.Channel)
+		members, err := relay.Members(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -148,7 +157,7 @@ func (c *channelSetCmd) Run(ctx context.Context, env command.Env) error {
 		return command.Usagef("nothing to change; specify --name, --about, --topic, --purpose or --archived")
 	}
 	update.UniqueName = c.Name != nil
-	return c.execute(ctx, env, sdk.UpdateChannel(c.Channel, update), "updated %s", c.Channel)
+	return c.execute(ctx, env, sdk.UpdateChannel(c.Channel.ID, update), "updated %s", c.Channel.Text)
 }
 
 type canvasCommands struct {
@@ -162,11 +171,11 @@ type canvasGetCmd struct {
 
 func (c *canvasGetCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "read canvas", func(ctx context.Context, relay *sdk.Client) error {
-		text, err := relay.Canvas(ctx, c.Channel)
+		text, err := relay.Canvas(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
-		return env.Print(command.Fields{"channel": c.Channel, "text": text}, "%s", printableLines(text, ""))
+		return env.Print(command.Fields{"channel": c.Channel.ID, "text": text}, "%s", printableLines(text, ""))
 	})
 }
 
@@ -181,6 +190,6 @@ func (c *canvasSetCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.SetCanvas(ctx, c.Channel, text)
+		return relay.SetCanvas(ctx, c.Channel.ID, text)
 	})
 }

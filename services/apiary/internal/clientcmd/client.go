@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -16,9 +17,13 @@ import (
 type Commands struct {
 	Listen    listenCmd        `cmd:"" help:"Print events as they arrive."`
 	Publish   publishCmd       `cmd:"" help:"Publish an event and print its ID."`
+	Send      sendCmd          `cmd:"" help:"Send a message to a channel and print its ID."`
 	Query     queryCmd         `cmd:"" help:"Print stored messages or other events, oldest first."`
 	History   historyCmd       `cmd:"" help:"Print a channel's latest messages, with edits and reactions applied."`
 	Thread    threadCmd        `cmd:"" help:"Print the thread that contains a message."`
+	Unread    unreadCmd        `cmd:"" help:"Count your unread messages and mentions."`
+	Read      readCmd          `cmd:"" help:"Print the unread messages of a channel or thread, and mark them read."`
+	Mark      markCommands     `cmd:"" help:"Mark messages read or unread."`
 	Search    searchCmd        `cmd:"" help:"Search messages, best match first."`
 	Feed      feedCmd          `cmd:"" help:"Print your mentions and the items that need your action."`
 	Graph     graphCmd         `cmd:"" help:"Traverse follows, mentions or event references."`
@@ -39,8 +44,8 @@ type Commands struct {
 	DM        dmCommands       `cmd:"" name:"dm" help:"Manage direct message conversations."`
 	Huddle    huddleCommands   `cmd:"" help:"List, start and end huddles (voice rooms)."`
 	Token     tokenCmd         `cmd:"" help:"Manage API tokens for scripts."`
-	Invite    inviteCmd        `cmd:"" help:"Create an invite code for the community."`
-	Join      joinCmd          `cmd:"" help:"Join the community with an invite code."`
+	Invite    inviteCmd        `cmd:"" help:"Create an invite link for the community."`
+	Join      joinCmd          `cmd:"" help:"Join the community with an invite link or code."`
 	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
 	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
@@ -75,11 +80,11 @@ func (c *whoamiCmd) Run(_ context.Context, env command.Env) error {
 
 // filterFlags select and format events. An event must satisfy every filter flag that is set.
 type filterFlags struct {
-	Channel string   `help:"Match events in this channel." env:"-" placeholder:"ID"`
-	Kind    []int    `help:"Match any of these event kinds." env:"-" placeholder:"N"`
-	Author  []string `help:"Match any of these authors, in hex or as npub." env:"-" placeholder:"PUBKEY"`
-	ID      []string `name:"id" help:"Match any of these event IDs, in hex or as note or nevent." env:"-" placeholder:"ID"`
-	Tag     []string `help:"Match a single-letter tag. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Channel command.Channel   `help:"Match events in this channel." env:"-" placeholder:"CHANNEL"`
+	Kind    []int             `help:"Match any of these event kinds." env:"-" placeholder:"N"`
+	Author  []command.User    `help:"Match any of these authors, by name or public key." env:"-" placeholder:"USER"`
+	ID      []command.EventID `name:"id" help:"Match any of these event IDs: 8 or more hex digits, note or nevent." env:"-" placeholder:"ID"`
+	Tag     []string          `help:"Match a single-letter tag. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
 	idsFlag `embed:""`
 }
 
@@ -91,22 +96,12 @@ func (f *filterFlags) filter() (nostr.Filter, error) {
 		}
 		filter.Kinds = append(filter.Kinds, nostr.Kind(kind))
 	}
-	for _, author := range f.Author {
-		pubkey, err := nip19.ParsePubKey(author)
-		if err != nil {
-			return filter, command.Usagef("--author %q: %v", author, err)
-		}
-		filter.Authors = append(filter.Authors, pubkey)
+	filter.Authors = command.UserKeys(f.Author)
+	for _, event := range f.ID {
+		filter.IDs = append(filter.IDs, event.ID)
 	}
-	for _, text := range f.ID {
-		id, err := command.ParseID(text)
-		if err != nil {
-			return filter, err
-		}
-		filter.IDs = append(filter.IDs, id)
-	}
-	if f.Channel != "" {
-		filter.Tags = []nostr.TagCondition{{Name: 'h', Values: []string{f.Channel}}}
+	if f.Channel.ID != "" {
+		filter.Tags = []nostr.TagCondition{{Name: 'h', Values: []string{f.Channel.ID}}}
 	}
 	for _, text := range f.Tag {
 		if err := addCondition(&filter, text); err != nil {
@@ -146,10 +141,11 @@ func (c *listenCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
+	_, _, isLink := lookup.InviteLink(c.Relay)
 	switch {
 	case c.History < 0:
 		return command.Usagef("--history must not be negative")
-	case strings.HasPrefix(c.Relay, "http"):
+	case strings.HasPrefix(c.Relay, "http") && !isLink:
 		return command.Usagef("listen requires a ws:// or wss:// URL in --relay")
 	}
 	status := "listening on " + c.Location()

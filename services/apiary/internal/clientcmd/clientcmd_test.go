@@ -43,7 +43,7 @@ func TestListen_StopsWhenAuthenticationFails(t *testing.T) {
 	})
 	require.ErrorIs(t, err, client.ErrAuth)
 	require.EqualError(t, err,
-		"listen as "+nostrtest.PubKey("alice").String()+": authentication failed: restricted: not a member")
+		"listen: authentication failed: restricted: not a member (your key: "+nostrtest.PubKey("alice").String()+")")
 }
 
 func TestListen_ReportsRevocationOnce(t *testing.T) {
@@ -78,7 +78,7 @@ func TestPublish_ReportsSanitizedRejection(t *testing.T) {
 	})
 	err := cmd.Run(t.Context(), command.Env{})
 	require.ErrorAs(t, err, new(*client.RejectedError))
-	require.EqualError(t, err, "publish as "+nostrtest.PubKey("alice").String()+": restricted: \uFFFD[31mno")
+	require.EqualError(t, err, "publish: restricted: \uFFFD[31mno (your key: "+nostrtest.PubKey("alice").String()+")")
 }
 
 func TestQuery_OrderDependsOnFormat(t *testing.T) {

@@ -22,20 +22,20 @@ type dmCommands struct {
 
 type dmOpenCmd struct {
 	sendFlags `embed:""`
-	Pubkey    []command.PubKey `arg:"" help:"Public keys of up to 8 other participants, in hex or as npub."`
+	User      []command.User `arg:"" help:"Names or public keys of up to 8 other participants."`
 }
 
 func (c *dmOpenCmd) Run(ctx context.Context, env command.Env) error {
-	return c.create(ctx, env, sdk.OpenDM(command.Keys(c.Pubkey)...))
+	return c.create(ctx, env, sdk.OpenDM(command.UserKeys(c.User)...))
 }
 
 type dmAddCmd struct {
 	channelFlags `embed:""`
-	Pubkey       []command.PubKey `arg:"" help:"Public keys of the users to add, in hex or as npub."`
+	User         []command.User `arg:"" help:"Names or public keys of the users to add."`
 }
 
 func (c *dmAddCmd) Run(ctx context.Context, env command.Env) error {
-	return c.create(ctx, env, sdk.AddToDM(c.Channel, command.Keys(c.Pubkey)...))
+	return c.create(ctx, env, sdk.AddToDM(c.Channel.ID, command.UserKeys(c.User)...))
 }
 
 type dmHideCmd struct {
@@ -43,13 +43,13 @@ type dmHideCmd struct {
 }
 
 func (c *dmHideCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.HideDM(c.Channel), "hid conversation %s", c.Channel)
+	return c.execute(ctx, env, sdk.HideDM(c.Channel.ID), "hid conversation %s", c.Channel.Text)
 }
 
 type dmSendCmd struct {
 	sendFlags `embed:""`
-	Pubkey    command.PubKey `arg:"" help:"Public key of the recipient, in hex or as npub."`
-	Text      string         `arg:"" help:"Message text, or - to read standard input."`
+	User      command.User `arg:"" help:"Name or public key of the recipient."`
+	Text      string       `arg:"" help:"Message text, or - to read standard input."`
 }
 
 func (c *dmSendCmd) Run(ctx context.Context, env command.Env) error {
@@ -58,7 +58,7 @@ func (c *dmSendCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.SendDM(ctx, text, c.Pubkey.Key)
+		return relay.SendDM(ctx, text, c.User.Key)
 	})
 }
 

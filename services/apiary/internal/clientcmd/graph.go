@@ -1,6 +1,7 @@
 package clientcmd
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -10,20 +11,15 @@ import (
 
 type graphCmd struct {
 	command.RequestFlags `embed:""`
-	Pubkey               string `arg:"" optional:"" help:"Public key to start from, in hex or as npub. Default: your own."`
-	Edge                 string `help:"Edges to follow: pp (follow lists), pe (a user's events and mentions) or ee (event references)." enum:"pp,pe,ee" default:"pp" env:"-"`
-	Direction            string `help:"Direction of the edges: out, in or both." enum:"out,in,both" default:"out" env:"-"`
-	Depth                int    `help:"Maximum number of steps." default:"1" env:"-"`
+	User                 command.User `arg:"" optional:"" help:"Name or public key to start from. Default: your own."`
+	Edge                 string       `help:"Edges to follow: pp (follow lists), pe (a user's events and mentions) or ee (event references)." enum:"pp,pe,ee" default:"pp" env:"-"`
+	Direction            string       `help:"Direction of the edges: out, in or both." enum:"out,in,both" default:"out" env:"-"`
+	Depth                int          `help:"Maximum number of steps." default:"1" env:"-"`
 }
 
 func (c *graphCmd) Run(ctx context.Context, env command.Env) error {
-	return c.Do(ctx, env, "query graph", func(ctx context.Context, relay *sdk.Client) (err error) {
-		q := nostr.Graph{Seed: relay.PubKey(), Depth: c.Depth, Edge: c.Edge, Direction: c.Direction}
-		if c.Pubkey != "" {
-			if q.Seed, err = command.ParsePubKey(c.Pubkey); err != nil {
-				return err
-			}
-		}
+	return c.Do(ctx, env, "query graph", func(ctx context.Context, relay *sdk.Client) error {
+		q := nostr.Graph{Seed: cmp.Or(c.User.Key, relay.PubKey()), Depth: c.Depth, Edge: c.Edge, Direction: c.Direction}
 		result, err := relay.Graph(ctx, q)
 		if err != nil {
 			return err

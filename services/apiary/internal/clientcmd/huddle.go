@@ -19,12 +19,12 @@ type huddleCommands struct {
 
 type huddleListCmd struct {
 	command.RequestFlags `embed:""`
-	Channel              string `arg:"" help:"Channel ID."`
+	Channel              command.Channel `arg:"" help:"Channel name or ID."`
 }
 
 func (c *huddleListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list huddles", func(ctx context.Context, relay *sdk.Client) error {
-		huddles, err := relay.Huddles(ctx, c.Channel)
+		huddles, err := relay.Huddles(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ type huddleStartCmd struct {
 
 func (c *huddleStartCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "start huddle", func(ctx context.Context, relay *sdk.Client) error {
-		id, err := relay.StartHuddle(ctx, c.Channel)
+		id, err := relay.StartHuddle(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -66,5 +66,5 @@ type huddleEndCmd struct {
 }
 
 func (c *huddleEndCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.EndHuddle(c.Channel, c.ID), "ended huddle %s", c.ID)
+	return c.execute(ctx, env, sdk.EndHuddle(c.Channel.ID, c.ID), "ended huddle %s", c.ID)
 }

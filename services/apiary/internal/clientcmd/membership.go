@@ -3,9 +3,12 @@ package clientcmd
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -16,31 +19,32 @@ type inviteCmd struct {
 	Role      string           `help:"Role of the users who join: member, or guest to show them only the channels that they are added to." enum:"member,guest" default:"member" env:"-"`
 }
 
-// Run prints only the code, so that scripts can capture it.
+// Run prints only the link, so that scripts can capture it.
 func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
 		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses, Role: c.Role})
 		if err != nil {
 			return err
 		}
-		return env.Print(command.Fields{"code": code}, "%s", command.Printable(code))
+		link := relay.HTTP().URL("/invite/" + code)
+		return env.Print(command.Fields{"code": code, "url": link}, "%s", command.Printable(link))
 	})
 }
 
 type roleCmd struct {
 	sendFlags `embed:""`
-	Pubkey    command.PubKey `arg:"" help:"Public key, in hex or as npub."`
-	Role      string         `arg:"" help:"New role: admin, member or guest." enum:"admin,member,guest"`
+	User      command.User `arg:"" help:"Name or public key."`
+	Role      string       `arg:"" help:"New role: admin, member or guest." enum:"admin,member,guest"`
 }
 
 func (c *roleCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.ChangeRole(c.Pubkey.Key, c.Role),
-		"changed the role of %s to %s", c.Pubkey.Text, c.Role)
+	return c.execute(ctx, env, sdk.ChangeRole(c.User.Key, c.Role),
+		"changed the role of %s to %s", c.User.Text, c.Role)
 }
 
 type joinCmd struct {
 	sendFlags    `embed:""`
-	Code         string `arg:"" help:"The invite code."`
+	Invite       string `arg:"" help:"An invite link, which also selects the relay, or a code."`
 	AcceptPolicy string `help:"Accept this version of the relay's join policy. Run without this flag to see the policy, if any." env:"-" placeholder:"VERSION"`
 	ConfirmAge   bool   `help:"Confirm that you meet the join policy's age requirement. Requires --accept-policy." env:"-"`
 }
@@ -49,15 +53,27 @@ func (c *joinCmd) Run(ctx context.Context, env command.Env) error {
 	if c.ConfirmAge && c.AcceptPolicy == "" {
 		return command.Usagef("--confirm-age requires --accept-policy; run without both to see the join policy")
 	}
+	code := c.Invite
+	elsewhere := false
+	if url, linked, ok := lookup.InviteLink(c.Invite); ok {
+		code = linked
+		elsewhere = !slices.Contains([]string{url, "http" + strings.TrimPrefix(url, "ws")}, strings.TrimSuffix(c.Relay, "/"))
+		if elsewhere {
+			c.Relay = url
+		}
+	}
 	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
-		err := relay.Join(ctx, c.Code, sdk.Acceptance{Version: c.AcceptPolicy, AgeConfirmed: c.ConfirmAge})
+		err := relay.Join(ctx, code, sdk.Acceptance{Version: c.AcceptPolicy, AgeConfirmed: c.ConfirmAge})
 		if policyErr, ok := errors.AsType[*sdk.PolicyError](err); ok {
 			return command.WithCode(command.Denied, errors.New(policyInstructions(policyErr)))
 		}
 		if err != nil {
 			return err
 		}
-		return env.Print(command.Fields{"status": "joined"}, "joined %s", c.Relay)
+		if elsewhere {
+			env.Notef("to use this community, pass --relay or set APIARY_RELAY=%s", c.Relay)
+		}
+		return env.Print(command.Fields{"status": "joined", "relay": c.Relay}, "joined %s", c.Relay)
 	})
 }
 

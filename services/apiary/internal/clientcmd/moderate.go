@@ -29,8 +29,8 @@ func (c *reportCmd) Run(ctx context.Context, env command.Env) error {
 // sanctionFlags are shared by the commands that impose or lift a ban or timeout.
 type sanctionFlags struct {
 	sendFlags `embed:""`
-	Pubkey    command.PubKey `arg:"" help:"Public key, in hex or as npub."`
-	Reason    string         `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
+	User      command.User `arg:"" help:"Name or public key."`
+	Reason    string       `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
 }
 
 type banCmd struct {
@@ -39,7 +39,7 @@ type banCmd struct {
 }
 
 func (c *banCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.Ban(c.Pubkey.Key, time.Duration(c.For), c.Reason), "banned %s", c.Pubkey.Text)
+	return c.execute(ctx, env, sdk.Ban(c.User.Key, time.Duration(c.For), c.Reason), "banned %s", c.User.Text)
 }
 
 type unbanCmd struct {
@@ -47,7 +47,7 @@ type unbanCmd struct {
 }
 
 func (c *unbanCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.Unban(c.Pubkey.Key, c.Reason), "unbanned %s", c.Pubkey.Text)
+	return c.execute(ctx, env, sdk.Unban(c.User.Key, c.Reason), "unbanned %s", c.User.Text)
 }
 
 type timeoutCmd struct {
@@ -56,7 +56,7 @@ type timeoutCmd struct {
 }
 
 func (c *timeoutCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.Timeout(c.Pubkey.Key, time.Duration(c.For), c.Reason), "timed out %s", c.Pubkey.Text)
+	return c.execute(ctx, env, sdk.Timeout(c.User.Key, time.Duration(c.For), c.Reason), "timed out %s", c.User.Text)
 }
 
 type untimeoutCmd struct {
@@ -64,28 +64,25 @@ type untimeoutCmd struct {
 }
 
 func (c *untimeoutCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.Untimeout(c.Pubkey.Key, c.Reason), "lifted the timeout for %s", c.Pubkey.Text)
+	return c.execute(ctx, env, sdk.Untimeout(c.User.Key, c.Reason), "lifted the timeout for %s", c.User.Text)
 }
 
 type resolveCmd struct {
 	sendFlags `embed:""`
-	Report    string           `arg:"" help:"Report ID, in hex or as note or nevent."`
+	Report    command.EventID  `arg:"" help:"Report ID or its first 8 digits, or a note or nevent."`
 	Action    string           `arg:"" help:"Action to take: delete (the event); kick, ban or timeout (its author); dismiss or escalate (the report)." enum:"delete,kick,ban,timeout,dismiss,escalate"`
 	For       command.Duration `help:"Length of a ban or timeout, such as 12h or 7d. Bans are permanent by default." env:"-" placeholder:"TIME"`
 	Reason    string           `help:"Reason to record in the moderation log." env:"-" placeholder:"TEXT"`
 }
 
 func (c *resolveCmd) Run(ctx context.Context, env command.Env) error {
-	id, err := command.ParseID(c.Report)
 	switch {
-	case err != nil:
-		return err
 	case c.Action == "timeout" && c.For == 0:
 		return command.Usagef("the timeout action requires --for")
 	case c.For > 0 && c.Action != "timeout" && c.Action != "ban":
 		return command.Usagef("--for applies only to the ban and timeout actions")
 	}
 	verb := cmp.Or(map[string]string{"dismiss": "dismissed", "escalate": "escalated"}[c.Action], "resolved")
-	event := sdk.ResolveReport(id, c.Action, time.Duration(c.For), c.Reason)
-	return c.execute(ctx, env, event, "%s report %s", verb, c.Report)
+	event := sdk.ResolveReport(c.Report.ID, c.Action, time.Duration(c.For), c.Reason)
+	return c.execute(ctx, env, event, "%s report %s", verb, c.Report.ID)
 }

@@ -21,7 +21,7 @@ type pinListCmd struct {
 
 func (c *pinListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list pins", func(ctx context.Context, relay *sdk.Client) error {
-		pins, err := relay.PinnedMessages(ctx, c.Channel)
+		pins, err := relay.PinnedMessages(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -40,36 +40,39 @@ func (c *pinListCmd) Run(ctx context.Context, env command.Env) error {
 
 type pinFlags struct {
 	channelFlags `embed:""`
-	Event        string `arg:"" help:"Event ID, in hex or as note or nevent, or event address, as KIND:PUBKEY:D or naddr."`
+	Event        pinArg `arg:"" help:"Event ID or its first 8 digits, a note or nevent, or an event address, as KIND:PUBKEY:D or naddr."`
 }
 
-func (f *pinFlags) pin() (sdk.Pin, error) {
-	id, err := command.ParseID(f.Event)
-	if err == nil {
-		return sdk.Pin{ID: id}, nil
-	}
-	if tag, tagErr := parseTag("a=" + f.Event); tagErr == nil && strings.Count(tag.Value(), ":") >= 2 {
-		return sdk.Pin{Address: tag.Value()}, nil
-	}
-	return sdk.Pin{}, err
+// pinArg is an event ID or an address.
+type pinArg struct {
+	Event   command.EventID
+	address string
 }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (a *pinArg) UnmarshalText(text []byte) error {
+	if tag, err := parseTag("a=" + string(text)); err == nil && strings.Count(tag.Value(), ":") >= 2 {
+		a.address = tag.Value()
+		return nil
+	}
+	return a.Event.UnmarshalText(text)
+}
+
+func (a *pinArg) pin() sdk.Pin { return sdk.Pin{ID: a.Event.ID, Address: a.address} }
 
 type pinAddCmd struct {
 	pinFlags `embed:""`
 }
 
 func (c *pinAddCmd) Run(ctx context.Context, env command.Env) error {
-	pin, err := c.pin()
-	if err != nil {
-		return err
-	}
+	pin := c.Event.pin()
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
 		if pin.Address == "" { // the relay would accept a mistyped ID
 			if _, err := relay.Event(ctx, pin.ID); err != nil {
 				return sdk.Receipt{}, err
 			}
 		}
-		return relay.Pin(ctx, c.Channel, pin)
+		return relay.Pin(ctx, c.Channel.ID, pin)
 	})
 }
 
@@ -78,11 +81,8 @@ type pinRemoveCmd struct {
 }
 
 func (c *pinRemoveCmd) Run(ctx context.Context, env command.Env) error {
-	pin, err := c.pin()
-	if err != nil {
-		return err
-	}
+	pin := c.Event.pin()
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.Unpin(ctx, c.Channel, pin)
+		return relay.Unpin(ctx, c.Channel.ID, pin)
 	})
 }

@@ -33,17 +33,19 @@ type idsFlag struct {
 	ShowIDs bool `name:"show-ids" help:"Print each event's ID." env:"-"`
 }
 
-// eventPrinter prints events as JSON, or as text with their authors' names.
+// eventPrinter prints events as JSON, or as text with the names of their authors and channels.
 type eventPrinter struct {
-	env     command.Env
-	relay   *sdk.Client
-	showIDs bool
-	names   *lru.Cache[nostr.PubKey, string]
+	env      command.Env
+	relay    *sdk.Client
+	showIDs  bool
+	names    *lru.Cache[nostr.PubKey, string]
+	channels *lru.Cache[string, string]
 }
 
 func newEventPrinter(env command.Env, relay *sdk.Client, showIDs bool) *eventPrinter {
 	names, _ := lru.New[nostr.PubKey, string](nameCacheSize) // fails only for an invalid size
-	return &eventPrinter{env: env, relay: relay, showIDs: showIDs, names: names}
+	channels, _ := lru.New[string, string](nameCacheSize)
+	return &eventPrinter{env: env, relay: relay, showIDs: showIDs, names: names, channels: channels}
 }
 
 func (p *eventPrinter) print(ctx context.Context, events ...sdk.Event) error {
@@ -52,17 +54,22 @@ func (p *eventPrinter) print(ctx context.Context, events ...sdk.Event) error {
 	}
 	for _, event := range events {
 		name, _ := p.names.Get(event.PubKey)
-		if err := p.env.Print(event, "%s", formatEvent(event.Event, name, p.showIDs, time.Now())); err != nil {
+		channel, _ := p.channels.Get(channelOf(event.Event))
+		if err := p.env.Print(event, "%s", formatEvent(event.Event, name, channel, p.showIDs, time.Now())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// loadNames caches the authors' names. If that fails, their events show only a key.
+// loadNames caches the names of authors and channels. If that fails, events show only keys and IDs.
 func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 	var missing []nostr.PubKey
+	var channels []string
 	for _, event := range events {
+		if id := channelOf(event.Event); id != "" && (!p.channels.Contains(id) || event.Kind == nostr.KindGroupMetadata) {
+			channels = append(channels, id)
+		}
 		if !p.names.Contains(event.PubKey) || event.Kind == nostr.KindMetadata {
 			missing = append(missing, event.PubKey)
 		}
@@ -73,12 +80,16 @@ func (p *eventPrinter) loadNames(ctx context.Context, events []sdk.Event) {
 	for user, name := range names {
 		p.names.Add(user, name)
 	}
+	label := command.ChannelLabels(ctx, p.env, p.relay, channels)
+	for _, id := range channels {
+		p.channels.Add(id, label(id))
+	}
 }
 
-func formatEvent(e *nostr.Event, author string, showID bool, now time.Time) string {
+func formatEvent(e *nostr.Event, author, channel string, showID bool, now time.Time) string {
 	m := sdk.Message{
-		ID: e.ID, Channel: channelOf(e), Author: e.PubKey, AuthorName: author, Time: time.Unix(e.CreatedAt, 0),
-		Text: e.Content, Webhook: sdk.WebhookName(e),
+		ID: e.ID, Channel: cmp.Or(channel, channelOf(e)), Author: e.PubKey, AuthorName: author,
+		Time: time.Unix(e.CreatedAt, 0), Text: e.Content, Webhook: sdk.WebhookName(e),
 	}
 	return formatMessage(m, label(e), showID, now)
 }

@@ -35,7 +35,7 @@ func TestOutput_TextFormat(t *testing.T) {
 			"…": {Kind: 1234, Tags: nostr.Tags{{"t", strings.Repeat("\a", 49)}}},
 	} {
 		event.PubKey, event.CreatedAt = key, at.Unix()
-		require.Equal(t, want, formatEvent(&event, "", false, at))
-		require.Equal(t, event.ID.String()+"  "+want, formatEvent(&event, "", true, at))
+		require.Equal(t, want, formatEvent(&event, "", "", false, at))
+		require.Equal(t, event.ID.String()+"  "+want, formatEvent(&event, "", "", true, at))
 	}
 }

@@ -62,17 +62,17 @@ func (f *sendFlags) create(ctx context.Context, env command.Env, event *nostr.Ev
 
 // eventFlags describe an event of any kind.
 type eventFlags struct {
-	Channel string   `help:"Channel to publish in." env:"-" placeholder:"ID"`
-	Kind    []int    `help:"Event kind. Default: 1, or 9 in a channel." env:"-" placeholder:"N" sep:"none"`
-	Tag     []string `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. The name - marks a protected event (NIP-70). Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
-	Text    string   `arg:"" help:"Event content, or - to read standard input."`
+	Channel command.Channel `help:"Channel to publish in. sign works offline and needs its ID." env:"-" placeholder:"CHANNEL"`
+	Kind    []int           `help:"Event kind. Default: 1, or 9 in a channel." env:"-" placeholder:"N" sep:"none"`
+	Tag     []string        `help:"Tag to add, as NAME=VALUE, a bare NAME or a JSON array. A value may be an npub, note, nevent or naddr. The name - marks a protected event (NIP-70). Repeatable." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Text    string          `arg:"" help:"Event content, or - to read standard input."`
 }
 
 // event returns the unsigned event.
 func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 	event := &nostr.Event{Kind: nostr.KindText, Tags: nostr.Tags{}}
-	if f.Channel != "" {
-		event = sdk.NewMessage(f.Channel, "")
+	if f.Channel.ID != "" {
+		event = sdk.NewMessage(f.Channel.ID, "")
 	}
 	switch {
 	case len(f.Kind) > 1:
@@ -95,14 +95,18 @@ func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 }
 
 type mentionFlag struct {
-	Mention []command.PubKey `help:"User to notify, in hex or as npub. Repeatable." env:"-" placeholder:"PUBKEY"`
+	Mention []command.User `help:"Name or public key of a user to notify. Repeatable." env:"-" placeholder:"USER"`
+}
+
+type attachFlag struct {
+	Attach []string `help:"File to upload and attach. Repeatable." env:"-" placeholder:"FILE" sep:"none"`
 }
 
 type publishCmd struct {
 	sendFlags   `embed:""`
 	eventFlags  `embed:""`
 	mentionFlag `embed:""`
-	Attach      []string `help:"File to upload and attach. Repeatable." env:"-" placeholder:"FILE" sep:"none"`
+	attachFlag  `embed:""`
 }
 
 func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
@@ -118,8 +122,23 @@ func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
 		sdk.Attach(event, d, filepath.Base(file))
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.Publish(ctx, sdk.Mention(event, command.Keys(c.Mention)...))
+		return relay.Publish(ctx, sdk.Mention(event, command.UserKeys(c.Mention)...))
 	})
+}
+
+type sendCmd struct {
+	channelFlags `embed:""`
+	mentionFlag  `embed:""`
+	attachFlag   `embed:""`
+	Text         string `arg:"" help:"Message text, or - to read standard input."`
+}
+
+func (c *sendCmd) Run(ctx context.Context, env command.Env) error {
+	if c.Channel.Missing != nil {
+		return c.Channel.Missing
+	}
+	publish := publishCmd{c.sendFlags, eventFlags{Channel: c.Channel, Text: c.Text}, c.mentionFlag, c.attachFlag}
+	return publish.Run(ctx, env)
 }
 
 type signCmd struct {
@@ -148,7 +167,7 @@ func (c *signCmd) Run(_ context.Context, env command.Env) error {
 // targetFlags are shared by the commands that act on an existing event.
 type targetFlags struct {
 	sendFlags `embed:""`
-	ID        command.EventID `arg:"" help:"Event ID, in hex or as note or nevent."`
+	Event     command.EventID `arg:"" name:"id" help:"Event ID or its first 8 digits, or a note or nevent."`
 }
 
 // onTarget is like send but first fetches the target event.
@@ -156,7 +175,7 @@ func (f *targetFlags) onTarget(
 	ctx context.Context, env command.Env, publish func(context.Context, *sdk.Client, *nostr.Event) (sdk.Receipt, error),
 ) error {
 	return f.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		target, err := relay.Event(ctx, nostr.ID(f.ID))
+		target, err := relay.Event(ctx, f.Event.ID)
 		if err != nil {
 			return sdk.Receipt{}, err
 		}
@@ -176,7 +195,7 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
-		return relay.Publish(ctx, sdk.Mention(sdk.Reply(target, text), command.Keys(c.Mention)...))
+		return relay.Publish(ctx, sdk.Mention(sdk.Reply(target, text), command.UserKeys(c.Mention)...))
 	})
 }
 

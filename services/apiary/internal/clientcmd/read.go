@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -29,18 +28,30 @@ func (f *readFlags) read(
 		switch {
 		case err != nil:
 			return err
-		case len(page.Messages) == 0:
-			env.Notef("no messages")
 		case !page.Older.IsZero():
 			env.Notef("for older messages, use --before %s", page.Older)
 		}
-		for _, m := range page.Messages {
-			if err := env.Print(m, "%s", formatMessage(m, "", f.ShowIDs, time.Now())); err != nil {
-				return err
-			}
-		}
-		return nil
+		return f.print(ctx, env, relay, page.Messages)
 	})
+}
+
+func (f *readFlags) print(ctx context.Context, env command.Env, relay *sdk.Client, messages []sdk.Message) error {
+	if len(messages) == 0 {
+		env.Notef("no messages")
+	}
+	var channels []string
+	for _, m := range messages {
+		channels = append(channels, m.Channel)
+	}
+	name := command.ChannelLabels(ctx, env, relay, channels)
+	for _, m := range messages {
+		named := m
+		named.Channel = name(m.Channel)
+		if err := env.Print(m, "%s", formatMessage(named, "", f.ShowIDs, time.Now())); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 type pageFlags struct {
@@ -48,27 +59,27 @@ type pageFlags struct {
 	Before    command.EventID `help:"Print only the messages that precede this one." env:"-" placeholder:"ID"`
 }
 
-func (f *pageFlags) page() sdk.Page { return sdk.Page{Limit: f.Limit, Before: nostr.ID(f.Before)} }
+func (f *pageFlags) page() sdk.Page { return sdk.Page{Limit: f.Limit, Before: f.Before.ID} }
 
 type historyCmd struct {
 	pageFlags `embed:""`
-	Channel   string `arg:"" help:"Channel ID."`
+	Channel   command.Channel `arg:"" help:"Channel name or ID."`
 }
 
 func (c *historyCmd) Run(ctx context.Context, env command.Env) error {
 	return c.read(ctx, env, "read channel", func(ctx context.Context, relay *sdk.Client) (sdk.Messages, error) {
-		return relay.History(ctx, c.Channel, c.page())
+		return relay.History(ctx, c.Channel.ID, c.page())
 	})
 }
 
 type threadCmd struct {
 	pageFlags `embed:""`
-	ID        command.EventID `arg:"" help:"ID of any message in the thread."`
+	Event     command.EventID `arg:"" name:"id" help:"ID of any message in the thread."`
 }
 
 func (c *threadCmd) Run(ctx context.Context, env command.Env) error {
 	return c.read(ctx, env, "read thread", func(ctx context.Context, relay *sdk.Client) (sdk.Messages, error) {
-		return relay.Thread(ctx, nostr.ID(c.ID), c.page())
+		return relay.Thread(ctx, c.Event.ID, c.page())
 	})
 }
 

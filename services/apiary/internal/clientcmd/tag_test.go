@@ -55,8 +55,8 @@ func TestParseTag_AcceptedForms(t *testing.T) {
 func TestFilterFlags_MergesValuesOfSameTag(t *testing.T) {
 	alice := nostrtest.PubKey("alice")
 	flags := filterFlags{
-		Channel: "den", Tag: []string{"p=" + encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: alice}), "t=bees", "p=x"},
-		ID: []string{encode(t, nip19.Ref{Type: nip19.Note, ID: nostr.ID{7}}), nostr.ID{8}.String()},
+		Channel: command.Channel{ID: "den"}, ID: []command.EventID{{ID: nostr.ID{7}}, {ID: nostr.ID{8}}},
+		Tag: []string{"p=" + encode(t, nip19.Ref{Type: nip19.PubKey, PubKey: alice}), "t=bees", "p=x"},
 	}
 	filter, err := flags.filter()
 	require.NoError(t, err)
@@ -74,9 +74,9 @@ func TestQueryCmd_DefaultsToMessages(t *testing.T) {
 		want []nostr.Kind
 	}{
 		"no flags":  {queryCmd{}, messageKinds},
-		"--channel": {queryCmd{filterFlags: filterFlags{Channel: "den"}}, messageKinds},
+		"--channel": {queryCmd{filterFlags: filterFlags{Channel: command.Channel{ID: "den"}}}, messageKinds},
 		"--kind":    {queryCmd{filterFlags: filterFlags{Kind: []int{7}}}, []nostr.Kind{7}},
-		"--id":      {queryCmd{filterFlags: filterFlags{ID: []string{nostr.ID{1}.String()}}}, nil},
+		"--id":      {queryCmd{filterFlags: filterFlags{ID: []command.EventID{{ID: nostr.ID{1}}}}}, nil},
 		"--search":  {queryCmd{Search: "bees"}, nil},
 		"--all":     {queryCmd{All: true}, nil},
 	} {

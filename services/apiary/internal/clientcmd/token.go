@@ -20,15 +20,15 @@ type tokenCmd struct {
 type tokenCreateCmd struct {
 	command.RequestFlags `embed:""`
 
-	Name    string           `arg:"" help:"Purpose of the token."`
-	Scope   []string         `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read or workflows:read." required:"" env:"-"`
-	Channel []string         `help:"Channel IDs to limit the token to." sep:"none" env:"-"`
-	Expires command.Duration `help:"Lifetime of the token, at most 365d." default:"30d" env:"-"`
+	Name    string            `arg:"" help:"Purpose of the token."`
+	Scope   []string          `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read or workflows:read." required:"" env:"-"`
+	Channel []command.Channel `help:"Channels to limit the token to." sep:"none" env:"-"`
+	Expires command.Duration  `help:"Lifetime of the token, at most 365d." default:"30d" env:"-"`
 }
 
 func (c *tokenCreateCmd) Run(ctx context.Context, env command.Env) error {
 	request := apitoken.Request{
-		Name: c.Name, Grant: apitoken.Grant{Scopes: c.Scope, Channels: c.Channel},
+		Name: c.Name, Grant: apitoken.Grant{Scopes: c.Scope, Channels: command.ChannelIDs(c.Channel)},
 		TTLSeconds: max(int64(time.Duration(c.Expires)/time.Second), 1),
 	}
 	if err := request.Validate(); err != nil {
@@ -47,7 +47,7 @@ func (c *tokenCreateCmd) Run(ctx context.Context, env command.Env) error {
 type tokenListCmd struct {
 	command.RequestFlags `embed:""`
 
-	Issuer command.PubKey `help:"List this user's tokens instead of yours. Requires the owner or admin role." placeholder:"PUBKEY" env:"-"`
+	Issuer command.User `help:"List this user's tokens instead of yours. Requires the owner or admin role." placeholder:"USER" env:"-"`
 }
 
 func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
@@ -56,9 +56,18 @@ func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
+		var ids []string
+		for _, t := range tokens {
+			ids = append(ids, t.Channels...)
+		}
+		name := command.ChannelLabels(ctx, env, relay, ids)
 		header := []any{"ID", "NAME", "SCOPES", "CHANNELS", "EXPIRES", "LAST USED"}
 		return command.List(env, tokens, header, func(t apitoken.Token) []any {
-			channels := cmp.Or(strings.Join(t.Channels, ","), "(all)")
+			var names []string
+			for _, id := range t.Channels {
+				names = append(names, name(id))
+			}
+			channels := cmp.Or(strings.Join(names, ","), "(all)")
 			if t.Issuer != relay.PubKey() {
 				channels = "(hidden)"
 			}

@@ -23,14 +23,14 @@ func printProfiles(env command.Env, profiles []sdk.Profile) error {
 // usersArg selects users.
 type usersArg struct {
 	command.RequestFlags `embed:""`
-	Pubkey               []command.PubKey `arg:"" optional:"" help:"Public keys, in hex or as npub. Default: your own."`
+	User                 []command.User `arg:"" optional:"" help:"Names or public keys. Default: your own."`
 }
 
 func (a *usersArg) users(relay *sdk.Client) []nostr.PubKey {
-	if len(a.Pubkey) == 0 {
+	if len(a.User) == 0 {
 		return []nostr.PubKey{relay.PubKey()}
 	}
-	return command.Keys(a.Pubkey)
+	return command.UserKeys(a.User)
 }
 
 type profileGetCmd struct {

@@ -13,6 +13,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 )
 
 // KeyFlag selects the signing key.
@@ -50,15 +52,20 @@ func (f *KeyFlag) Load(env Env) (*nostr.SecretKey, error) {
 
 // ClientFlags are shared by the commands that connect to a relay.
 type ClientFlags struct {
-	Relay   string `help:"Relay URL. Use ws:// or wss:// for WebSocket, or http:// or https:// for signed HTTP requests." default:"ws://localhost:3000"`
+	Relay   string `help:"Relay URL. Use ws:// or wss:// for WebSocket, or http:// or https:// for signed HTTP requests. An invite link also works." default:"ws://localhost:3000"`
 	Connect string `help:"Address to connect to instead of the host in --relay, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty"`
 	KeyFlag `embed:""`
 
 	Attestation string `help:"Attestation that identifies this key as an agent, as printed by client attest." placeholder:"JSON"`
+
+	opened *sdk.Client // left by Resolve for With
 }
 
 // Config loads the key and checks the relay's URL.
 func (f *ClientFlags) Config(env Env) (client.Config, error) {
+	if base, _, ok := lookup.InviteLink(f.Relay); ok {
+		f.Relay = base
+	}
 	relay, err := url.Parse(f.Relay)
 	if err != nil || relay.Host == "" || !slices.Contains([]string{"ws", "wss", "http", "https"}, relay.Scheme) {
 		return client.Config{}, Usagef("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)
@@ -97,7 +104,7 @@ func ParseID(text string) (nostr.ID, error) {
 	}
 	ref, err := nip19.Decode(strings.TrimPrefix(text, "nostr:"))
 	if err != nil || (ref.Type != nip19.Note && ref.Type != nip19.Event) {
-		return nostr.ID{}, Usagef("invalid event ID %q: expected 64 hex digits, note or nevent", text)
+		return nostr.ID{}, Usagef("invalid event ID %q: expected 8 to 64 hex digits, note or nevent", text)
 	}
 	return ref.ID, nil
 }
@@ -111,7 +118,8 @@ func ParsePubKey(text string) (nostr.PubKey, error) {
 	return key, nil
 }
 
-// PubKey is an argument or flag that accepts the same forms as ParsePubKey.
+// PubKey is an argument or flag that accepts the same forms as ParsePubKey. Unlike [User], it suits
+// a setting, whose meaning must not change when someone takes a name.
 type PubKey struct {
 	Key nostr.PubKey
 	// Text is the key as the user wrote it.
@@ -132,14 +140,4 @@ func Keys(args []PubKey) []nostr.PubKey {
 		keys[i] = arg.Key
 	}
 	return keys
-}
-
-// EventID is an argument or flag that accepts the same forms as ParseID.
-type EventID nostr.ID
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (e *EventID) UnmarshalText(text []byte) error {
-	id, err := ParseID(string(text))
-	*e = EventID(id)
-	return err
 }

@@ -23,22 +23,40 @@ type RelayFunc func(ctx context.Context, relay *sdk.Client) error
 // With calls fn with an SDK client. It reports retries as notes, and rewrites network errors and
 // rejections for a user at a terminal. op names the operation in those messages.
 func (f *ClientFlags) With(ctx context.Context, env Env, op string, fn RelayFunc) error {
-	cfg, err := f.Config(env)
+	relay, err := f.open(env, op)
 	if err != nil {
 		return err
 	}
-	cfg.OnNotice = func(message string) {
-		// The relay also sends a revocation as CLOSED, which becomes the command's error.
-		if !strings.HasPrefix(message, "blocked:") && !strings.HasPrefix(message, "restricted:") {
-			env.Notef("notice: %s", message)
-		}
-	}
-	relay := sdk.New(cfg)
 	defer relay.Close()
+	return f.explain(op, relay, fn(ctx, relay))
+}
+
+// open returns a client that reports the retries of op. The caller must close it.
+func (f *ClientFlags) open(env Env, op string) (*sdk.Client, error) {
+	relay := f.opened
+	f.opened = nil
+	if relay == nil {
+		cfg, err := f.Config(env)
+		if err != nil {
+			return nil, err
+		}
+		cfg.OnNotice = func(message string) {
+			// The relay also sends a revocation as CLOSED, which becomes the command's error.
+			if !strings.HasPrefix(message, "blocked:") && !strings.HasPrefix(message, "restricted:") {
+				env.Notef("notice: %s", message)
+			}
+		}
+		relay = sdk.New(cfg)
+	}
 	relay.OnRetry = func(err error, delay time.Duration) {
 		env.Notef("%v; retrying in %s", &opError{op, f.Location(), relay.PubKey(), err}, delay.Round(10*time.Millisecond))
 	}
-	if err = fn(ctx, relay); responded(err) || sdk.IsTemporary(err) || errors.Is(err, client.ErrClosed) {
+	return relay, nil
+}
+
+// explain rewrites network errors and rejections for a user at a terminal.
+func (f *ClientFlags) explain(op string, relay *sdk.Client, err error) error {
+	if responded(err) || sdk.IsTemporary(err) || errors.Is(err, client.ErrClosed) {
 		return &opError{op, f.Location(), relay.PubKey(), err}
 	}
 	return err
@@ -81,11 +99,11 @@ type opError struct {
 func (e *opError) Unwrap() error { return e.err }
 
 func (e *opError) Error() string {
-	op := e.op
-	if errors.As(e.err, new(*client.RejectedError)) && !errors.Is(e.err, sdk.ErrNotFound) {
-		op += " as " + e.user.String() // an admin needs the key to grant access
+	text := e.op + ": " + Printable(e.cause())
+	if errors.Is(e.err, sdk.ErrDenied) {
+		text += " (your key: " + e.user.String() + ")" // an admin needs it to grant access
 	}
-	return op + ": " + Printable(e.cause())
+	return text
 }
 
 func (e *opError) cause() string {

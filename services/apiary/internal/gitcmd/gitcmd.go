@@ -93,8 +93,8 @@ func announce(ctx context.Context, env command.Env, relay *sdk.Client, ev *nostr
 
 type createCmd struct {
 	target      `embed:""`
-	Channel     string `help:"Channel whose members have access." required:"" env:"-" placeholder:"ID"`
-	Description string `help:"Description. Like the name, it is visible to the whole community." env:"-" placeholder:"TEXT"`
+	Channel     command.Channel `help:"Channel whose members have access." required:"" env:"-" placeholder:"CHANNEL"`
+	Description string          `help:"Description. Like the name, it is visible to the whole community." env:"-" placeholder:"TEXT"`
 }
 
 // Run implements command.Command.
@@ -111,7 +111,7 @@ func (c *createCmd) Run(ctx context.Context, env command.Env) error {
 			{"name", c.Name},
 			{"description", c.Description},
 			{"clone", relay.HTTP().URL(gitrepo.Path(relay.PubKey(), c.Name))},
-			{kind.RepositoryChannelTag, c.Channel},
+			{kind.RepositoryChannelTag, c.Channel.ID},
 		}})
 	})
 }
@@ -153,20 +153,20 @@ func (c *defaultBranchCmd) Run(ctx context.Context, env command.Env) error {
 
 type moveCmd struct {
 	target  `embed:""`
-	Channel string `arg:"" help:"ID of the new channel."`
+	Channel command.Channel `arg:"" help:"Name or ID of the new channel."`
 }
 
 // Run implements command.Command.
 func (c *moveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.update(ctx, env, func(tags nostr.Tags) nostr.Tags {
 		tags = slices.DeleteFunc(tags, func(t nostr.Tag) bool { return t.Key() == kind.RepositoryChannelTag })
-		return append(tags, nostr.Tag{kind.RepositoryChannelTag, c.Channel})
+		return append(tags, nostr.Tag{kind.RepositoryChannelTag, c.Channel.ID})
 	})
 }
 
 type adoptCmd struct {
 	target  `embed:""`
-	Channel string `help:"The repository's channel, or a new one if that was deleted." required:"" env:"-" placeholder:"ID"`
+	Channel command.Channel `help:"The repository's channel, or a new one if that was deleted." required:"" env:"-" placeholder:"CHANNEL"`
 }
 
 // Run implements command.Command.
@@ -189,7 +189,7 @@ func (c *adoptCmd) Run(ctx context.Context, env command.Env) error {
 		ev.Tags = slices.DeleteFunc(ev.Tags, func(t nostr.Tag) bool {
 			return !slices.Contains([]string{"d", "name", "description", gitrepo.ProtectTag, gitrepo.DefaultBranchTag}, t.Key())
 		})
-		ev.Tags = append(ev.Tags, nostr.Tag{gitrepo.AdoptTag}, nostr.Tag{kind.RepositoryChannelTag, c.Channel},
+		ev.Tags = append(ev.Tags, nostr.Tag{gitrepo.AdoptTag}, nostr.Tag{kind.RepositoryChannelTag, c.Channel.ID},
 			nostr.Tag{"clone", relay.HTTP().URL(gitrepo.Path(relay.PubKey(), c.Name))})
 		if err = announce(ctx, env, relay, ev); err == nil && ev.Tags.Count(gitrepo.ProtectTag) == 0 {
 			env.Notef(`%s now has no protection rules; add them with "apiary git protect"`, c.Name)
@@ -224,16 +224,19 @@ type listCmd struct {
 func (c *listCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list repositories", func(ctx context.Context, relay *sdk.Client) error {
 		var repos []repository
+		var channels []string
 		for ev, err := range relay.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindGitRepository}}) {
 			if err != nil {
 				return err
 			}
 			if repo, err := describe(relay, ev.Event); err == nil { // the others are hosted elsewhere
 				repos = append(repos, repo)
+				channels = append(channels, repo.Channel)
 			}
 		}
+		name := command.ChannelLabels(ctx, env, relay, channels)
 		return command.List(env, repos, []any{"NAME", "CHANNEL", "URL"}, func(r repository) []any {
-			return []any{r.Name, r.Channel, r.URL}
+			return []any{r.Name, name(r.Channel), r.URL}
 		})
 	})
 }

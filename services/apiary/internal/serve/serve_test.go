@@ -194,7 +194,7 @@ func TestBanner(t *testing.T) {
 	require.Contains(t, first, "    http://localhost:3000/invite/CODE\n")
 	require.Contains(t, first, "data    "+dir.Path()+"\nadmin   http://127.0.0.1:9090\n")
 	require.Contains(t, first, "ready   ws://localhost:3000\n")
-	require.Contains(t, first, "    bin/apiary client listen\n")
+	require.Contains(t, first, "    bin/apiary client send general \"hello, hive\"\n")
 	require.Contains(t, first, relay.key.PubKey().String())
 	require.NotContains(t, first, relay.key.Hex(), "secret key leaked")
 	require.NotContains(t, first, operator.key.Hex(), "secret key leaked")

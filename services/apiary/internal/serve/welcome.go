@@ -111,6 +111,12 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 		fmt.Fprintf(&b, "    %s community create HOST --owner PUBKEY%s\n", p.cmd.Program, dataFlag)
 		return b.String()
 	}
+	if ownerCode != "" {
+		fmt.Fprintf(&b, "Create a channel named general there. Then post to it from another terminal:\n")
+		fmt.Fprintf(&b, "    %s client send%s general \"hello, hive\"\n", p.cmd.Program, relayFlag)
+		fmt.Fprintf(&b, "\nPress Ctrl-C to stop.\n")
+		return b.String()
+	}
 	fmt.Fprintf(&b, "Try it in two other terminals:\n")
 	fmt.Fprintf(&b, "    %s client listen%s\n", p.cmd.Program, relayFlag)
 	fmt.Fprintf(&b, "    %s client publish%s \"hello, hive\"\n", p.cmd.Program, relayFlag)

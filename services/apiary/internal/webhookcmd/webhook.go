@@ -22,7 +22,7 @@ type Commands struct {
 // channelFlags are shared by the commands that name a channel.
 type channelFlags struct {
 	command.RequestFlags `embed:""`
-	Channel              string `help:"Channel that you own or administer." required:"" env:"-" placeholder:"ID"`
+	Channel              command.Channel `help:"Channel that you own or administer." required:"" env:"-" placeholder:"CHANNEL"`
 }
 
 type createCmd struct {
@@ -32,7 +32,7 @@ type createCmd struct {
 
 func (c *createCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create webhook", func(ctx context.Context, relay *sdk.Client) error {
-		created, err := relay.CreateWebhook(ctx, c.Channel, c.Name)
+		created, err := relay.CreateWebhook(ctx, c.Channel.ID, c.Name)
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ type listCmd struct {
 
 func (c *listCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list webhooks", func(ctx context.Context, relay *sdk.Client) error {
-		list, err := relay.Webhooks(ctx, c.Channel)
+		list, err := relay.Webhooks(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}

@@ -47,28 +47,33 @@ func (f *workflowFlags) do(
 
 type workflowListCmd struct {
 	workflowFlags `embed:""`
-	Channel       string `help:"List only this channel's workflows." env:"-" placeholder:"ID"`
+	Channel       command.Channel `help:"List only this channel's workflows." env:"-" placeholder:"CHANNEL"`
 }
 
 func (c *workflowListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.do(ctx, env, "list workflows", func(ctx context.Context, api workflows.Client) error {
-		list, err := api.List(ctx, c.Channel)
+		list, err := api.List(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
+		var channels []string
+		for _, s := range list {
+			channels = append(channels, s.Channel)
+		}
+		name := command.ChannelLabels(ctx, env, api.Client, channels)
 		header := []any{"ID", "CHANNEL", "TRIGGER", "ENABLED", "NAME"}
 		return command.List(env, list, header, func(s workflows.Summary) []any {
-			return []any{s.ID, s.Channel, s.Trigger, s.Enabled, s.Name}
+			return []any{s.ID, name(s.Channel), s.Trigger, s.Enabled, s.Name}
 		})
 	})
 }
 
 type workflowApplyCmd struct {
 	workflowFlags `embed:""`
-	File          string    `arg:"" help:"Workflow file, or - for standard input."`
-	Channel       string    `help:"Channel in which the workflow runs." required:"" env:"-" placeholder:"ID"`
-	ID            uuid.UUID `name:"id" help:"Workflow ID. Default: your workflow with the same name in the channel, or a new ID." env:"-" placeholder:"UUID"`
-	RotateSecrets bool      `help:"Replace the webhook secret and the signing secret." env:"-"`
+	File          string          `arg:"" help:"Workflow file, or - for standard input."`
+	Channel       command.Channel `help:"Channel in which the workflow runs." required:"" env:"-" placeholder:"CHANNEL"`
+	ID            uuid.UUID       `name:"id" help:"Workflow ID. Default: your workflow with the same name in the channel, or a new ID." env:"-" placeholder:"UUID"`
+	RotateSecrets bool            `help:"Replace the webhook secret and the signing secret." env:"-"`
 }
 
 func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
@@ -77,7 +82,8 @@ func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		applied, err := api.Apply(ctx, c.Channel, source, workflows.ApplyOptions{ID: c.ID, RotateSecrets: c.RotateSecrets})
+		opts := workflows.ApplyOptions{ID: c.ID, RotateSecrets: c.RotateSecrets}
+		applied, err := api.Apply(ctx, c.Channel.ID, source, opts)
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"

@@ -13,7 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // maxSideBytes limits the JSON on each side of the anchor. The last event may cross it.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // In the SQL fragments, t is a timeline with the columns channel_id and root_id, and e is an event.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -104,7 +104,8 @@ joined AS MATERIALIZED (
         greatest(p.arrived_at, CASE WHEN NOT r.rewound THEN floor(date_part('epoch', m.added_at))::bigint END) AS since
     FROM (
         SELECT m.channel_id, m.added_at FROM (
-            SELECT * FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = ` + user + ` OFFSET 0
+            SELECT * FROM ingest.channel_members m
+            WHERE m.community_id = @community AND m.pubkey = ` + user + ` OFFSET 0
         ) AS m
         WHERE ` + access.ReaderAdmitted + ` AND ` + inScope("m.channel_id") + `
         ORDER BY m.added_at DESC LIMIT ` + maxChannels + `
@@ -113,7 +114,8 @@ joined AS MATERIALIZED (
 ),
 involved AS MATERIALIZED (
     SELECT e.channel_id, e.id, e.seq, ` + arrival + ` AS arrived_at, e.imported, e.in_thread, e.pubkey,
-        coalesce((SELECT r.root_id FROM ingest.replies r WHERE r.community_id = @community AND r.id = e.id), e.id) AS root_id
+        coalesce((SELECT r.root_id FROM ingest.replies r WHERE r.community_id = @community AND r.id = e.id),
+            e.id) AS root_id
     FROM (
         (SELECT e.* FROM (
             SELECT e.seq FROM (
@@ -170,8 +172,9 @@ unread (channel_id, root_id, arrived_at, seq, id, mention) AS (` +
     UNION ALL
     SELECT t.channel_id, t.root_id, ` + arrival + `, e.seq, e.id, true FROM joined t
     CROSS JOIN LATERAL (
-        SELECT ingest.index_key(@community, '` + string(eventlog.EveryoneTag) + `', int8send(t.channel_id)) AS key OFFSET 0
-    ) AS everyone
+        SELECT ingest.index_key(@community, '` + string(eventlog.EveryoneTag) + `', int8send(t.channel_id))
+        OFFSET 0
+    ) AS everyone (key)
     CROSS JOIN LATERAL (
         SELECT k.seq FROM ingest.event_tags k
         WHERE k.key = everyone.key AND k.ord >= ` + firstOrd("t.since - "+window) + `

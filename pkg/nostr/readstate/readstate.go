@@ -22,8 +22,10 @@ const (
 	MaxCount = 100
 	// MaxMentionIDs is the maximum length of Unread.MentionIDs.
 	MaxMentionIDs = 20
-	// DefaultPage and MaxPage are the default and maximum of PageRequest.Limit.
-	DefaultPage, MaxPage = 50, 200
+	// DefaultPage is the default of PageRequest.Limit.
+	DefaultPage = 50
+	// MaxPage is the maximum of PageRequest.Limit.
+	MaxPage = 200
 	// MaxKinds is the maximum length of PageRequest.Kinds.
 	MaxKinds = 32
 )

@@ -1,0 +1,196 @@
+// Package lookup resolves what people type: names, short IDs and invite links.
+package lookup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+)
+
+const (
+	// maxDirectory is the number of channels or profiles above which a name cannot be looked up.
+	maxDirectory = 10_000
+	// maxCandidates is the number of matches that the error for an ambiguous name lists.
+	maxCandidates = 5
+	// pageSize is the number of events or values in one request.
+	pageSize = 500
+)
+
+var shortID = regexp.MustCompile(`^[0-9a-f]{8,64}$`)
+
+// IsShortID reports whether text can be the beginning of an event ID or key: at least 8 lowercase hex
+// digits.
+func IsShortID(text string) bool { return shortID.MatchString(text) }
+
+// classError is an error that matches one of the SDK's classes.
+type classError struct {
+	class error
+	text  string
+}
+
+func (e classError) Error() string { return e.text }
+func (e classError) Unwrap() error { return e.class }
+
+// only returns the single key of matches, whose values describe them. It returns ErrNotFound if there
+// is none, and ErrInvalid if there are several.
+func only[K comparable](noun, text string, matches map[K]string) (match K, err error) {
+	switch len(matches) {
+	case 0:
+		return match, classError{sdk.ErrNotFound, fmt.Sprintf("no %s that you can see matches %q", noun, text)}
+	case 1:
+		return slices.Collect(maps.Keys(matches))[0], nil
+	}
+	listed := slices.Sorted(maps.Values(matches))[:min(len(matches), maxCandidates)]
+	message := fmt.Sprintf("%d %ss match %q; use one of: %s", len(matches), noun, text, strings.Join(listed, ", "))
+	return match, classError{sdk.ErrInvalid, message}
+}
+
+// directory returns all events of a kind. A partial list could make an ambiguous name look unique.
+func directory(ctx context.Context, c *sdk.Client, k nostr.Kind) ([]sdk.Event, error) {
+	events, err := sdk.Collect(c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{k}, Limit: new(maxDirectory + 1)}))
+	if len(events) > maxDirectory {
+		return nil, classError{sdk.ErrNotFound, "there are too many names to search; use the full ID or key"}
+	}
+	return events, err
+}
+
+// Channel returns the ID of the channel that text refers to. That is the channel with this ID if
+// there is one, and otherwise the only one with this name, in any case, or with an ID that starts with
+// these 8 or more hex digits. After a "#", text is only a name. The error is ErrNotFound if no channel
+// matches, and ErrInvalid if several do.
+func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
+	if nostr.ValidChannelID(text) {
+		if _, err := c.Channel(ctx, text); !errors.Is(err, sdk.ErrNotFound) {
+			return text, err
+		}
+	}
+	events, err := directory(ctx, c, nostr.KindGroupMetadata)
+	if err != nil {
+		return "", err
+	}
+	matches := map[string]string{}
+	for _, e := range events {
+		id := e.DTag()
+		name, _ := e.Tags.First("name")
+		// A generated ID must not lead elsewhere once its channel is hidden or deleted.
+		named := strings.EqualFold(name, strings.TrimPrefix(text, "#")) && uuid.Validate(text) != nil
+		if named || IsShortID(text) && strings.HasPrefix(id, text) {
+			matches[id] = id
+		}
+	}
+	return only("channel", text, matches)
+}
+
+// ChannelNames returns the names of channels by ID. It omits conversations, and channels that are
+// missing or hidden.
+func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string]string, error) {
+	names := map[string]string{}
+	for chunk := range slices.Chunk(slices.Compact(slices.Sorted(slices.Values(ids))), pageSize) {
+		events, err := c.Query(ctx, sdk.Tagged('d', chunk, nostr.KindGroupMetadata))
+		if err != nil {
+			return names, err
+		}
+		for _, e := range events {
+			if channelType, _ := e.Tags.First("t"); channelType != "dm" {
+				names[e.DTag()], _ = e.Tags.First("name")
+			}
+		}
+	}
+	return names, nil
+}
+
+// User returns the only user who has text as a name or NIP-05 address, in any case and with an
+// optional "@", or whose key starts with it. Keys are taken from profiles, the member list and the
+// latest events. The errors are those of [Channel]. Users choose their own names, so a name
+// proves nothing about who has it.
+func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error) {
+	events, err := directory(ctx, c, nostr.KindMetadata)
+	if err != nil {
+		return nostr.PubKey{}, err
+	}
+	matches := map[nostr.PubKey]string{}
+	var keys []nostr.PubKey
+	isName := func(name string) bool { return name != "" && strings.EqualFold(name, strings.TrimPrefix(text, "@")) }
+	for _, e := range events {
+		var p sdk.Profile
+		_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
+		p.PubKey = e.PubKey
+		keys = append(keys, p.PubKey)
+		if isName(p.Name) || isName(p.DisplayName) || isName(p.NIP05) {
+			matches[p.PubKey] = p.PubKey.String()
+		}
+	}
+	if IsShortID(text) {
+		active, err := activeKeys(ctx, c)
+		if err != nil {
+			return nostr.PubKey{}, err
+		}
+		for _, key := range append(keys, active...) {
+			if strings.HasPrefix(key.String(), text) {
+				matches[key] = key.String()
+			}
+		}
+	}
+	return only("user", text, matches)
+}
+
+// activeKeys returns the community's members and the authors of its latest events.
+func activeKeys(ctx context.Context, c *sdk.Client) ([]nostr.PubKey, error) {
+	events, err := c.Query(ctx, nostr.Filter{Limit: new(pageSize)})
+	if err != nil {
+		return nil, err
+	}
+	var keys []nostr.PubKey
+	for _, e := range events {
+		keys = append(keys, e.PubKey)
+	}
+	lists, err := c.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayMembers}, Limit: new(1)})
+	if len(lists) == 0 {
+		return keys, err
+	}
+	for tag := range lists[0].Tags.All("member") {
+		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// Event returns the only readable event whose ID starts with prefix, which must satisfy
+// [IsShortID]. The errors are those of [Channel].
+func Event(ctx context.Context, c *sdk.Client, prefix string) (nostr.ID, error) {
+	var response struct {
+		IDs []nostr.ID `json:"ids"`
+	}
+	if err := c.Call(ctx, http.MethodGet, "/api/ids/"+url.PathEscape(prefix), nil, &response); err != nil {
+		return nostr.ID{}, err
+	}
+	matches := map[nostr.ID]string{}
+	for _, id := range response.IDs {
+		matches[id] = id.String()
+	}
+	return only("event", prefix, matches)
+}
+
+var inviteLink = regexp.MustCompile(`^http(s?://[^?#]+?)(?:/#)?/invite/([^/?#]+)/?$`)
+
+// InviteLink returns the relay's WebSocket URL and the code in an invite link.
+func InviteLink(link string) (relay, code string, ok bool) {
+	parts := inviteLink.FindStringSubmatch(link)
+	if parts == nil {
+		return "", "", false
+	}
+	return "ws" + parts[1], parts[2], true
+}
