@@ -69,6 +69,10 @@ var (
 	OwnerProtected = policy.Restricted("an owner cannot be removed, banned or timed out")
 	// AdminProtected rejects an admin's sanction against an admin.
 	AdminProtected = policy.Restricted("only an owner can remove, ban or time out an admin")
+	// RelayProtected rejects a ban or timeout of the relay's key, which would silence every workflow and
+	// incoming webhook in the community.
+	RelayProtected = policy.Restricted(
+		"the relay signs all workflow and webhook messages; disable the workflow or revoke the webhook instead")
 )
 
 // authorizeRoles checks that actor outranks target. This also keeps moderators from sanctioning
@@ -92,11 +96,14 @@ func authorize(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Ver
 }
 
 // authorizeWithAgents checks that the actor may sanction target and all of target's agents, which
-// inherit bans and timeouts.
+// inherit bans and timeouts. Nobody may sanction the relay.
 func authorizeWithAgents(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.Verdict, error) {
 	v, err := authorize(ctx, tx, target)
 	if err != nil || !v.Accepted() {
 		return v, err
+	}
+	if tx.Key != nil && target == tx.Key.PubKey() {
+		return RelayProtected, nil
 	}
 	var agent policy.Role
 	switch err := tx.Conn.QueryRow(ctx, sqlAgentRole, tx.Community, target[:]).Scan(&agent); {

@@ -48,6 +48,29 @@ func TestSanction_RequiresHigherRole(t *testing.T) {
 	require.Equal(t, moderation.ModeratorsOnly, v, "roles are per community")
 }
 
+// The relay is the author of every workflow's and incoming webhook's messages.
+func TestSanction_SparesRelay(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	closed := f.NewClosedCommunity()
+	relay := storetest.P("relay")
+	soon := storetest.Expiration(time.Now().Add(time.Hour))
+	for _, kind := range []nostr.Kind{nostr.KindBan, nostr.KindTimeout} {
+		require.Equal(t, moderation.RelayProtected, f.Submit(f.Command(closed, "owner", kind, relay, soon)), kind)
+	}
+	report := f.CandidateIn(closed, "carol", nostrtest.Kind(nostr.KindReport), relay)
+	f.MustAccept(report)
+	for _, action := range []string{"ban", "timeout"} {
+		v := f.Submit(f.Command(closed, "owner", nostr.KindResolveReport, nostrtest.Tag("report", storetest.HexID(report)),
+			nostrtest.Tag("status", "resolved"), nostrtest.Tag("action", action)))
+		require.Equal(t, moderation.RelayProtected, v, action)
+	}
+	_, err := f.Moderation.Moderate(t.Context(), moderation.Request{Community: closed, Actor: nostrtest.PubKey("owner")},
+		moderation.BanPubKey(nostrtest.PubKey("relay")))
+	require.ErrorContains(t, err, moderation.RelayProtected.Message)
+	require.Equal(t, policy.Verdict{}, f.Submit(f.Command(closed, "owner", nostr.KindUnban, relay)),
+		"an earlier ban can still be lifted")
+}
+
 func TestSanction_CannotReachModeratorThroughOwner(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed := f.NewClosedCommunity()
