@@ -103,11 +103,7 @@ func formatMessage(m sdk.Message, label string, showID bool, now time.Time) stri
 		}
 	}
 	add(showID, m.ID.String())
-	author := formatUser(m.Author, m.AuthorName)
-	if m.Webhook != "" {
-		author = "[bot] " + abbreviate(m.Webhook)
-	}
-	parts = append(parts, formatTime(m.Time.Unix(), now), author)
+	parts = append(parts, formatTime(m.Time.Unix(), now), formatAuthor(m))
 	add(m.Channel != "", "#"+command.Printable(m.Channel))
 	add(label != "", label)
 	add(m.Text != "", printableLines(cmp.Or(m.Snippet, m.Text), "           "))
@@ -209,4 +205,12 @@ func formatTime(createdAt int64, now time.Time) string {
 		return at.Format(time.TimeOnly)
 	}
 	return at.Format(time.DateTime)
+}
+
+// formatAuthor names a message's author, or the incoming webhook that posted it.
+func formatAuthor(m sdk.Message) string {
+	if m.Webhook != "" {
+		return "[bot] " + abbreviate(m.Webhook)
+	}
+	return formatUser(m.Author, m.AuthorName)
 }
