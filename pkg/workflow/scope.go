@@ -33,7 +33,8 @@ type Trigger struct {
 	Inputs map[string]string `json:"inputs,omitempty"`
 	// AgentReply is the value of the event's kind.AgentReplyTag, if that is an event ID.
 	AgentReply string `json:"agent_reply,omitempty"`
-	// PostedFor is the owner of the workflow that posted the triggering message, if one did.
+	// PostedFor is the owner of the workflow, or the creator of the incoming webhook, that posted the
+	// triggering message.
 	PostedFor string `json:"posted_for,omitempty"`
 	// Depth is the number of workflow runs in the chain that led to this trigger.
 	Depth int `json:"depth,omitempty"`
@@ -43,7 +44,7 @@ type Trigger struct {
 }
 
 // Initiators returns the hex keys of the users who caused the trigger. It is empty, but not nil, for
-// a schedule or webhook.
+// a schedule or webhook trigger.
 func (t *Trigger) Initiators() []string {
 	return slices.DeleteFunc([]string{t.Author, t.PostedFor}, func(key string) bool { return key == "" })
 }

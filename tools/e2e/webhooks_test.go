@@ -42,7 +42,9 @@ func webhookSuite(t *testing.T, c *e2e.Cluster) {
 		{"lifecycle", false, testWebhookLifecycle},
 		{"vanish", false, testWebhookVanish},
 		{"limits", false, testWebhookLimits},
+		{"large_bodies", false, testWebhookLargeBodies},
 		{"workflow_loop", false, testWebhookWorkflowLoop},
+		{"self_approval", false, testWebhookSelfApproval},
 	} {
 		if tt.short || !testing.Short() {
 			t.Run(tt.name, func(t *testing.T) {
@@ -289,6 +291,32 @@ func testWebhookLimits(f *webhookFixture) {
 	f.deliver(`{"text":"another webhook has its own limit"}`)
 	_, err := f.api("owner").CreateWebhook(f.Context(), f.id, "One more")
 	require.ErrorContains(f, err, "at most 20")
+}
+
+// Fewer requests than a burst allows reach the limit if they are large.
+func testWebhookLargeBodies(f *webhookFixture) {
+	body := "{}" + strings.Repeat(" ", 1<<20-2)
+	response := f.request(f.path(), body)
+	require.Regexp(f, "^400 ", response)
+	for i := 0; i < 100 && !strings.HasPrefix(response, "429"); i++ {
+		response = f.request(f.path(), body)
+	}
+	require.Regexp(f, "^429 .*this webhook", response)
+}
+
+// Posting through an own webhook does not hide who asked, even if it is revoked at once.
+func testWebhookSelfApproval(f *webhookFixture) {
+	f.accepted(f.save(f.owner, `
+name: Deploy
+trigger: {on: message_posted}
+steps: [{id: gate, action: request_approval, from: any, prevent_self_approval: true, message: Go}]`))
+	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "member")), nostrtest.Tag("role", "admin"))
+	f.create("member")
+	f.deliver(`{"text":"deploy"}`)
+	require.NoError(f, f.api("member").RevokeWebhook(f.Context(), f.webhook.ID))
+	ref := f.await(nostr.KindApprovalRequested).DTag()
+	f.rejected("someone else must approve", f.send(f.member, nostr.KindGrantApproval, ref))
+	f.accepted(f.send(f.owner, nostr.KindGrantApproval, ref))
 }
 
 // A workflow that calls a webhook of its own channel is not triggered by the resulting message.

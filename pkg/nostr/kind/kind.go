@@ -81,7 +81,7 @@ const (
 const WorkflowTag = "apiary:workflow"
 
 // WebhookTag marks a message that an incoming webhook posted. Its values are the webhook's name, its
-// ID and a nonce. Clients cannot set it.
+// ID, a nonce and its creator's public key. Clients cannot set it.
 const WebhookTag = "apiary:webhook"
 
 // PromptTag names a key that a workflow's definition itself addresses, as opposed to text from its

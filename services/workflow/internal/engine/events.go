@@ -275,7 +275,12 @@ func (s *starter) eventTrigger(ctx context.Context, src source, ev *nostr.Event)
 		Type: src.on, Channel: src.channel, Timestamp: ev.CreatedAt,
 		Text: ev.Content, Author: ev.PubKey.String(), MessageID: ev.ID.String(),
 	}
-	t.Webhook, _ = ev.Tags.First(kind.WebhookTag)
+	for tag := range ev.Tags.All(kind.WebhookTag) {
+		if len(tag) == 5 { // tag name, webhook name, ID, nonce and creator
+			t.Webhook = tag[1]
+			t.PostedFor = tag[4]
+		}
+	}
 	repliedTo, _ := ev.Tags.First(kind.AgentReplyTag)
 	if id, err := nostr.ParseID(repliedTo); err == nil {
 		t.AgentReply = id.String()

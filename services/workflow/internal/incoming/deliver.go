@@ -159,7 +159,10 @@ func (s *Service) post(ctx context.Context, tx pgx.Tx, d delivery) (posted bool,
 // publish returns the ID of the stored message. The message has no p tag: Buzz clients would show
 // that user as its author, and a sender must not be able to notify people or prompt agents.
 func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byte, error) {
-	tags := nostr.Tags{{"h", d.hook.Channel}, {kind.WebhookTag, d.hook.Name, d.hook.ID.String(), r.Nonce.String()}}
+	tags := nostr.Tags{
+		{"h", d.hook.Channel},
+		{kind.WebhookTag, d.hook.Name, d.hook.ID.String(), r.Nonce.String(), hex.EncodeToString(d.hook.Creator)},
+	}
 	if r.Root != nil {
 		tags = append(tags, nostr.Tag{"e", hex.EncodeToString(r.Root), "", "reply"})
 	}

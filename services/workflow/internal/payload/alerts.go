@@ -81,8 +81,10 @@ func describeGroup(root value, alerts []value) string {
 func shared(alerts []value, path string) map[string]string {
 	common := alerts[0].fields(path)
 	for _, alert := range alerts[1:] {
+		// Filtering common instead would scan the first alert's map, which never shrinks, for each alert.
 		own := alert.fields(path)
-		maps.DeleteFunc(common, func(name, text string) bool { return own[name] != text })
+		maps.DeleteFunc(own, func(name, text string) bool { return common[name] != text })
+		common = own
 	}
 	return common
 }
