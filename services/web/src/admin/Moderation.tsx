@@ -10,7 +10,7 @@ import { publish } from "../relay/socket";
 import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
-import { Name, Person } from "../ui/people";
+import { Author, Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { refreshOpenReports } from "./openReports";
 
@@ -156,7 +156,7 @@ function Target({ target, target_kind, message, edit }: Case) {
     return <Text c="dimmed">The message was deleted, or is in a channel that you cannot read.</Text>;
   return (
     <>
-      <Person pubkey={message.pubkey} />
+      <Author message={message} />
       <MessageBody event={message} />
       {edit && <MessageBody event={message} edit={edit} />}
     </>
