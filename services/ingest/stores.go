@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
@@ -33,7 +34,8 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 		OnRoster: s.announceRoster,
 	})
-	s.channels = channel.New(s.store, channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
+	s.channels = channel.New(s.store,
+		channelquota.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
@@ -46,7 +48,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 
 	s.channels.Register(commands)
 	conversation.Register(commands,
-		channel.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
+		channelquota.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)
 	moderation.Register(commands)
 	reads.Register(commands)

@@ -89,7 +89,8 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if v, err := checkUniqueName(ctx, tx, c.Name); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if v, err := s.quota.Check(ctx, tx, "channels", Stream, Forum, Workflow); err != nil || !v.Accepted() {
+	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow))
+	if err != nil || !v.Accepted() {
 		return v, err
 	}
 	err = tx.Conn.QueryRow(ctx, sqlCreateChannel,

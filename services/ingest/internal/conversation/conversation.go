@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -49,7 +50,7 @@ type Open struct {
 
 // Register adds the conversation commands to r. Lowering quota does not affect existing
 // conversations.
-func Register(r *command.Registry, quota channel.Quota) {
+func Register(r *command.Registry, quota channelquota.Quota) {
 	command.Register(r, openHandler(nostr.KindOpenConversation, parseOpen, quota))
 	command.Register(r, openHandler(nostr.KindAddToConversation, parseAdd, quota))
 	command.Register(r, hideHandler)
@@ -57,7 +58,7 @@ func Register(r *command.Registry, quota channel.Quota) {
 }
 
 func openHandler(
-	kind nostr.Kind, parse func(*policy.Candidate) (*Open, policy.Verdict), quota channel.Quota,
+	kind nostr.Kind, parse func(*policy.Candidate) (*Open, policy.Verdict), quota channelquota.Quota,
 ) command.Handler[*Open] {
 	return command.Handler[*Open]{
 		Kind:  kind,
@@ -176,7 +177,7 @@ func (o *Open) participants(ctx context.Context, tx *txn.Tx) ([]nostr.PubKey, po
 
 // execute unhides the conversation for the author if it exists, even if other participants
 // have since lost access. Otherwise it creates the conversation, which a guest cannot.
-func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota channel.Quota) (policy.Verdict, error) {
+func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota channelquota.Quota) (policy.Verdict, error) {
 	keys, v, err := o.participants(ctx, tx)
 	if err != nil || !v.Accepted() {
 		return v, err
@@ -191,7 +192,7 @@ func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota channel.Quota) (po
 	if tx.State.Guests[policy.MemberKey{Community: tx.Community, PubKey: tx.Actor}] {
 		return policy.NotForGuests, nil
 	}
-	if v, err := quota.Check(ctx, tx, "conversations", channel.Direct); err != nil || !v.Accepted() {
+	if v, err := quota.Check(ctx, tx, "conversations", string(channel.Direct)); err != nil || !v.Accepted() {
 		return v, err
 	}
 	for _, key := range keys {

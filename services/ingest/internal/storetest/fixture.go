@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
@@ -29,8 +30,8 @@ import (
 // Config holds the settings that tests can change with Fixture.Configure.
 type Config struct {
 	Events        events.Config
-	Channels      channel.Quota
-	Conversations channel.Quota
+	Channels      channelquota.Quota
+	Conversations channelquota.Quota
 	JoinPolicy    *membership.JoinPolicy
 	MaxOwned      int
 }
@@ -90,8 +91,8 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 // Parser returns a parser for all commands. It needs no database.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
-	register(r, channel.New(nil, channel.Quota{}), membership.New(nil, nil), &repos.Store{})
-	conversation.Register(r, channel.Quota{})
+	register(r, channel.New(nil, channelquota.Quota{}), membership.New(nil, nil), &repos.Store{})
+	conversation.Register(r, channelquota.Quota{})
 	return r
 }
 

@@ -1,4 +1,5 @@
-package channel
+// Package channelquota limits how many channels and conversations a user or a community can have.
+package channelquota
 
 import (
 	"context"
@@ -45,7 +46,7 @@ type Quota struct {
 
 // Check rejects the creation of another channel of the given types if a quota is reached. noun
 // names the resource in messages. The caller must hold a lock that serializes these creations.
-func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...Type) (policy.Verdict, error) {
+func (q Quota) Check(ctx context.Context, tx *txn.Tx, noun string, types ...string) (policy.Verdict, error) {
 	if q == (Quota{}) {
 		return policy.Verdict{}, nil
 	}
