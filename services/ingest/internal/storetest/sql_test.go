@@ -122,6 +122,8 @@ func fragment(t *testing.T, expr ast.Expr) reflect.Value {
 var allowedSeqScans = map[string]string{
 	// The sweep checks every vanished user. There are few of them.
 	"events.sqlUnfinishedVanished": "Seq Scan vanished",
+	// Communities are scanned only while a reminder is due.
+	"events.sqlRemindCommunities": "Seq Scan communities",
 	// There are few relay keys, and communities are scanned only during a rotation.
 	"relaykey.sqlFinish": "Seq Scan relay_keys",
 	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
