@@ -4,7 +4,6 @@ package lookup
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -27,6 +26,9 @@ const (
 	// pageSize is the number of events or values in one request.
 	pageSize = 500
 )
+
+// IDPrefix marks the text after it as a channel ID, which no name can make ambiguous.
+const IDPrefix = "id:"
 
 var shortID = regexp.MustCompile(`^[0-9a-f]{8,64}$`)
 
@@ -61,20 +63,24 @@ func only[K comparable](noun, text string, matches map[K]string) (match K, err e
 func directory(ctx context.Context, c *sdk.Client, k nostr.Kind) ([]sdk.Event, error) {
 	events, err := sdk.Collect(c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{k}, Limit: new(maxDirectory + 1)}))
 	if len(events) > maxDirectory {
-		return nil, classError{sdk.ErrNotFound, "there are too many names to search; use the full ID or key"}
+		return nil, classError{sdk.ErrInvalid, "there are too many names to search; use a full key, or id:ID for a channel"}
 	}
 	return events, err
 }
 
-// Channel returns the ID of the channel that text refers to. That is the channel with this ID if
-// there is one, and otherwise the only one with this name, in any case, or with an ID that starts with
-// these 8 or more hex digits. After a "#", text is only a name. The error is ErrNotFound if no channel
-// matches, and ErrInvalid if several do.
+// Channel returns the ID of the only channel that has text as its ID or, in any case, as its name, or
+// whose ID starts with these 8 or more hex digits. An ID does not win over a name, because any member
+// can create a channel whose ID is another channel's name. Text after a "#" is only a name. A UUID is
+// only an ID, and so is text after [IDPrefix], which is not looked up. The error is ErrNotFound if no
+// channel matches, and ErrInvalid if several do.
 func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
-	if nostr.ValidChannelID(text) {
-		if _, err := c.Channel(ctx, text); !errors.Is(err, sdk.ErrNotFound) {
-			return text, err
-		}
+	if id, ok := strings.CutPrefix(text, IDPrefix); ok && nostr.ValidChannelID(id) {
+		return id, nil
+	}
+	// A generated ID must not lead elsewhere once its channel is hidden or deleted.
+	if uuid.Validate(text) == nil {
+		_, err := c.Channel(ctx, text)
+		return text, err
 	}
 	events, err := directory(ctx, c, nostr.KindGroupMetadata)
 	if err != nil {
@@ -84,10 +90,9 @@ func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 	for _, e := range events {
 		id := e.DTag()
 		name, _ := e.Tags.First("name")
-		// A generated ID must not lead elsewhere once its channel is hidden or deleted.
-		named := strings.EqualFold(name, strings.TrimPrefix(text, "#")) && uuid.Validate(text) != nil
-		if named || IsShortID(text) && strings.HasPrefix(id, text) {
-			matches[id] = id
+		named := strings.EqualFold(name, strings.TrimPrefix(text, "#"))
+		if named || id == text || IsShortID(text) && strings.HasPrefix(id, text) {
+			matches[id] = IDPrefix + id
 		}
 	}
 	return only("channel", text, matches)
@@ -111,10 +116,11 @@ func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string
 	return names, nil
 }
 
-// User returns the only user who has text as a name or NIP-05 address, in any case and with an
-// optional "@", or whose key starts with it. Keys are taken from profiles, the member list and the
-// latest events. The errors are those of [Channel]. Users choose their own names, so a name
-// proves nothing about who has it.
+// User returns the only user whose key starts with text, if that satisfies [IsShortID], and otherwise
+// the only one whose [sdk.Profile.Label] it is, in any case and with an optional "@". Other profile
+// fields do not count, because nobody would notice a false claim in them. Keys are taken from
+// profiles, the member list and the latest events. The errors are those of [Channel]. Users choose
+// their own names, so a name proves nothing about who has it.
 func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error) {
 	events, err := directory(ctx, c, nostr.KindMetadata)
 	if err != nil {
@@ -122,13 +128,14 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 	}
 	matches := map[nostr.PubKey]string{}
 	var keys []nostr.PubKey
-	isName := func(name string) bool { return name != "" && strings.EqualFold(name, strings.TrimPrefix(text, "@")) }
+	wanted := strings.TrimPrefix(text, "@")
 	for _, e := range events {
 		var p sdk.Profile
 		_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
 		p.PubKey = e.PubKey
 		keys = append(keys, p.PubKey)
-		if isName(p.Name) || isName(p.DisplayName) || isName(p.NIP05) {
+		name := strings.TrimSpace(p.Label())
+		if name != "" && strings.EqualFold(name, wanted) && !IsShortID(text) {
 			matches[p.PubKey] = p.PubKey.String()
 		}
 	}

@@ -85,7 +85,7 @@ type Channel struct {
 	// ID is the channel's ID. It equals Text if no visible channel matches, so that a command can still
 	// join a hidden channel or audit a deleted one.
 	ID string
-	// Text is the channel as the user wrote it.
+	// Text is the channel as the user wrote it. A lookup removes [lookup.IDPrefix].
 	Text string
 	// Missing is the error if no visible channel matches.
 	Missing error
@@ -93,7 +93,7 @@ type Channel struct {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (c *Channel) UnmarshalText(text []byte) error {
-	*c = Channel{ID: string(text), Text: string(text)}
+	*c = Channel{ID: strings.TrimPrefix(string(text), lookup.IDPrefix), Text: string(text)}
 	return nil
 }
 
@@ -106,6 +106,7 @@ func (c *Channel) resolve(ctx context.Context, relay *sdk.Client) error {
 		return nil
 	}
 	c.ID = id
+	c.Text = strings.TrimPrefix(c.Text, lookup.IDPrefix)
 	return err
 }
 
