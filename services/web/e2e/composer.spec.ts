@@ -108,6 +108,12 @@ test("a mention tags the person who was picked, and nobody else", async ({ owner
     await field(page, "Message #secret").fill("hello @Sam Lee!");
     await expect(page.getByText("Sam Lee is not in this conversation")).toBeVisible();
   });
+
+  await test.step("namesakes among the recipients of a direct message", async () => {
+    await button(page, "New direct message").click();
+    await field(page, "People").fill("Kim");
+    await expect(option(page, `Kim (${npubEncode(kim.pubkey).slice(-6)})`)).toBeVisible();
+  });
 });
 
 test("typed work survives another tab and a stray click", async ({ owner, newPage }) => {

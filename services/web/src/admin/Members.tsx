@@ -60,9 +60,9 @@ function MemberTable() {
           rows={people.slice(0, maxRows)}
           rowKey={({ pubkey }) => pubkey}
           columns={{
-            Name: ({ pubkey, event }) => (
+            Name: ({ pubkey, name, event }) => (
               <UnstyledButton display="block" onClick={() => openProfile(pubkey)}>
-                <Person pubkey={pubkey} />
+                <Person pubkey={pubkey} name={name} />
                 {!event && loaded && <MissingProfile role={roles[pubkey]} />}
               </UnstyledButton>
             ),

@@ -5,6 +5,7 @@ import { Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type Channel, useChannel, useChannelRole } from "../state/channels";
+import { tellApart } from "../state/namesakes";
 import { byName, isManager, type Profile, useIsGuest, useProfiles } from "../state/people";
 import { IconButton, openDialog, showError, showWarning } from "../ui/actions";
 import { formatNumber, humanize } from "../ui/format";
@@ -27,7 +28,7 @@ function ChannelMembers({ id }: { id: string }) {
   if (!channel) return null;
   const seniority = ({ pubkey }: Profile) => ["admin", "owner"].indexOf(channel.members[pubkey] ?? "");
   const matches = matchNames(
-    people.toSorted((a, b) => seniority(b) - seniority(a) || byName(a, b)),
+    tellApart(people).sort((a, b) => seniority(b) - seniority(a) || byName(a, b)),
     filter,
   );
   const editable = channel.type !== "direct" && !channel.archived;
@@ -42,7 +43,7 @@ function ChannelMembers({ id }: { id: string }) {
       <Stack component="ul" gap="xs" m={0} p={0}>
         {matches.slice(0, maxRows).map((person) => (
           <Group component="li" key={person.pubkey} justify="space-between" wrap="nowrap" mih={28}>
-            <Person pubkey={person.pubkey} />
+            <Person pubkey={person.pubkey} name={person.name} />
             <Group gap="xs" flex="none">
               {channel.members[person.pubkey] !== "member" && editable && (
                 <Status>{humanize(channel.members[person.pubkey] ?? "")}</Status>

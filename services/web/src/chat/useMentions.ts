@@ -1,6 +1,6 @@
-import { npubEncode } from "nostr-tools/nip19";
 import { useMemo } from "react";
 import { type Channel, useAllChannels, useChannels } from "../state/channels";
+import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { loadProfiles, type Profile, usePeople, useProfiles } from "../state/people";
 import { findReferences, longestFirst, type Reference } from "../ui/markup";
 import type { Draft } from "./useDraft";
@@ -11,11 +11,8 @@ export const groups = ["channel", "here"];
 /** How long a message waits for the members' names before it is sent without them. */
 const profileTimeoutMs = 3000;
 
-/** Returns the end of a user's public key, which tells people with the same name apart. */
-const keySuffix = (pubkey: string) => npubEncode(pubkey).slice(-6);
-
 /** Returns the text that mentions a user whose name is not unique. */
-export const qualifiedMention = ({ name, pubkey }: Profile) => `@${name} (${keySuffix(pubkey)})`;
+export const qualifiedMention = (profile: Profile) => `@${qualifiedName(profile)}`;
 
 /** Something that the user can refer to. A reference without a target is an ambiguous name. */
 export interface Target extends Reference {
@@ -26,7 +23,7 @@ export interface Target extends Reference {
 }
 
 function peopleTargets(people: Profile[]): Target[] {
-  const byName = Map.groupBy(people, ({ name }) => name.normalize("NFKC").toLowerCase());
+  const byName = Map.groupBy(people, ({ name }) => nameKey(name));
   return [...byName].flatMap(([key, namesakes]) =>
     namesakes.flatMap((profile): Target[] => {
       const { name, pubkey: person } = profile;

@@ -6,6 +6,7 @@ import { query } from "../relay/http";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
 import { useCommunity } from "./community";
+import { tellApart } from "./namesakes";
 
 /** The relay's limit on keys per presence query. */
 const maxLookupKeys = 500;
@@ -171,6 +172,7 @@ export const byName = (a: { name: string }, b: { name: string }) => a.name.local
 /**
  * Returns all members and all other users with a profile, sorted by name. That loads every profile
  * in the community, so leave enabled false until the list is shown. The result is empty until then.
+ * Names that look alike are qualified.
  */
 export function useDirectory(enabled = true): Profile[] {
   const profiles = usePeople((state) => enabled && state.profiles);
@@ -183,10 +185,7 @@ export function useDirectory(enabled = true): Profile[] {
     });
   }, [enabled]);
   return useMemo(
-    () =>
-      Object.keys({ ...roles, ...profiles })
-        .map(profileOf)
-        .sort(byName),
+    () => tellApart(Object.keys({ ...roles, ...profiles }).map(profileOf)).sort(byName),
     [profiles, roles],
   );
 }

@@ -58,13 +58,13 @@ export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: 
   );
 }
 
-/** An avatar and a name. */
-export function Person({ pubkey }: { pubkey: string }) {
+/** An avatar and a name, which defaults to that of the profile. */
+export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
   return (
     <Group gap="xs" wrap="nowrap" miw={0}>
       <Avatar pubkey={pubkey} size={24} presence />
       <Text fw={550} truncate>
-        <Name pubkey={pubkey} />
+        {name ? <bdi>{name}</bdi> : <Name pubkey={pubkey} />}
       </Text>
       <AgentBadge pubkey={pubkey} />
     </Group>
