@@ -243,7 +243,7 @@ func (b *Bus) Ping(ctx context.Context) error {
 	if !b.Connected() {
 		return ErrDisconnected
 	}
-	if err := b.flush(ctx); err != nil {
+	if err := b.Flush(ctx); err != nil {
 		return fmt.Errorf("ping NATS: %w", err)
 	}
 	return nil

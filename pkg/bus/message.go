@@ -48,7 +48,7 @@ func (b *Bus) Listen(
 		var retry <-chan time.Time
 		if g := b.generation.Load(); g != generation && b.Connected() {
 			// The server must have the subscription before resync reloads the caller's state.
-			if err := b.flush(ctx); err != nil {
+			if err := b.Flush(ctx); err != nil {
 				retry = time.After(maxBackoff)
 			} else {
 				generation = g
@@ -70,8 +70,8 @@ func (b *Bus) Listen(
 	}
 }
 
-// flush returns when the server has processed everything sent so far.
-func (b *Bus) flush(ctx context.Context) error {
+// Flush returns when the server has processed everything sent so far. It waits at most five seconds.
+func (b *Bus) Flush(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	return b.conn.FlushWithContext(ctx)

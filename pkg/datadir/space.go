@@ -22,7 +22,7 @@ func ReadSpace(path string) (Space, error) {
 		return Space{}, fmt.Errorf("read free space of %s: %w", path, err)
 	}
 	block := int64(fs.Bsize)                                                           //nolint:unconvert // the type depends on the system
-	return Space{Free: int64(fs.Bavail) * block, Total: int64(fs.Blocks) * block}, nil //nolint:gosec // far below 2^63
+	return Space{Free: int64(fs.Bavail) * block, Total: int64(fs.Blocks) * block}, nil
 }
 
 // Low reports whether less than a tenth, and less than 2 GiB, is free.

@@ -63,8 +63,8 @@ func guardedTransport(endpoint *url.URL) (*http.Transport, error) {
 	transport.IdleConnTimeout = stallTimeout / 2 // an idle connection is also waiting in a read
 	unguarded := transport.Clone()
 	unguarded.DisableKeepAlives = true
-	transport.DialContext = stall.NewGuard(transport.DialContext, stallTimeout, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	transport.DialContext = stall.NewGuard(transport.DialContext, stallTimeout, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 		defer cancel()
 		request, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint.String(), http.NoBody)
 		if err != nil {

@@ -104,7 +104,7 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 		pc.ConnConfig.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsPrimary
 	}
 	if cfg.StatementTimeout > 0 {
-		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace) //nolint:contextcheck // probes outlive ctx
+		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace)
 	}
 	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }
 	keepOpen := pc.ConnConfig.OnPgError
@@ -136,11 +136,11 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 // which includes a query, so it also sees through a pooler.
 func guardConnections(cfg *pgx.ConnConfig, timeout time.Duration) {
 	unguarded := cfg.Config.Copy()
-	cfg.DialFunc = stall.NewGuard(cfg.DialFunc, timeout, func() error {
-		conn, err := pgconn.ConnectConfig(context.Background(), unguarded)
+	cfg.DialFunc = stall.NewGuard(cfg.DialFunc, timeout, func(ctx context.Context) error {
+		conn, err := pgconn.ConnectConfig(ctx, unguarded)
 		if err != nil {
 			return err
 		}
-		return conn.Close(context.Background())
+		return conn.Close(ctx)
 	}).Dial
 }

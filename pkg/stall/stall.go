@@ -35,7 +35,7 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 type Guard struct {
 	dial    DialFunc
 	timeout time.Duration
-	probe   func() error
+	probe   func(context.Context) error
 
 	mu      sync.Mutex
 	conns   map[*conn]struct{}
@@ -47,7 +47,7 @@ type Guard struct {
 // NewGuard returns a Guard whose connections fail after timeout without progress. probe must make a
 // request on a connection that is not from the Guard, and return an error that wraps
 // context.DeadlineExceeded if it gets no response within a few seconds.
-func NewGuard(dial DialFunc, timeout time.Duration, probe func() error) *Guard {
+func NewGuard(dial DialFunc, timeout time.Duration, probe func(context.Context) error) *Guard {
 	return &Guard{dial: dial, timeout: timeout, probe: probe, conns: map[*conn]struct{}{}}
 }
 
@@ -56,7 +56,7 @@ func (g *Guard) Dial(ctx context.Context, network, address string) (net.Conn, er
 	if g.refuses() {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: ErrStalled}
 	}
-	slow := time.AfterFunc(probeAfter, g.check)
+	slow := time.AfterFunc(probeAfter, func() { g.check(context.WithoutCancel(ctx)) })
 	raw, err := g.dial(ctx, network, address)
 	slow.Stop()
 	if err != nil {
@@ -79,13 +79,13 @@ func (g *Guard) refuses() bool {
 }
 
 // check probes the server until it responds, unless another goroutine is doing so.
-func (g *Guard) check() {
+func (g *Guard) check(ctx context.Context) {
 	g.mu.Lock()
 	again := !g.probing
 	g.probing = true
 	g.mu.Unlock()
 	for again {
-		again = g.record(errors.Is(g.probe(), context.DeadlineExceeded))
+		again = g.record(errors.Is(g.probe(ctx), context.DeadlineExceeded))
 	}
 }
 

@@ -34,7 +34,7 @@ func newServer() *server {
 		s.peer = peer
 		go func() { _, _ = io.Copy(io.Discard, peer) }()
 		return client, nil
-	}, timeout, func() error {
+	}, timeout, func(context.Context) error {
 		s.probes.Add(1)
 		select {
 		case <-s.thawed:

@@ -135,6 +135,7 @@ func (s *Service) addHuddles(r *edge.Router, authorizer *authz.Authorizer, deps 
 	}
 	upgrader := huddle.Upgrader(s.relay.Upgrader)
 	r.Handle("GET /huddle/{channel}/audio", func(w http.ResponseWriter, r *http.Request) {
+		//nolint:contextcheck // the socket outlives the request
 		s.relay.ServeWebSocket(w, r, upgrader, huddles.Starter(r.PathValue("channel")))
 	})
 	return nil

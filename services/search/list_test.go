@@ -119,7 +119,6 @@ func TestRegister(t *testing.T) {
 	s.Register(&r)
 	require.Equal(t, registrar{
 		"apiary.search.v1.SearchService", "apiary.search.v1.DirectoryService", "apiary.search.v1.IndexService",
-		"apiary.search.v1.LogService",
-		"apiary.search.v1.ModerationService",
+		"apiary.search.v1.LogService", "apiary.search.v1.ModerationService", "apiary.search.v1.TimelineService",
 	}, r)
 }

@@ -95,6 +95,15 @@ var specialKinds = map[nostr.Kind]func(mx *accessMatrix) scopedEvent{
 			mx.clients["author"].MustPublish(nostrtest.Kind(nostr.KindJoinRequest), nostrtest.Channel(mx.lobby)), mx.lobby,
 		}
 	},
+	nostr.KindReadPositions: func(mx *accessMatrix) scopedEvent {
+		recipient := user(mx.T, "recipient")
+		notices := mx.clients["recipient"].Subscribe(kindAddressedTo(nostr.KindReadPositions, recipient))
+		defer notices.Close()
+		marks := `{"marks":[{"channel":"` + mx.private + `"}]}`
+		status, body := e2e.Post(mx.T, mx.c.Gateway(0), mx.host, recipient, "/api/read", marks)
+		require.Equal(mx, http.StatusOK, status, body)
+		return scopedEvent{Event: notices.Next()}
+	},
 	nostr.KindMemberAdded: func(mx *accessMatrix) scopedEvent {
 		mx.clients["owner"].MustPublish(nostrtest.Kind(nostr.KindPutUser), nostrtest.Channel(mx.lobby),
 			pTag(user(mx.T, "recipient")))

@@ -142,7 +142,7 @@ func (p *Pair) signal(i int, sig syscall.Signal) error {
 	if err := kill(postmaster, sig); err != nil {
 		return err
 	}
-	children, err := os.ReadFile(fmt.Sprintf("/proc/%s/task/%[1]s/children", postmaster))
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%s/task/%[1]s/children", postmaster)) //nolint:gosec // kill parsed it
 	if err != nil {
 		return err
 	}

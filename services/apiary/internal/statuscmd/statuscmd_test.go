@@ -211,7 +211,7 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			r.cfg.Gateway.TrustedProxies = []string{"127.0.0.1"}
 			r.proxy(func(out *http.Request) { out.Header.Del("X-Forwarded-For") })
 			r.useDatabase("postgres://" + config.Loopback(1))
-		}, []string{`proxy: .*omits X-Forwarded-For`, `ERROR postgres: .*refused.*\n  Fix: Check --postgres.url`}},
+		}, []string{`proxy: .*omits X-Forwarded-For`, `ERROR postgres: .*refused.*\n  Fix: .*--postgres.url`}},
 		"no NATS": {func(r *relay) { r.nats.Stop(r) }, []string{
 			`ERROR nats: .*--nats.url`, `ERROR replicas: no response from audit, fanout, gateway, media, search, workflow`,
 		}},

@@ -45,6 +45,7 @@ var unaudited = map[string]string{
 	"ListTokens":       "read-only",
 	"VerifyToken":      "the authenticated request is audited instead",
 	"SignOverlays":     "stateless",
+	"MarkRead":         "read positions are private to their user",
 	"ReportSessions":   "presence is ephemeral",
 	"ConsumeToken":     "replay protection; the authenticated request is audited instead",
 

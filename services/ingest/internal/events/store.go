@@ -45,7 +45,7 @@ type Config struct {
 	Publish func(context.Context, Published)
 	// OnRevoke is called for each revocation after its commit. It must not block.
 	OnRevoke func(context.Context, txn.Revocation)
-	// OnRoster is called for each changed huddle roster after its commit. It must not block.
+	// OnRoster is called for each changed huddle roster after its commit. Later commits wait for it.
 	OnRoster func(context.Context, *busv1.HuddleRoster)
 }
 

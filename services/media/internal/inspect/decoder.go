@@ -38,11 +38,12 @@ func init() { //nolint:gochecknoinits // see above
 	if len(os.Args) != 3 || os.Args[0] != decoderName {
 		return
 	}
+	code := 0
 	if err := runDecoder(os.Args[1], os.Args[2]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		code = 1
 	}
-	os.Exit(0)
+	os.Exit(code) //nolint:forbidigo // main must not run
 }
 
 // runDecoder reads an image from standard input and writes its preview as JSON.
@@ -79,7 +80,7 @@ func limitMemory() error {
 	if err != nil {
 		return err
 	}
-	size := pages*uint64(os.Getpagesize()) + decoderMemory //nolint:gosec // positive
+	size := pages*uint64(os.Getpagesize()) + decoderMemory
 	return syscall.Setrlimit(syscall.RLIMIT_AS, &syscall.Rlimit{Cur: size, Max: size})
 }
 

@@ -28,7 +28,8 @@ func (s *suite) fillDisk(ctx context.Context) (err error) {
 	disk := filepath.Join(dir, "data")
 	options := fmt.Sprintf("size=%d,mode=0711,X-mount.mkdir", diskSize)
 	//nolint:gosec // not user input
-	if out, err := exec.CommandContext(ctx, "mount", "-t", "tmpfs", "-o", options, "tmpfs", disk).CombinedOutput(); err != nil {
+	mount := exec.CommandContext(ctx, "mount", "-t", "tmpfs", "-o", options, "tmpfs", disk)
+	if out, err := mount.CombinedOutput(); err != nil {
 		return fmt.Errorf("mount a file system: %w: %s", err, out)
 	}
 	server, err := local.StartServerIn(ctx, dir, local.AnyCPU, filepath.Join(s.Cluster.Bin, "apiary"))
@@ -64,7 +65,7 @@ func fill(ctx context.Context, server *local.Server, ballast string) error {
 	lifecycle.Sleep(ctx, faultTime/4)
 	for range diskSize >> 24 {
 		if _, err := db.Exec(ctx, `SELECT pg_switch_wal(); SELECT pg_logical_emit_message(true, '', '')`); err != nil {
-			return nil //nolint:nilerr // the expected crash
+			return nil // the expected crash
 		}
 	}
 	return errors.New("postgres did not run out of WAL space")

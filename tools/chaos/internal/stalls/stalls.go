@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,7 +108,11 @@ func (s *suite) freezeDependencies(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, cluster.Close(ctx)) }()
 	freeze := func(name string, signal func(syscall.Signal) error) scenario {
-		return scenario{name, func() error { return signal(syscall.SIGSTOP) }, func() error { return signal(syscall.SIGCONT) }}
+		return scenario{
+			name:   name,
+			inject: func() error { return signal(syscall.SIGSTOP) },
+			heal:   func() error { return signal(syscall.SIGCONT) },
+		}
 	}
 	eachNode := func(do func(string) error) func() error {
 		return func() error { return errors.Join(do("nats-1"), do("nats-2"), do("nats-3")) }
@@ -143,7 +148,7 @@ func (s *suite) run(ctx context.Context, address string, scenarios ...scenario) 
 		if !s.selected(sc.name) {
 			continue
 		}
-		s.Cluster.Log.InfoContext(ctx, "running scenario", "name", sc.name)
+		s.Cluster.Log.LogAttrs(ctx, slog.LevelInfo, "running scenario", slog.String("name", sc.name))
 		if err := s.execute(ctx, address, sc); err != nil {
 			return fmt.Errorf("%s: %w", sc.name, err)
 		}

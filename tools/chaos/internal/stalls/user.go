@@ -202,7 +202,9 @@ func (u *user) git(ctx context.Context, args ...string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	options := []string{"-c", "http.extraHeader=Authorization: " + token, "-c", "user.name=T", "-c", "user.email=t@localhost"}
+	options := []string{
+		"-c", "http.extraHeader=Authorization: " + token, "-c", "user.name=T", "-c", "user.email=t@localhost",
+	}
 	cmd := exec.CommandContext(ctx, "git", append(options, args...)...) //nolint:gosec // not user input
 	cmd.Dir = u.gitDir
 	cmd.Env = []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_TERMINAL_PROMPT=0"}
