@@ -61,7 +61,7 @@ type agent struct {
 	provisional bool
 }
 
-type channel struct{ private, archived bool }
+type channel struct{ private, archived, conversation bool }
 
 // channelIDs are the same in every community, so that a statement fails if it omits the community.
 var channelIDs = map[string]int64{"lobby": 1, "project": 2, "old": 3, "team": 4, "board": 5, "deleted": 6}
@@ -169,7 +169,7 @@ func newCommunity(name, mode string) *community {
 		},
 		vanished: map[string]int64{"vanished": now - 1},
 		channels: map[string]channel{
-			"lobby": {}, "project": {}, "old": {archived: true}, "team": {private: true}, "board": {private: true},
+			"lobby": {}, "project": {}, "old": {archived: true}, "team": {private: true}, "board": {private: true, conversation: true},
 		},
 		channelRoles: map[pair]string{
 			{"lobby", "admin"}: "owner", {"old", "member"}: "owner", {"board", "owner"}: "owner",

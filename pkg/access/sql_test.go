@@ -199,6 +199,13 @@ var schemaProbes = []probe{
 		},
 	},
 	{
+		name:  "workflow.channel_moderators",
+		query: forUsers(allChannels, `(mc.id, ch.id, mu.key) IN (SELECT * FROM workflow.channel_moderators)`),
+		want: func(c *community, user, h string) any {
+			return c.roles[user].Moderates() && !c.channels[h].conversation
+		},
+	},
+	{
 		name: "media.live_uploads", want: uploaded,
 		query: forUsers(allFiles, access.UploadedFile("mc.id", "f.sha256", "mu.key")),
 	},

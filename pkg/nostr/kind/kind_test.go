@@ -84,7 +84,7 @@ func TestList(t *testing.T) {
 			return r.Readers == kind.Author
 		}))
 	require.Equal(t, []nostr.Kind{30175, 30178}, list(func(r kind.Rules) bool { return r.Readers == kind.Shared }))
-	require.Equal(t, []nostr.Kind{30622, 44200}, list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
+	require.Equal(t, []nostr.Kind{20078, 30622, 44200}, list(func(r kind.Rules) bool { return r.Readers == kind.Owner }))
 	require.Equal(t, []nostr.Kind{4, 1059, 21059, 24200, 30174, 44100, 44101}, list(func(r kind.Rules) bool {
 		return r.Readers == kind.Parties
 	}))
