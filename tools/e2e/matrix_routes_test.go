@@ -58,7 +58,10 @@ var eventRows = []row{
 		scope: apitoken.MessagesRead, limitable: true,
 		prepare: func(h *holder) func() bool {
 			h.markUnread()
-			return func() bool { return h.sees(h.reply.ID.String(), http.MethodGet, "/api/unread", "") }
+			return func() bool {
+				h.markUnread() // a request to vanish erases the first mark
+				return h.sees(h.reply.ID.String(), http.MethodGet, "/api/unread", "")
+			}
 		},
 	},
 	{
