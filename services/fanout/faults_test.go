@@ -100,6 +100,9 @@ func TestDrain_ServesUntilUnsubscribed(t *testing.T) {
 	g, idle := n.attach(), n.attach()
 	g.send(subscribe(1, "hive", chats))
 	g.requireAttached(1)
+	idle.send(subscribe(1, "wax", chats)) // proves that the node has accepted the stream
+	idle.requireAttached(1)
+	idle.send(unsubscribe(1))
 	drained := make(chan error, 1)
 	go func() { drained <- n.service.Drain(t.Context()) }()
 	require.Eventually(t, func() bool { return !n.service.links.isServing() }, waitTimeout, time.Millisecond,

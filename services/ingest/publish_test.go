@@ -258,7 +258,12 @@ func TestPublish_DeliversEphemeralEventsWithoutStoring(t *testing.T) {
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`), "only the channel")
 
 	h.nats.Stop(t)
-	got := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(20001), nostrtest.Content("away")), "alice"))
+	// Ephemeral events are accepted until the replica notices that its connection has closed.
+	away := submitAs(community, event(t, "alice", nostrtest.Kind(20001), nostrtest.Content("away")), "alice")
+	got := c.submit(away)
+	for deadline := time.Now().Add(time.Minute); got.GetReason() == accepted && time.Now().Before(deadline); {
+		got = c.submit(away)
+	}
 	requireVerdict(t, overloaded, "cannot deliver events at the moment, try again", got)
 }
 

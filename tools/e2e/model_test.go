@@ -29,6 +29,9 @@ type actor struct {
 	watch     *e2e.Client   // the client that subscribes
 	// state receives channel state, filtered by d tag. messages receives chat messages.
 	state, messages *e2e.Sub
+	// received is true once messages has had an event. Before that, fanout may catch up on both a gain
+	// and a loss of access at once, and then has no reason to close the subscription.
+	received bool
 }
 
 func newActor(t *testing.T, c *e2e.Cluster, name string, watch int) *actor {
@@ -58,6 +61,7 @@ func (a *actor) subscribeMessages(h string) {
 	live := inChannel(h)
 	live.Kinds, live.Limit = []nostr.Kind{nostr.KindChat}, new(int)
 	a.messages = a.watch.Subscribe(live)
+	a.received = false
 }
 
 // leave closes the subscriptions and requires that they have no unexpected frames.
@@ -75,15 +79,14 @@ func (a *actor) requireLive(
 ) {
 	if !s.After.Visible(a.key) {
 		if before.Visible(a.key) {
-			frame := a.messages.NextFrame()
-			require.Equal(t, wire.LabelClosed, frame.Label, "%s lost the channel and got %s", a.name, frame.RawEvent)
-			require.Equal(t, "restricted: channel access revoked", frame.Message)
+			a.requireRevoked(t)
 			a.subscribeMessages(h)
 		}
 		return
 	}
 	if s.Allowed && s.Kind == nostr.KindChat {
 		require.Equal(t, sent, a.messages.Next())
+		a.received = true
 	}
 	want := s.After.State(h)
 	var kinds []nostr.Kind
@@ -94,6 +97,21 @@ func (a *actor) requireLive(
 	}
 	slices.Sort(kinds)
 	require.Equal(t, s.Signed, kinds)
+}
+
+// requireRevoked checks the subscription to messages after a loss of access, and closes it.
+func (a *actor) requireRevoked(t *rapid.T) {
+	var frames []wire.RelayFrame
+	if a.received {
+		frames = append(frames, a.messages.NextFrame())
+	} else {
+		frames = slices.Collect(a.messages.Drain())
+		a.messages.Close()
+	}
+	for _, frame := range frames {
+		require.Equal(t, wire.LabelClosed, frame.Label, "%s lost the channel and got %s", a.name, frame.RawEvent)
+		require.Equal(t, "restricted: channel access revoked", frame.Message)
+	}
 }
 
 // requireStored checks the actor's view of the stored channel state against the model.

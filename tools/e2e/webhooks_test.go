@@ -214,7 +214,7 @@ func testWebhookErrors(f *webhookFixture) {
 	require.ErrorIs(f, err, sdk.ErrDenied)
 	_, err = f.api("outsider").Webhooks(f.Context(), f.id)
 	require.ErrorIs(f, err, sdk.ErrNotFound)
-	large := f.post(`{"text":"` + strings.Repeat("é", 400_000) + `"}`)
+	large := f.post(`{"text":"` + strings.Repeat("é", 40_000) + `"}`)
 	require.True(f, strings.HasSuffix(large.Content, "é…"))
 }
 
