@@ -169,7 +169,8 @@ func newCommunity(name, mode string) *community {
 		},
 		vanished: map[string]int64{"vanished": now - 1},
 		channels: map[string]channel{
-			"lobby": {}, "project": {}, "old": {archived: true}, "team": {private: true}, "board": {private: true, conversation: true},
+			"lobby": {}, "project": {}, "old": {archived: true}, "team": {private: true},
+			"board": {private: true, conversation: true},
 		},
 		channelRoles: map[pair]string{
 			{"lobby", "admin"}: "owner", {"old", "member"}: "owner", {"board", "owner"}: "owner",

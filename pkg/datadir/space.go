@@ -21,7 +21,7 @@ func ReadSpace(path string) (Space, error) {
 	if err := syscall.Statfs(path, &fs); err != nil {
 		return Space{}, fmt.Errorf("read free space of %s: %w", path, err)
 	}
-	block := int64(fs.Bsize)                                                           //nolint:unconvert // the type depends on the system
+	block := int64(fs.Bsize) //nolint:unconvert // the type depends on the system
 	return Space{Free: int64(fs.Bavail) * block, Total: int64(fs.Blocks) * block}, nil
 }
 
