@@ -11,7 +11,7 @@ async function setPinned(channel: Channel, id: string, pinned: boolean) {
   await changeChannel(Kind.UpdatePins, ["h", channel.id], ...(pinned ? [["e", id], ...others] : others));
 }
 
-/** Pins or unpins the event with the ID or address. It is hidden from those who may not. */
+/** Pins or unpins the event with the ID or address. Users who cannot pin do not see it. */
 export function PinButton({ channel, id }: { channel: Channel; id: string }) {
   const mayPin = useManages(channel) || channel.type === "direct";
   const pinned = channel.pins.some(([, value]) => value === id);

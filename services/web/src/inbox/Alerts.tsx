@@ -26,7 +26,7 @@ interface Pending {
   arrival: Arrival;
 }
 
-/** The alerts in their grace period. A later one replaces that of the same channel or thread. */
+/** The alerts in their grace period. A new alert replaces the one for the same channel or thread. */
 const usePending = create<{ alerts: Pending[] }>(() => ({ alerts: [] }));
 
 const isDirect = (id: string) =>

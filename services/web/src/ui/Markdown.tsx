@@ -7,7 +7,7 @@ import { type Reference, toHtml } from "./markup";
 
 /** Longer code blocks start collapsed. */
 const maxExpandedLines = 20;
-/** Longer code is not colored, because most grammars can take quadratic time. That of diffs cannot. */
+/** Longer code is not highlighted, because most grammars can take quadratic time. Diffs are exempt. */
 const maxHighlightedLength = 20_000;
 
 const allowedTags =

@@ -58,7 +58,7 @@ export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: 
   );
 }
 
-/** An avatar and a name, which defaults to that of the profile. */
+/** An avatar and a name. The name defaults to the profile's name. */
 export function Person({ pubkey, name }: { pubkey: string; name?: string }) {
   return (
     <Group gap="xs" wrap="nowrap" miw={0}>
