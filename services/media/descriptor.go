@@ -5,6 +5,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -20,7 +23,10 @@ func Describe(cfg *Config) boot.Descriptor {
 		Database:    boot.Database{Role: Role},
 		Peers:       []string{"ingest"},
 		UsesDataDir: true,
-		Stats:       clusterstatus.Stats{clusterstatus.Processed: "apiary_media_request_duration_seconds"},
+		Callers: rpc.Callers{serviceauth.Operator: {
+			importerv1.FileService_ServiceDesc.ServiceName, importerv1.RepositoryService_ServiceDesc.ServiceName,
+		}},
+		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_media_request_duration_seconds"},
 		New: func(env *boot.Env) (lifecycle.Service, error) {
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Agents: ingestv1.NewAgentServiceClient(env.Peers["ingest"]),

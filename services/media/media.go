@@ -19,12 +19,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/git"
@@ -53,7 +55,7 @@ type Deps struct {
 
 // Service is one replica of the media service.
 type Service struct {
-	blobs           http.Handler
+	blobs           *server.Server
 	log             *slog.Logger
 	catalog         *catalog.Catalog
 	git             *git.Server
@@ -109,6 +111,12 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else {
 		s.blobs.ServeHTTP(w, r)
 	}
+}
+
+// Register adds the operator's import services to a gRPC server.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	importerv1.RegisterFileServiceServer(r, s.blobs.Importer)
+	importerv1.RegisterRepositoryServiceServer(r, &git.Importer{Server: s.git})
 }
 
 // Run processes purges and runs maintenance jobs until ctx is done. It implements

@@ -8,7 +8,7 @@ fanout: {port: 7402, protocol: grpc, postgres: false, nats: true, calls: [search
 search: {port: 7403, protocol: grpc, postgres: true, nats: true, calls: [], operators: true}
 audit: {port: 7404, protocol: grpc, postgres: true, nats: true, calls: [search], operators: false}
 workflow: {port: 7405, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
-media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: false}
+media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest], operators: true}
 {{- end -}}
 
 {{- define "apiary.adminPort" -}}9090{{- end -}}

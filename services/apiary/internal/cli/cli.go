@@ -53,7 +53,9 @@ type Commands struct {
 		MemberAdd    memberAddCmd        `cmd:"" help:"Add a member or change a member's role."`
 		MemberRemove memberRemoveCmd     `cmd:"" help:"Remove a member, effective immediately."`
 	} `cmd:"" help:"Manage communities and their members."`
-	Import historycmd.Import `cmd:"" help:"Load signed events from a JSON Lines file into a community."`
+	Import struct {
+		Events historycmd.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
+	} `cmd:"" help:"Bring history from another system into a community."`
 	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`
 

@@ -1,5 +1,5 @@
 // Package historycmd implements the import, export and sync commands on top of ingest's
-// HistoryService.
+// HistoryService. Commands that import from other systems build on its Destination.
 package historycmd
 
 import (
@@ -42,18 +42,27 @@ type communityFlags struct {
 
 // community is a connection to ingest on behalf of one community.
 type community struct {
+	conn         *grpc.ClientConn
 	ingest       ingestv1.HistoryServiceClient
 	id           int64
 	host, access string
+	relayKey     []byte
+}
+
+// dial calls do with a connection to a service. remote is the value of the service's flag.
+func (f *communityFlags) dial(service, remote string, do func(*grpc.ClientConn) error) error {
+	return f.WithTarget(service, remote, func(target string, credentials *serviceauth.Credentials) error {
+		conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: service})
+		if err != nil {
+			return command.Usagef("--%s: %v", service, err)
+		}
+		defer conn.Close()
+		return do(conn)
+	})
 }
 
 func (f *communityFlags) with(ctx context.Context, do func(*community) error) error {
-	return f.WithTarget("ingest", f.Ingest, func(target string, credentials *serviceauth.Credentials) error {
-		conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "ingest"})
-		if err != nil {
-			return command.Usagef("--ingest: %v", err)
-		}
-		defer conn.Close()
+	return f.dial("ingest", f.Ingest, func(conn *grpc.ClientConn) error {
 		ingest := ingestv1.NewHistoryServiceClient(conn)
 		ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 		defer cancel()
@@ -61,12 +70,12 @@ func (f *communityFlags) with(ctx context.Context, do func(*community) error) er
 		if err != nil {
 			return operator.Explain("look up "+f.Host, "ingest", err)
 		}
-		return do(&community{ingest, found.GetCommunity(), f.Host, found.GetAccess()})
+		return do(&community{conn, ingest, found.GetCommunity(), f.Host, found.GetAccess(), found.GetRelayKey()})
 	})
 }
 
-// call makes an RPC and retries transient failures.
-func call[Req, Resp any](
+// Call makes an RPC and retries transient failures.
+func Call[Req, Resp any](
 	ctx context.Context, op string, method func(context.Context, Req, ...grpc.CallOption) (Resp, error), req Req,
 ) (Resp, error) {
 	resp, err := retry(ctx, func(ctx context.Context) (Resp, error) { return method(ctx, req) })
@@ -96,7 +105,7 @@ func (c *community) scan(ctx context.Context, since, until *int64, visit func(*i
 		Community: c.id, Since: *cmp.Or(since, new(int64(math.MinInt64))), Until: *cmp.Or(until, new(int64(math.MaxInt64))),
 	}
 	for {
-		page, err := call(ctx, "read events", c.ingest.ExportEvents, req)
+		page, err := Call(ctx, "read events", c.ingest.ExportEvents, req)
 		if err != nil || len(page.GetEvents()) == 0 {
 			return err
 		}

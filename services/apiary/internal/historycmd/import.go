@@ -34,18 +34,22 @@ type importFlags struct {
 	WidenAccess  bool     `help:"Copy events even if the destination community may have more readers than the source." env:"-"`
 	Merge        bool     `help:"Import into any existing channel, even one that did not come from this source or has more readers. Lets the source post and delete there." env:"-"`
 	WorkDir      string   `help:"Directory for the report, the checkpoint and an uncompressed copy of the input." default:"." env:"-" placeholder:"DIR"`
+
+	dryRun, complete bool
 }
 
-// Import is the "apiary import" command.
+// Import is the "apiary import events" command.
 type Import struct {
 	communityFlags `embed:""`
 	importFlags    `embed:""`
 
-	File string `arg:"" help:"JSON Lines or JSON array file (plain, gzip or zstd), or - for standard input."`
+	File   string `arg:"" help:"JSON Lines or JSON array file (plain, gzip or zstd), or - for standard input."`
+	DryRun bool   `help:"Check the input and count what would be imported, without changing anything." env:"-"`
 }
 
 // Run implements command.Command.
 func (c *Import) Run(ctx context.Context, env command.Env) error {
+	c.dryRun = c.DryRun
 	input := env.In
 	size := int64(0)
 	if c.File != "-" {
@@ -77,11 +81,15 @@ type importResult struct {
 	Channels  int64  `json:"channels"`
 	Members   int64  `json:"members"`
 	Report    string `json:"report,omitempty"`
+	DryRun    bool   `json:"dry_run,omitempty"`
 }
 
 func (r importResult) String() string {
 	text := fmt.Sprintf("imported %d events, %d channels and %d members; skipped %d already stored and "+
 		"%d obsolete on arrival; %d rejected", r.Stored, r.Channels, r.Members, r.Duplicate, r.Obsolete, r.Rejected)
+	if r.DryRun {
+		text = "dry run, nothing was changed: " + text
+	}
 	if r.Report != "" {
 		text += " (see " + r.Report + ")"
 	}
@@ -128,7 +136,11 @@ func (f *importFlags) load(
 		}
 		im.state.keys = append(im.state.keys, key)
 	}
-	if im.spool, err = openSpool(filepath.Join(f.WorkDir, to.host+".import")); err != nil {
+	dir := filepath.Join(f.WorkDir, to.host+".import")
+	if f.dryRun {
+		dir += "-dry-run" // keeps the checkpoint of an interrupted import
+	}
+	if im.spool, err = openSpool(dir); err != nil {
 		return result, err
 	}
 	defer im.spool.close()
@@ -137,6 +149,7 @@ func (f *importFlags) load(
 	if err := im.prepare(ctx, input, reading); err != nil {
 		return result, err
 	}
+	im.Result.DryRun = f.dryRun
 	if f.Members && im.Next == 0 {
 		if err := im.importMembers(ctx); err != nil {
 			return result, err
@@ -176,12 +189,17 @@ func (im *importer) prepare(ctx context.Context, input io.Reader, reading io.Clo
 	return im.spool.sort(ctx, im.total)
 }
 
+// isPublic reports whether the source had no private channels. The input of a complete import holds
+// only the new events, so its lack of channels proves nothing.
+func (im *importer) isPublic() bool { return im.PublicSource || !im.state.hasChannels && !im.complete }
+
 func (im *importer) done() int64 { return im.total - (im.End - im.Next) }
 
 // send imports the channels and then the queue.
 func (im *importer) send(ctx context.Context) (err error) {
 	req := &ingestv1.ImportEventsRequest{
-		Community: im.to.id, AnyChannel: im.Merge, PublicSource: im.PublicSource || !im.state.hasChannels,
+		Community: im.to.id, AnyChannel: im.Merge, PublicSource: im.isPublic(),
+		Complete: im.complete,
 	}
 	for _, key := range im.state.keys {
 		req.SourceKeys = append(req.SourceKeys, key[:])
@@ -236,7 +254,11 @@ func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsReq
 			break
 		}
 	}
-	resp, err := call(ctx, "import events", im.to.ingest.ImportEvents, req)
+	method := im.to.ingest.ImportEvents
+	if im.dryRun {
+		method = im.to.checkEvents
+	}
+	resp, err := Call(ctx, "import events", method, req)
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func (im *importer) checkSource() error {
 	}
 	// An export ends with its state, so only the channel events identify a truncated one.
 	workspace := len(im.state.keys) > 0 || im.state.hasChannels && !im.PublicSource
-	if !workspace || im.WidenAccess {
+	if !workspace {
 		return nil
 	}
 	level := 0
@@ -111,9 +111,14 @@ func (im *importer) checkSource() error {
 		access, _ := im.state.members.Tags.First("access")
 		level = max(slices.Index(accessLevels, access), 0)
 	}
-	if slices.Index(accessLevels, im.to.access) > level {
+	return im.to.requireAtMost(level, im.WidenAccess)
+}
+
+// requireAtMost fails if the community is more open than accessLevels[level], unless widen is set.
+func (c *community) requireAtMost(level int, widen bool) error {
+	if slices.Index(accessLevels, c.access) > level && !widen {
 		return command.Usagef("%s is %s, but the source may have been %s; restrict it with \"apiary community set\", or "+
-			"pass --widen-access", im.to.host, im.to.access, accessLevels[level])
+			"pass --widen-access", c.host, c.access, accessLevels[level])
 	}
 	return nil
 }
@@ -125,6 +130,10 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 		if at.kind == nostr.KindGroupMetadata {
 			names = append(names, at.d)
 		}
+	}
+	if im.dryRun {
+		im.Result.Channels = int64(len(names))
+		return nil, nil
 	}
 	slices.Sort(names)
 	bar := progress.Count(im.env.Progress(), "creating channels", "channels", int64(len(names)))
@@ -140,7 +149,7 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 				req.State = append(req.State, raw)
 			}
 		}
-		resp, err := call(ctx, "import channel", im.to.ingest.ImportChannel, req)
+		resp, err := Call(ctx, "import channel", im.to.ingest.ImportChannel, req)
 		if err != nil {
 			return nil, err
 		}
@@ -162,6 +171,10 @@ func (im *importer) importMembers(ctx context.Context) error {
 	if im.state.members == nil {
 		return command.Usagef("--members: the input has no member list (kind 13534) signed by a --source-key")
 	}
+	if im.dryRun {
+		im.Result.Members = int64(im.state.members.Tags.Count("member"))
+		return nil
+	}
 	for tags := range slices.Chunk(slices.Collect(im.state.members.Tags.All("member")), membersPerCall) {
 		req := &ingestv1.ImportMembersRequest{Community: im.to.id}
 		for _, t := range tags {
@@ -176,7 +189,7 @@ func (im *importer) importMembers(ctx context.Context) error {
 				req.Members = append(req.Members, key[:])
 			}
 		}
-		resp, err := call(ctx, "import members", im.to.ingest.ImportMembers, req)
+		resp, err := Call(ctx, "import members", im.to.ingest.ImportMembers, req)
 		if err != nil {
 			return err
 		}

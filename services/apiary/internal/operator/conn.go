@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-const portHint = "the default ports are 7401 for ingest and 7403 for search"
+const portHint = "the default ports are 7401 for ingest, 7403 for search and 7406 for media"
 
 // clientConn adds a timeout to each call.
 type clientConn struct{ *grpc.ClientConn }

@@ -207,7 +207,7 @@ func TestDial_IdentifiesWrongService(t *testing.T) {
 	defer client.Close()
 	err = client.PutMember(t.Context(), "localhost", nostrtest.PubKey("alice").String(), "member")
 	require.EqualError(t, err, "add member to localhost: the address belongs to search, not ingest; "+
-		"check --ingest (the default ports are 7401 for ingest and 7403 for search)")
+		"check --ingest (the default ports are 7401 for ingest, 7403 for search and 7406 for media)")
 
 	ingest := listen(t, "ingest", func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterDirectoryServiceServer(r, &fakeIngest{})

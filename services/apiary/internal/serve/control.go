@@ -18,6 +18,7 @@ const maxSocketPath = 99
 const (
 	Ingest = "ingest"
 	Search = "search"
+	Media  = "media"
 )
 
 // ControlSocket returns the path of the Unix socket on which operator commands reach a service of

@@ -80,7 +80,7 @@ func newProcess(
 		}
 		p.cfg.Services.Audit.SigningKey = config.NewSecret(p.audit.key.Hex())
 	}
-	for _, service := range []string{Ingest, Search} {
+	for _, service := range []string{Ingest, Search, Media} {
 		if p.sockets[service], err = ControlSocket(dir.Path(), service); err != nil {
 			return nil, err
 		}

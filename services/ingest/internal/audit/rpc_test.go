@@ -34,6 +34,7 @@ var unaudited = map[string]string{
 	"ImportEvents":     "covered by events.TestCommit_ImportSkipsLiveDeliveryAndWorkflows",
 	"ExportState":      "follows ExportEvents",
 	"FindCommunity":    "read-only",
+	"FindEvents":       "read-only",
 	"GetHost":          "read-only",
 	"ListOwned":        "read-only",
 	"GetJoinPolicy":    "read-only",

@@ -14,6 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -31,10 +32,35 @@ WHERE NOT EXISTS (SELECT FROM ingest.events e WHERE e.community_id = $1 AND e.id
 // Index: channels_pkey.
 const sqlSourceChannels = `
 SELECT id FROM ingest.channels
-WHERE community_id = $1 AND id = ANY ($2::bigint[]) AND created_by = ANY ($3::bytea[]) ORDER BY id`
+WHERE community_id = $1 AND ($4 OR id = ANY ($2::bigint[])) AND created_by = ANY ($3::bytea[]) ORDER BY id`
 
 // deferred is the verdict of an event whose target may arrive in a later request.
 var deferred = policy.Invalid("deferred")
+
+var errTooManyEvents = fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
+
+// FindEvents implements ingestv1.HistoryServiceServer.
+func (s *Server) FindEvents(
+	ctx context.Context, req *ingestv1.FindEventsRequest,
+) (*ingestv1.FindEventsResponse, error) {
+	if len(req.GetIds()) > maxEvents {
+		return nil, errTooManyEvents
+	}
+	ids := make([]nostr.ID, len(req.GetIds()))
+	for i, b := range req.GetIds() {
+		id, err := nostrpb.Fixed[nostr.ID](b, "id")
+		if err != nil {
+			return nil, err
+		}
+		ids[i] = id
+	}
+	missing, err := s.missing(ctx, req.GetCommunity(), req.GetIds())
+	resp := &ingestv1.FindEventsResponse{}
+	for _, id := range ids {
+		resp.Stored = append(resp.Stored, !missing[id])
+	}
+	return resp, rpcError(err)
+}
 
 // ImportEvents implements ingestv1.HistoryServiceServer.
 func (s *Server) ImportEvents(
@@ -81,7 +107,7 @@ func result(v policy.Verdict) *ingestv1.ImportResult {
 // verify runs the checks that need no transaction and returns one job per event.
 func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) ([]*verify.Job, error) {
 	if len(req.GetEvents()) > maxEvents {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many events (maximum %d)", maxEvents))
+		return nil, errTooManyEvents
 	}
 	keys, err := parseKeys(req.GetSourceKeys())
 	if err != nil {
@@ -93,6 +119,7 @@ func (s *Server) verify(ctx context.Context, req *ingestv1.ImportEventsRequest) 
 	}
 	sub := policy.Submission{Community: req.GetCommunity(), Principal: []nostr.PubKey{{}}, Import: &policy.Import{
 		SourceKeys: keys, Channels: channels, AnyChannel: req.GetAnyChannel(), PublicSource: req.GetPublicSource(),
+		Complete: req.GetComplete(),
 	}}
 	jobs := make([]*verify.Job, len(req.GetEvents()))
 	done := make(chan struct{}, len(jobs))
@@ -122,7 +149,7 @@ func (s *Server) sourceChannels(
 	for i, key := range keys {
 		origins[i] = channel.Origin(key)
 	}
-	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels, req.GetCommunity(), req.GetChannels(), origins)
+	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels, req.GetCommunity(), req.GetChannels(), origins, req.GetComplete())
 	return pgx.CollectRows(rows, pgx.RowTo[int64]) // also reports the query's error
 }
 
@@ -164,6 +191,11 @@ func (s *Server) missingTargets(ctx context.Context, community int64, jobs []*ve
 			ids = append(ids, id[:])
 		}
 	}
+	return s.missing(ctx, community, ids)
+}
+
+// missing returns the IDs that are not stored.
+func (s *Server) missing(ctx context.Context, community int64, ids [][]byte) (map[nostr.ID]bool, error) {
 	missing := map[nostr.ID]bool{}
 	rows, _ := s.Store.Pool.Query(ctx, sqlMissing, community, ids) // rows reports the error
 	var id []byte
@@ -171,7 +203,7 @@ func (s *Server) missingTargets(ctx context.Context, community int64, jobs []*ve
 		missing[nostr.ID(id)] = true
 		return nil
 	}); err != nil {
-		return nil, fmt.Errorf("look up targets: %w", err)
+		return nil, fmt.Errorf("look up events: %w", err)
 	}
 	return missing, nil
 }

@@ -59,6 +59,10 @@ func (s *Server) FindCommunity(
 		return nil, fault.Wrap(fault.Invalid, "invalid hostname", err)
 	}
 	resp := &ingestv1.FindCommunityResponse{}
+	if s.Key != nil {
+		key := s.Key.PubKey()
+		resp.RelayKey = key[:]
+	}
 	if resp.Community, err = s.Communities.CommunityByHost(ctx, host); err == nil {
 		resp.Access, err = s.access(ctx, resp.GetCommunity())
 	}

@@ -24,6 +24,9 @@ type Import struct {
 	// PublicSource states that the source had no private channels. Only then is it safe to store a
 	// reaction or deletion that has neither an h tag nor a target to inherit a channel from.
 	PublicSource bool
+	// Complete states that the source's bans and workflows are imported too. A ban then does not
+	// reject its target's history, and a workflow's definition is stored.
+	Complete bool
 }
 
 var (
@@ -59,6 +62,7 @@ func (c *Candidate) checkImportKind() Verdict {
 		return Invalid(fmt.Sprintf("kind %d is never stored", c.Event.Kind))
 	case rules.Sender == kind.Relay && !bySource:
 		return Restricted("relay-only kind is not signed by a source key")
+	case c.Event.Kind == nostr.KindWorkflow && c.Import.Complete:
 	case addressed && (rules.Sender == kind.Relay || rules.Sender == kind.Command):
 		return Restricted(fmt.Sprintf("kind %d describes state that an import cannot restore", c.Event.Kind))
 	case rules.Sender == kind.Command && len(c.Import.SourceKeys) == 0:
@@ -84,7 +88,7 @@ func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 		return authorizeVanish(c, st)
 	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
-	case st.Banned[MemberKey{c.Community, c.Event.PubKey}]:
+	case st.Banned[MemberKey{c.Community, c.Event.PubKey}] && !c.Import.Complete:
 		return Verdict{fault.Blocked, "the author is banned from this community"}
 	case !allowed:
 		return channelNotImported

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 const (
@@ -163,22 +164,29 @@ func (c *Catalog) Commit(ctx context.Context, u User, b *Blob, signedAt int64) e
 		if err := c.checkBlob(ctx, tx, u, b.Hash, b.Size); err != nil {
 			return err
 		}
-		quotaBytes := max(b.Size, minQuotaBytes)
-		tag, err := tx.Exec(ctx, sqlCommitBlob, u.Community, quotaBytes,
-			b.Hash[:], b.ObjectKey, b.Size, b.Type, b.Ext, b.Width, b.Height, b.Duration, b.Blurhash)
-		if err != nil {
+		if err := commitUpload(ctx, tx, u, b, signedAt); err != nil {
 			return err
 		}
-		if tag.RowsAffected() == 0 {
-			return fault.New(fault.Overloaded, "the upload expired before it was committed, try again")
-		}
-		err = tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt).
-			Scan(&b.UploadedAt)
-		if err != nil {
-			return err
-		}
-		record := u.record("blob.uploaded", b.Hash)
-		record.Details = map[string]string{"size": strconv.FormatInt(b.Size, 10), "type": b.Type}
-		return commitlog.AppendAudit(ctx, tx, record)
+		return commitlog.AppendAudit(ctx, tx, b.describe(u.record("blob.uploaded", b.Hash)))
 	})
+}
+
+func commitUpload(ctx context.Context, tx pgx.Tx, u User, b *Blob, signedAt int64) error {
+	quotaBytes := max(b.Size, minQuotaBytes)
+	tag, err := tx.Exec(ctx, sqlCommitBlob, u.Community, quotaBytes,
+		b.Hash[:], b.ObjectKey, b.Size, b.Type, b.Ext, b.Width, b.Height, b.Duration, b.Blurhash)
+	if err != nil {
+		return err
+	}
+	if tag.RowsAffected() == 0 {
+		return fault.New(fault.Overloaded, "the upload expired before it was committed, try again")
+	}
+	return tx.QueryRow(ctx, sqlCommitUpload, u.Community, u.PubKey[:], b.Hash[:], quotaBytes, signedAt).
+		Scan(&b.UploadedAt)
+}
+
+// describe adds the blob's size and type to record.
+func (b *Blob) describe(record *busv1.AuditRecord) *busv1.AuditRecord {
+	record.Details = map[string]string{"size": strconv.FormatInt(b.Size, 10), "type": b.Type}
+	return record
 }

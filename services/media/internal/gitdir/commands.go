@@ -86,6 +86,25 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	return err
 }
 
+// AddPack indexes a self-contained pack of size bytes and adds it to d, without validating its
+// objects. Do not call StorePacks afterward.
+func (d *Dir) AddPack(ctx context.Context, pack io.Reader, size int64) error {
+	_, err := d.run(ctx, command{args: []string{"index-pack", "--stdin"}, stdin: pack, maxFileSize: 2*size + 1<<20})
+	return err
+}
+
+// WritePack writes a pack of the objects that are reachable from refs to w.
+func (d *Dir) WritePack(ctx context.Context, w io.Writer, refs gitrepo.Refs) error {
+	var revisions bytes.Buffer
+	for _, id := range refs {
+		fmt.Fprintln(&revisions, id)
+	}
+	_, err := d.run(ctx, command{
+		args: []string{"pack-objects", "--revs", "--delta-base-offset", "--quiet", "--stdout"}, stdin: &revisions, stdout: w,
+	})
+	return err
+}
+
 type command struct {
 	args, env []string
 	stdin     io.Reader

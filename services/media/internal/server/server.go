@@ -64,8 +64,15 @@ type server struct {
 	activeUploads  metric.Int64UpDownCounter
 }
 
-// New returns the handler for requests that the gateway forwards.
-func New(cfg Config, deps Deps) (http.Handler, error) {
+// Server handles the requests that the gateway forwards.
+type Server struct {
+	http.Handler
+	// Importer stores files for the operator.
+	Importer *Importer
+}
+
+// New returns a Server.
+func New(cfg Config, deps Deps) (*Server, error) {
 	mirrorClient, err := safehttp.New(safehttp.Config{
 		Timeout: mirrorTimeout, MaxRedirects: maxMirrorRedirects, MaxResponseBytes: cfg.MaxBlobSize, Allow: cfg.MirrorAllow,
 	})
@@ -85,7 +92,7 @@ func New(cfg Config, deps Deps) (http.Handler, error) {
 	for pattern, h := range s.routes() {
 		mux.Handle(pattern, s.serve(h))
 	}
-	return httpproxy.Receive(mux), s.initMetrics()
+	return &Server{httpproxy.Receive(mux), &Importer{server: s}}, s.initMetrics()
 }
 
 func (s *server) routes() map[string]handler {

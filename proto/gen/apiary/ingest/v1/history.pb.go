@@ -139,7 +139,9 @@ type FindCommunityResponse struct {
 	// community is the tenant ID for the other calls.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// access is "closed", "open" or "public".
-	Access        string `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
+	Access string `protobuf:"bytes,2,opt,name=access,proto3" json:"access,omitempty"`
+	// relay_key is the relay's public key, 32 bytes, or empty if it has none.
+	RelayKey      []byte `protobuf:"bytes,3,opt,name=relay_key,json=relayKey,proto3" json:"relay_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -186,6 +188,13 @@ func (x *FindCommunityResponse) GetAccess() string {
 		return x.Access
 	}
 	return ""
+}
+
+func (x *FindCommunityResponse) GetRelayKey() []byte {
+	if x != nil {
+		return x.RelayKey
+	}
+	return nil
 }
 
 // ImportChannelRequest describes one channel.
@@ -427,6 +436,107 @@ func (x *ImportMembersResponse) GetAdded() int64 {
 	return 0
 }
 
+// FindEventsRequest lists events.
+type FindEventsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// ids holds at most 10,000 event IDs of 32 bytes.
+	Ids           [][]byte `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindEventsRequest) Reset() {
+	*x = FindEventsRequest{}
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindEventsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindEventsRequest) ProtoMessage() {}
+
+func (x *FindEventsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindEventsRequest.ProtoReflect.Descriptor instead.
+func (*FindEventsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *FindEventsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *FindEventsRequest) GetIds() [][]byte {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// FindEventsResponse is the result of FindEvents.
+type FindEventsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// stored has one element per ID, in the same order.
+	Stored        []bool `protobuf:"varint,1,rep,packed,name=stored,proto3" json:"stored,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindEventsResponse) Reset() {
+	*x = FindEventsResponse{}
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindEventsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindEventsResponse) ProtoMessage() {}
+
+func (x *FindEventsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindEventsResponse.ProtoReflect.Descriptor instead.
+func (*FindEventsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FindEventsResponse) GetStored() []bool {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
 // ImportEventsRequest is a batch of events in any order.
 type ImportEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -443,14 +553,18 @@ type ImportEventsRequest struct {
 	// public_source states that the source had no private channels.
 	PublicSource bool `protobuf:"varint,6,opt,name=public_source,json=publicSource,proto3" json:"public_source,omitempty"`
 	// final states that missing targets will not arrive, so no event is deferred.
-	Final         bool `protobuf:"varint,7,opt,name=final,proto3" json:"final,omitempty"`
+	Final bool `protobuf:"varint,7,opt,name=final,proto3" json:"final,omitempty"`
+	// complete states that the caller also imports the source's bans and workflows. Events by banned
+	// authors and workflow definitions are then stored, and channels is ignored: every channel that
+	// came from the source may receive events.
+	Complete      bool `protobuf:"varint,8,opt,name=complete,proto3" json:"complete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ImportEventsRequest) Reset() {
 	*x = ImportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -462,7 +576,7 @@ func (x *ImportEventsRequest) String() string {
 func (*ImportEventsRequest) ProtoMessage() {}
 
 func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[6]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -475,7 +589,7 @@ func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ImportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{6}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ImportEventsRequest) GetCommunity() int64 {
@@ -527,6 +641,13 @@ func (x *ImportEventsRequest) GetFinal() bool {
 	return false
 }
 
+func (x *ImportEventsRequest) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 // ImportEventsResponse is the result of ImportEvents.
 type ImportEventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -538,7 +659,7 @@ type ImportEventsResponse struct {
 
 func (x *ImportEventsResponse) Reset() {
 	*x = ImportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -550,7 +671,7 @@ func (x *ImportEventsResponse) String() string {
 func (*ImportEventsResponse) ProtoMessage() {}
 
 func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -563,7 +684,7 @@ func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ImportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ImportEventsResponse) GetResults() []*ImportResult {
@@ -586,7 +707,7 @@ type ImportResult struct {
 
 func (x *ImportResult) Reset() {
 	*x = ImportResult{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +719,7 @@ func (x *ImportResult) String() string {
 func (*ImportResult) ProtoMessage() {}
 
 func (x *ImportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +732,7 @@ func (x *ImportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResult.ProtoReflect.Descriptor instead.
 func (*ImportResult) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ImportResult) GetOutcome() ImportOutcome {
@@ -645,7 +766,7 @@ type ExportEventsRequest struct {
 
 func (x *ExportEventsRequest) Reset() {
 	*x = ExportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +778,7 @@ func (x *ExportEventsRequest) String() string {
 func (*ExportEventsRequest) ProtoMessage() {}
 
 func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +791,7 @@ func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ExportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ExportEventsRequest) GetCommunity() int64 {
@@ -712,7 +833,7 @@ type ExportEventsResponse struct {
 
 func (x *ExportEventsResponse) Reset() {
 	*x = ExportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +845,7 @@ func (x *ExportEventsResponse) String() string {
 func (*ExportEventsResponse) ProtoMessage() {}
 
 func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +858,7 @@ func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ExportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ExportEventsResponse) GetEvents() []*ExportedEvent {
@@ -764,7 +885,7 @@ type ExportedEvent struct {
 
 func (x *ExportedEvent) Reset() {
 	*x = ExportedEvent{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -776,7 +897,7 @@ func (x *ExportedEvent) String() string {
 func (*ExportedEvent) ProtoMessage() {}
 
 func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -789,7 +910,7 @@ func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedEvent.ProtoReflect.Descriptor instead.
 func (*ExportedEvent) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ExportedEvent) GetCreatedAt() int64 {
@@ -831,7 +952,7 @@ type ExportStateRequest struct {
 
 func (x *ExportStateRequest) Reset() {
 	*x = ExportStateRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +964,7 @@ func (x *ExportStateRequest) String() string {
 func (*ExportStateRequest) ProtoMessage() {}
 
 func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +977,7 @@ func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateRequest.ProtoReflect.Descriptor instead.
 func (*ExportStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportStateRequest) GetCommunity() int64 {
@@ -879,7 +1000,7 @@ type ExportStateResponse struct {
 
 func (x *ExportStateResponse) Reset() {
 	*x = ExportStateResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +1012,7 @@ func (x *ExportStateResponse) String() string {
 func (*ExportStateResponse) ProtoMessage() {}
 
 func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +1025,7 @@ func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateResponse.ProtoReflect.Descriptor instead.
 func (*ExportStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExportStateResponse) GetRaw() []byte {
@@ -927,10 +1048,11 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\n" +
 	"\x1eapiary/ingest/v1/history.proto\x12\x10apiary.ingest.v1\"*\n" +
 	"\x14FindCommunityRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"M\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"j\n" +
 	"\x15FindCommunityResponse\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06access\x18\x02 \x01(\tR\x06access\"J\n" +
+	"\x06access\x18\x02 \x01(\tR\x06access\x12\x1b\n" +
+	"\trelay_key\x18\x03 \x01(\fR\brelayKey\"J\n" +
 	"\x14ImportChannelRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
 	"\x05state\x18\x02 \x03(\fR\x05state\"i\n" +
@@ -944,7 +1066,12 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\amembers\x18\x03 \x03(\fR\amembers\x12\x16\n" +
 	"\x06guests\x18\x04 \x03(\fR\x06guests\"-\n" +
 	"\x15ImportMembersResponse\x12\x14\n" +
-	"\x05added\x18\x01 \x01(\x03R\x05added\"\xe4\x01\n" +
+	"\x05added\x18\x01 \x01(\x03R\x05added\"C\n" +
+	"\x11FindEventsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\fR\x03ids\",\n" +
+	"\x12FindEventsResponse\x12\x16\n" +
+	"\x06stored\x18\x01 \x03(\bR\x06stored\"\x80\x02\n" +
 	"\x13ImportEventsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1f\n" +
@@ -954,7 +1081,8 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\vany_channel\x18\x05 \x01(\bR\n" +
 	"anyChannel\x12#\n" +
 	"\rpublic_source\x18\x06 \x01(\bR\fpublicSource\x12\x14\n" +
-	"\x05final\x18\a \x01(\bR\x05final\"P\n" +
+	"\x05final\x18\a \x01(\bR\x05final\x12\x1a\n" +
+	"\bcomplete\x18\b \x01(\bR\bcomplete\"P\n" +
 	"\x14ImportEventsResponse\x128\n" +
 	"\aresults\x18\x01 \x03(\v2\x1e.apiary.ingest.v1.ImportResultR\aresults\"a\n" +
 	"\fImportResult\x129\n" +
@@ -984,11 +1112,13 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\x18IMPORT_OUTCOME_DUPLICATE\x10\x02\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_OBSOLETE\x10\x03\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_DEFERRED\x10\x04\x12\x1b\n" +
-	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xd2\x04\n" +
+	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xab\x05\n" +
 	"\x0eHistoryService\x12`\n" +
 	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12`\n" +
 	"\rImportChannel\x12&.apiary.ingest.v1.ImportChannelRequest\x1a'.apiary.ingest.v1.ImportChannelResponse\x12`\n" +
-	"\rImportMembers\x12&.apiary.ingest.v1.ImportMembersRequest\x1a'.apiary.ingest.v1.ImportMembersResponse\x12]\n" +
+	"\rImportMembers\x12&.apiary.ingest.v1.ImportMembersRequest\x1a'.apiary.ingest.v1.ImportMembersResponse\x12W\n" +
+	"\n" +
+	"FindEvents\x12#.apiary.ingest.v1.FindEventsRequest\x1a$.apiary.ingest.v1.FindEventsResponse\x12]\n" +
 	"\fImportEvents\x12%.apiary.ingest.v1.ImportEventsRequest\x1a&.apiary.ingest.v1.ImportEventsResponse\x12]\n" +
 	"\fExportEvents\x12%.apiary.ingest.v1.ExportEventsRequest\x1a&.apiary.ingest.v1.ExportEventsResponse\x12\\\n" +
 	"\vExportState\x12$.apiary.ingest.v1.ExportStateRequest\x1a%.apiary.ingest.v1.ExportStateResponse0\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
@@ -1006,7 +1136,7 @@ func file_apiary_ingest_v1_history_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_apiary_ingest_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_apiary_ingest_v1_history_proto_goTypes = []any{
 	(ImportOutcome)(0),            // 0: apiary.ingest.v1.ImportOutcome
 	(*FindCommunityRequest)(nil),  // 1: apiary.ingest.v1.FindCommunityRequest
@@ -1015,33 +1145,37 @@ var file_apiary_ingest_v1_history_proto_goTypes = []any{
 	(*ImportChannelResponse)(nil), // 4: apiary.ingest.v1.ImportChannelResponse
 	(*ImportMembersRequest)(nil),  // 5: apiary.ingest.v1.ImportMembersRequest
 	(*ImportMembersResponse)(nil), // 6: apiary.ingest.v1.ImportMembersResponse
-	(*ImportEventsRequest)(nil),   // 7: apiary.ingest.v1.ImportEventsRequest
-	(*ImportEventsResponse)(nil),  // 8: apiary.ingest.v1.ImportEventsResponse
-	(*ImportResult)(nil),          // 9: apiary.ingest.v1.ImportResult
-	(*ExportEventsRequest)(nil),   // 10: apiary.ingest.v1.ExportEventsRequest
-	(*ExportEventsResponse)(nil),  // 11: apiary.ingest.v1.ExportEventsResponse
-	(*ExportedEvent)(nil),         // 12: apiary.ingest.v1.ExportedEvent
-	(*ExportStateRequest)(nil),    // 13: apiary.ingest.v1.ExportStateRequest
-	(*ExportStateResponse)(nil),   // 14: apiary.ingest.v1.ExportStateResponse
+	(*FindEventsRequest)(nil),     // 7: apiary.ingest.v1.FindEventsRequest
+	(*FindEventsResponse)(nil),    // 8: apiary.ingest.v1.FindEventsResponse
+	(*ImportEventsRequest)(nil),   // 9: apiary.ingest.v1.ImportEventsRequest
+	(*ImportEventsResponse)(nil),  // 10: apiary.ingest.v1.ImportEventsResponse
+	(*ImportResult)(nil),          // 11: apiary.ingest.v1.ImportResult
+	(*ExportEventsRequest)(nil),   // 12: apiary.ingest.v1.ExportEventsRequest
+	(*ExportEventsResponse)(nil),  // 13: apiary.ingest.v1.ExportEventsResponse
+	(*ExportedEvent)(nil),         // 14: apiary.ingest.v1.ExportedEvent
+	(*ExportStateRequest)(nil),    // 15: apiary.ingest.v1.ExportStateRequest
+	(*ExportStateResponse)(nil),   // 16: apiary.ingest.v1.ExportStateResponse
 }
 var file_apiary_ingest_v1_history_proto_depIdxs = []int32{
-	9,  // 0: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
+	11, // 0: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
 	0,  // 1: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
-	12, // 2: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
+	14, // 2: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
 	1,  // 3: apiary.ingest.v1.HistoryService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
 	3,  // 4: apiary.ingest.v1.HistoryService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
 	5,  // 5: apiary.ingest.v1.HistoryService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
-	7,  // 6: apiary.ingest.v1.HistoryService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
-	10, // 7: apiary.ingest.v1.HistoryService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
-	13, // 8: apiary.ingest.v1.HistoryService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
-	2,  // 9: apiary.ingest.v1.HistoryService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
-	4,  // 10: apiary.ingest.v1.HistoryService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
-	6,  // 11: apiary.ingest.v1.HistoryService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
-	8,  // 12: apiary.ingest.v1.HistoryService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
-	11, // 13: apiary.ingest.v1.HistoryService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
-	14, // 14: apiary.ingest.v1.HistoryService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
-	9,  // [9:15] is the sub-list for method output_type
-	3,  // [3:9] is the sub-list for method input_type
+	7,  // 6: apiary.ingest.v1.HistoryService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
+	9,  // 7: apiary.ingest.v1.HistoryService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
+	12, // 8: apiary.ingest.v1.HistoryService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
+	15, // 9: apiary.ingest.v1.HistoryService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
+	2,  // 10: apiary.ingest.v1.HistoryService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
+	4,  // 11: apiary.ingest.v1.HistoryService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
+	6,  // 12: apiary.ingest.v1.HistoryService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
+	8,  // 13: apiary.ingest.v1.HistoryService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
+	10, // 14: apiary.ingest.v1.HistoryService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
+	13, // 15: apiary.ingest.v1.HistoryService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
+	16, // 16: apiary.ingest.v1.HistoryService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
+	10, // [10:17] is the sub-list for method output_type
+	3,  // [3:10] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
 	3,  // [3:3] is the sub-list for extension extendee
 	0,  // [0:3] is the sub-list for field type_name
@@ -1058,7 +1192,7 @@ func file_apiary_ingest_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_history_proto_rawDesc), len(file_apiary_ingest_v1_history_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

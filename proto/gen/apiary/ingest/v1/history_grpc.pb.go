@@ -22,6 +22,7 @@ const (
 	HistoryService_FindCommunity_FullMethodName = "/apiary.ingest.v1.HistoryService/FindCommunity"
 	HistoryService_ImportChannel_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportChannel"
 	HistoryService_ImportMembers_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportMembers"
+	HistoryService_FindEvents_FullMethodName    = "/apiary.ingest.v1.HistoryService/FindEvents"
 	HistoryService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ImportEvents"
 	HistoryService_ExportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ExportEvents"
 	HistoryService_ExportState_FullMethodName   = "/apiary.ingest.v1.HistoryService/ExportState"
@@ -40,6 +41,8 @@ type HistoryServiceClient interface {
 	ImportChannel(ctx context.Context, in *ImportChannelRequest, opts ...grpc.CallOption) (*ImportChannelResponse, error)
 	// ImportMembers adds community members. It skips existing members and banned users.
 	ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error)
+	// FindEvents reports which events are stored.
+	FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(ctx context.Context, in *ImportEventsRequest, opts ...grpc.CallOption) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -80,6 +83,16 @@ func (c *historyServiceClient) ImportMembers(ctx context.Context, in *ImportMemb
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ImportMembersResponse)
 	err := c.cc.Invoke(ctx, HistoryService_ImportMembers_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *historyServiceClient) FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindEventsResponse)
+	err := c.cc.Invoke(ctx, HistoryService_FindEvents_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +151,8 @@ type HistoryServiceServer interface {
 	ImportChannel(context.Context, *ImportChannelRequest) (*ImportChannelResponse, error)
 	// ImportMembers adds community members. It skips existing members and banned users.
 	ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error)
+	// FindEvents reports which events are stored.
+	FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -162,6 +177,9 @@ func (UnimplementedHistoryServiceServer) ImportChannel(context.Context, *ImportC
 }
 func (UnimplementedHistoryServiceServer) ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportMembers not implemented")
+}
+func (UnimplementedHistoryServiceServer) FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindEvents not implemented")
 }
 func (UnimplementedHistoryServiceServer) ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportEvents not implemented")
@@ -247,6 +265,24 @@ func _HistoryService_ImportMembers_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _HistoryService_FindEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindEventsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HistoryServiceServer).FindEvents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: HistoryService_FindEvents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HistoryServiceServer).FindEvents(ctx, req.(*FindEventsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _HistoryService_ImportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportEventsRequest)
 	if err := dec(in); err != nil {
@@ -312,6 +348,10 @@ var HistoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ImportMembers",
 			Handler:    _HistoryService_ImportMembers_Handler,
+		},
+		{
+			MethodName: "FindEvents",
+			Handler:    _HistoryService_FindEvents_Handler,
 		},
 		{
 			MethodName: "ImportEvents",
