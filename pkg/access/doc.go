@@ -8,6 +8,7 @@
 //     recipient.
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
 //     timeout.
+//   - A key whose lease from company sign-in has ended counts as banned.
 //   - An admitted owner or admin of a community moderates it.
 //   - An admitted key reads the channels that it is a member of. Unless it is a guest, it also
 //     reads every open channel.

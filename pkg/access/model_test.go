@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -33,6 +34,7 @@ var users = []string{
 	"banned admin", "suspended", "pardoned", "timed out", "timeout ended",
 	"member's agent", "expiring agent", "expired agent", "provisional agent", "guest's agent", "stranger's agent",
 	"banned admin's agent", "suspended's agent", "pardoned's agent", "timed out's agent", "timeout ended's agent",
+	"lapsed", "lapsed's agent",
 }
 
 // readers are the key sets of connections. A plus sign separates the names.
@@ -141,6 +143,7 @@ type community struct {
 	roles          map[string]access.Role
 	agents         map[string]agent
 	bans, timeouts map[string]int64 // expirations
+	leases         map[string]int64 // expirations
 	vanished       map[string]int64 // the time of the request
 	channels       map[string]channel
 	channelRoles   map[pair]string
@@ -157,6 +160,7 @@ func newCommunity(name, mode string) *community {
 			"guest": access.RoleGuest, "lone guest": access.RoleGuest,
 			"member": access.RoleMember, "vanished": access.RoleMember, "suspended": access.RoleMember,
 			"pardoned": access.RoleMember, "timed out": access.RoleMember, "timeout ended": access.RoleMember,
+			"lapsed": access.RoleAdmin,
 		},
 		agents: map[string]agent{
 			"expiring agent":    {owner: "member", until: future},
@@ -167,6 +171,7 @@ func newCommunity(name, mode string) *community {
 		timeouts: map[string]int64{
 			"timed out": farFuture, "timed out's agent": future, "timeout ended": past,
 		},
+		leases:   map[string]int64{"lapsed": past, "banned admin": past, "member": future, "member's agent": farFuture},
 		vanished: map[string]int64{"vanished": now - 1},
 		channels: map[string]channel{
 			"lobby": {}, "project": {}, "old": {archived: true}, "team": {private: true},
@@ -216,6 +221,7 @@ func differingCommunities() []*community {
 	rearranged := newCommunity("rearranged", "closed")
 	rearranged.roles["lone guest"] = access.RoleMember
 	rearranged.timeouts = nil
+	rearranged.leases = nil
 	rearranged.vanished = map[string]int64{"owner": past}
 	rearranged.channelRoles = map[pair]string{{"lobby", "guest"}: "member", {"team", "guest"}: "member"}
 	list := []*community{rearranged}
@@ -224,6 +230,7 @@ func differingCommunities() []*community {
 		thin(c.roles, c.name+" roles")
 		thin(c.agents, c.name+" agents")
 		thin(c.bans, c.name+" bans")
+		thin(c.leases, c.name+" leases")
 		thin(c.timeouts, c.name+" timeouts")
 		thin(c.vanished, c.name+" vanished")
 		thin(c.channels, c.name+" channels")
@@ -254,7 +261,8 @@ func (c *community) user(name string) access.User {
 	sponsor := c.roles[a.owner]
 	sponsored := sponsor != "" && sponsor != access.RoleGuest && unexpired(a.until) && !c.refusesAgents
 	return access.User{
-		Role: c.roles[name], Member: c.roles[name] != "" || sponsored, Banned: c.hasBan(name) || c.hasBan(a.owner),
+		Role: c.roles[name], Member: c.roles[name] != "" || sponsored,
+		Banned: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)),
 	}
 }
 
@@ -263,6 +271,13 @@ func (c *community) isGuest(name string) bool { return c.roles[name] == access.R
 func (c *community) hasBan(name string) bool {
 	expiration, ok := c.bans[name]
 	return ok && unexpired(expiration)
+}
+
+// leasedUntil returns never if neither the user nor its owner has a lease.
+func (c *community) leasedUntil(name string) int64 {
+	own := c.leases[name]
+	inherited := c.leases[c.agents[name].owner]
+	return min(cmp.Or(own, inherited), cmp.Or(inherited, own))
 }
 
 // timedOutUntil returns 0 if neither the user nor its owner is timed out.

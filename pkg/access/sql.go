@@ -32,11 +32,27 @@ func Member(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_members", community, key) + ` OFFSET 0)`
 }
 
-// Banned is true if the key or its owner is banned.
+// Banned is true if the key or its owner is banned, or has a lease that has ended.
 //
-// Index: banned_pubkeys_pkey, agents_pkey.
+// Index: banned_pubkeys_pkey, leases_pkey, agents_pkey.
 func Banned(community, key string) string {
 	return `EXISTS (SELECT ` + keyIn("effective_bans", community, key) + ` OFFSET 0)`
+}
+
+// Lapsed is true if the key is [Banned] only because a lease has ended, so that a sign-in would
+// restore its access.
+func Lapsed(community, key string) string {
+	return `((SELECT bool_and(acl_effective_bans.lapsed) ` + keyIn("effective_bans", community, key) + `) IS TRUE)`
+}
+
+// LeasedUntil returns when the lease of the key or of its owner ends, whichever is first, as a
+// timestamptz. It is NULL if neither has a lease. Cached decisions expire then.
+//
+// Index: leases_pkey, agents_pkey.
+func LeasedUntil(community, key string) string {
+	until := func(key string) string { return `(SELECT acl_leases.until ` + keyIn("leases", community, key) + `)` }
+	owner := `(SELECT acl_agents.owner ` + keyIn("agents", community, key) + `)`
+	return `least(` + until(key) + `, ` + until(owner) + `)`
 }
 
 // TimedOutUntil returns when the timeouts of the key and its owner end, as a timestamptz. It is

@@ -92,6 +92,14 @@ var keyProbes = []probe{
 		func(c *community, user, _ string) any { return c.isGuest(user) }),
 	userProbe("Member", access.Member("mc.id", "mu.key"), nothing, isMember),
 	userProbe("Banned", access.Banned("mc.id", "mu.key"), nothing, isBanned),
+	userProbe("Lapsed", access.Lapsed("mc.id", "mu.key"), nothing, func(c *community, user, _ string) any {
+		return !unexpired(c.leasedUntil(user)) && !c.hasBan(user) && !c.hasBan(c.agents[user].owner)
+	}),
+	{
+		name: "LeasedUntil", fragment: access.LeasedUntil("mc.id", "mu.key"),
+		query: forUsers(nothing, `extract(epoch FROM {})::bigint`),
+		want:  func(c *community, user, _ string) any { return orNull(c.leasedUntil(user)) },
+	},
 	{
 		name: "TimedOutUntil", fragment: access.TimedOutUntil("mc.id", "mu.key"),
 		query: forUsers(nothing, `extract(epoch FROM {})::bigint`), want: timedOutUntil,

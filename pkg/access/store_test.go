@@ -86,6 +86,9 @@ func insertDirectory(b *pgx.Batch, c *community) {
 				VALUES ($1, $2, $2, to_timestamp(nullif($3::bigint, 0)))`, c.id, bytesOf(user), expiration)
 		}
 	}
+	for user, until := range c.leases {
+		b.Queue(`INSERT INTO ingest.leases VALUES ($1, $2, to_timestamp($3::bigint))`, c.id, bytesOf(user), until)
+	}
 	for user, until := range c.vanished {
 		b.Queue(`INSERT INTO ingest.vanished (community_id, pubkey, until, request_id) VALUES ($1, $2, $3, $2)`,
 			c.id, bytesOf(user), until)

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 )
 
 // Config holds the ingest.* settings. See package config for the struct tags.
@@ -19,6 +20,8 @@ type Config struct {
 
 	RelayKey            config.Secret `help:"Hex secret key for relay-signed events. Features that need them are disabled without it. The all-in-one generates one by default." placeholder:"HEX"`
 	PreviousRelayPubkey string        `help:"Hex public key of the relay key that --ingest.relay-key replaces. Setting it starts a rotation, which re-signs the relay's state events." placeholder:"PUBKEY" advanced:""`
+	EscrowSecret        config.Secret `help:"Random secret of at least 32 characters that encrypts people's keys and tokens. Company sign-in is disabled without it. To rotate it, list the new secret and then the old one, separated by a comma. The all-in-one generates one by default." placeholder:"SECRET"`
+	SignInAllow         []string      `help:"Internal host names, IP addresses and CIDR prefixes at which any community's sign-in provider may be. Public addresses are always allowed." placeholder:"HOST"`
 	VerifyWorkers       int           `help:"Number of signature verification workers. Events over 16 KiB get a separate pool, one third as large. 0 uses 75% of the CPUs." default:"0" min:"0" advanced:""`
 	BatchEvents         int           `help:"Maximum number of events per transaction." default:"1024" advanced:""`
 	BatchSize           int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" min:"512KiB" type:"size" advanced:""`
@@ -67,6 +70,8 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
+	_, secretErr := people.NewKeyring(c.EscrowSecret.Reveal())
+	check(secretErr == nil, "escrow-secret: %w", secretErr)
 	_, err := nostr.ParsePubKey(c.PreviousRelayPubkey)
 	check(err == nil || c.PreviousRelayPubkey == "", "previous-relay-pubkey must be 64 hex digits")
 	check(c.TotalPendingSize >= int64(c.BatchSize),

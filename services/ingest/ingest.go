@@ -30,6 +30,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
@@ -90,6 +91,8 @@ type Service struct {
 	channels    *channel.Store
 	members     *membership.Store
 	moderation  *moderation.Store
+	people      *people.Store
+	keyring     *people.Keyring
 	tokens      *tokens.Server
 	huddles     *huddle.Server
 	communities *communities.Store
@@ -146,6 +149,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	key, err := cfg.relayKey()
 	if err != nil {
+		return nil, fmt.Errorf("configure ingest: %w", err)
+	}
+	if s.keyring, err = people.NewKeyring(cfg.EscrowSecret.Reveal()); err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })

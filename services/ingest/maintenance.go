@@ -43,6 +43,7 @@ func (s *Service) jobs() []job {
 		{name: "presence-bucket", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureBucket},
 		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
 		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
+		{name: "escrow-secret", interval: time.Hour, step: untilEmpty(expiryPage, s.people.Reseal)},
 		{name: "retention", interval: time.Minute, timeout: retention.Lease, step: s.applyRetention},
 		{name: "age-metrics", interval: time.Minute, step: sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),

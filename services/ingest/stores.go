@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
@@ -37,6 +38,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.channels = channel.New(s.store,
 		channelquota.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
+	s.people = people.New(s.store, s.keyring)
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
@@ -51,6 +53,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		channelquota.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)
 	moderation.Register(commands)
+	s.people.Register(commands)
 	reads.Register(commands)
 	s.repos.Register(commands)
 	workflows.Register(commands)

@@ -72,7 +72,7 @@ func (s *Service) CheckAccess(
 	}
 	resp = &searchv1.CheckAccessResponse{
 		Allowed: topic.Allowed(req.GetChannel(), keys), Moderator: topic.CanModerate(keys),
-		ValidUntil:          topic.ValidUntil(keys),
+		ValidUntil: topic.ValidUntil(keys), Lapsed: topic.Lapsed,
 		CommunityAclVersion: topic.CommunityVersion, CommunityNotFound: !topic.Community.Active, HistoryId: topic.History,
 	}
 	var guests []nostr.PubKey

@@ -36,6 +36,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlDefaultTimeout",
 		"services/ingest/internal/moderation.sqlUntimeout",
 		"services/ingest/internal/moderation.sqlPruneTimeouts",
+		"services/ingest/internal/people.sqlBanLapsed",
 	},
 	"records or carries out a vanish request": {
 		"services/ingest/internal/events.sqlInsertVanished",

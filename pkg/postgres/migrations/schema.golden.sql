@@ -515,6 +515,21 @@ CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ((created_at << 30) | (((~ ingest.author_key(id)) >> 34) & (1073741823)::bigint));
 
+CREATE FUNCTION ingest.require_sign_in() RETURNS trigger
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    INSERT INTO ingest.leases (community_id, pubkey)
+    SELECT NEW.community_id, NEW.pubkey FROM ingest.identity_providers p
+    WHERE p.community_id = NEW.community_id AND p.required AND p.exempt_key <> NEW.pubkey
+        AND NOT EXISTS (SELECT FROM ingest.agents a
+            WHERE a.community_id = NEW.community_id AND a.pubkey = NEW.pubkey AND NOT a.provisional)
+    ON CONFLICT DO NOTHING;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION ingest.tag_key(id bytea) RETURNS bytea
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
     RETURN ('\x02'::bytea || id);
@@ -1154,18 +1169,43 @@ CREATE TABLE ingest.deleted_channels (
     deleted_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
+CREATE TABLE ingest.leases (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
+    CONSTRAINT leases_pubkey_check CHECK ((octet_length(pubkey) = 32))
+)
+WITH (fillfactor='70');
+
 CREATE VIEW ingest.effective_bans AS
  SELECT b.community_id,
-    b.pubkey
+    b.pubkey,
+    false AS lapsed
    FROM ingest.banned_pubkeys b
   WHERE ((b.expires_at IS NULL) OR (b.expires_at > now()))
 UNION ALL
  SELECT a.community_id,
-    a.pubkey
+    a.pubkey,
+    false AS lapsed
    FROM ingest.agents a
   WHERE (EXISTS ( SELECT
            FROM ingest.banned_pubkeys b
           WHERE ((b.community_id = a.community_id) AND (b.pubkey = a.owner) AND ((b.expires_at IS NULL) OR (b.expires_at > now())))
+         OFFSET 0))
+UNION ALL
+ SELECT l.community_id,
+    l.pubkey,
+    true AS lapsed
+   FROM ingest.leases l
+  WHERE (l.until <= now())
+UNION ALL
+ SELECT a.community_id,
+    a.pubkey,
+    true AS lapsed
+   FROM ingest.agents a
+  WHERE (EXISTS ( SELECT
+           FROM ingest.leases l
+          WHERE ((l.community_id = a.community_id) AND (l.pubkey = a.owner) AND (l.until <= now()))
          OFFSET 0));
 
 CREATE VIEW ingest.effective_members AS
@@ -1289,6 +1329,23 @@ CREATE TABLE ingest.huddles (
     CONSTRAINT huddles_started_by_check CHECK ((octet_length(started_by) = 32))
 );
 
+CREATE TABLE ingest.identity_providers (
+    community_id bigint NOT NULL,
+    issuer text NOT NULL,
+    client_id text NOT NULL,
+    client_secret bytea NOT NULL,
+    scopes text[] DEFAULT '{}'::text[] NOT NULL,
+    groups_claim text DEFAULT 'groups'::text NOT NULL,
+    external_id_claim text DEFAULT 'sub'::text NOT NULL,
+    member_groups text[] DEFAULT '{}'::text[] NOT NULL,
+    admin_groups text[] DEFAULT '{}'::text[] NOT NULL,
+    guest_groups text[] DEFAULT '{}'::text[] NOT NULL,
+    required boolean DEFAULT false NOT NULL,
+    escrow boolean DEFAULT true NOT NULL,
+    exempt_key bytea NOT NULL,
+    CONSTRAINT identity_providers_exempt_key_check CHECK ((octet_length(exempt_key) = 32))
+);
+
 CREATE TABLE ingest.invites (
     community_id bigint NOT NULL,
     code_hash bytea NOT NULL,
@@ -1338,6 +1395,33 @@ CREATE TABLE ingest.operator_tokens (
     expires_at timestamp with time zone NOT NULL,
     request_id text,
     CONSTRAINT operator_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
+);
+
+CREATE TABLE ingest.people (
+    community_id bigint NOT NULL,
+    id uuid DEFAULT gen_random_uuid() NOT NULL,
+    issuer text,
+    subject text,
+    pubkey bytea,
+    escrowed_key bytea,
+    active boolean DEFAULT true NOT NULL,
+    external_id text,
+    user_name text,
+    scim_email text DEFAULT ''::text NOT NULL,
+    name text DEFAULT ''::text NOT NULL,
+    verified_email text DEFAULT ''::text NOT NULL,
+    groups text[] DEFAULT '{}'::text[] NOT NULL,
+    role text DEFAULT ''::text NOT NULL,
+    session bigint DEFAULT 0 NOT NULL,
+    sid text,
+    refresh_token bytea,
+    renew_at timestamp with time zone,
+    signed_in_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    updated_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT people_check CHECK (((subject IS NULL) = (issuer IS NULL))),
+    CONSTRAINT people_check1 CHECK (((escrowed_key IS NULL) OR (pubkey IS NOT NULL))),
+    CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE TABLE ingest.reactions (
@@ -1990,14 +2074,23 @@ ALTER TABLE ONLY ingest.huddles
 ALTER TABLE ONLY ingest.huddles
     ADD CONSTRAINT huddles_pkey PRIMARY KEY (community_id, id);
 
+ALTER TABLE ONLY ingest.identity_providers
+    ADD CONSTRAINT identity_providers_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
+
+ALTER TABLE ONLY ingest.leases
+    ADD CONSTRAINT leases_pkey PRIMARY KEY (community_id, pubkey);
 
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_pkey PRIMARY KEY (community_id, id);
 
 ALTER TABLE ONLY ingest.operator_tokens
     ADD CONSTRAINT operator_tokens_pkey PRIMARY KEY (event_id);
+
+ALTER TABLE ONLY ingest.people
+    ADD CONSTRAINT people_pkey PRIMARY KEY (community_id, id);
 
 ALTER TABLE ONLY ingest.reactions
     ADD CONSTRAINT reactions_pkey PRIMARY KEY (community_id, target_id, pubkey, emoji);
@@ -2188,6 +2281,18 @@ CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
+CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id, community_id);
+
+CREATE UNIQUE INDEX people_pubkey ON ingest.people USING btree (pubkey, community_id);
+
+CREATE INDEX people_renewal ON ingest.people USING btree (renew_at) WHERE (renew_at IS NOT NULL);
+
+CREATE INDEX people_sid ON ingest.people USING btree (sid) WHERE (sid IS NOT NULL);
+
+CREATE UNIQUE INDEX people_subject ON ingest.people USING btree (subject, issuer, community_id);
+
+CREATE UNIQUE INDEX people_user_name ON ingest.people USING btree (lower(user_name), community_id);
+
 CREATE INDEX read_positions_rewound ON ingest.read_positions USING btree (community_id, pubkey, rewound_at) WHERE (rewound_at IS NOT NULL);
 
 CREATE INDEX read_positions_timeline ON ingest.read_positions USING btree (root_id, channel_id) WHERE (community_id > 0);
@@ -2270,6 +2375,8 @@ CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EX
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
 CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
+
+CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members FOR EACH ROW WHEN ((new.role <> 'owner'::text)) EXECUTE FUNCTION ingest.require_sign_in();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 
@@ -2358,11 +2465,20 @@ ALTER TABLE ONLY ingest.huddle_peers
 ALTER TABLE ONLY ingest.huddles
     ADD CONSTRAINT huddles_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.identity_providers
+    ADD CONSTRAINT identity_providers_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.leases
+    ADD CONSTRAINT leases_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.people
+    ADD CONSTRAINT people_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.read_positions
     ADD CONSTRAINT read_positions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -2635,6 +2751,9 @@ GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.leases TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.leases TO apiary_search;
+
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_bans TO apiary_media;
@@ -2661,12 +2780,16 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.identity_providers TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.operator_tokens TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.people TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.reactions TO apiary_ingest;
 

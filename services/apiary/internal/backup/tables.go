@@ -66,6 +66,14 @@ var tables = slices.Concat(
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
+	[]table{
+		// After community_members, whose trigger reads this table.
+		{name: "ingest.identity_providers", key: communityID},
+		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
+		// refresh token from a backup could also end the session that the original relay still holds.
+		{name: "ingest.people", key: communityID, omit: []string{"refresh_token", "renew_at", "sid"}},
+		{name: "ingest.leases", key: communityID, omit: []string{"until"}},
+	},
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions", "webhooks"),

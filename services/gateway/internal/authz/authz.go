@@ -22,6 +22,7 @@ import (
 // Errors for keys without access. Clients match these messages.
 var (
 	ErrBanned    = fault.New(fault.Blocked, "you are banned from this community")
+	ErrLapsed    = fault.New(fault.Blocked, "sign in with your company account to continue")
 	ErrNotMember = fault.New(fault.Restricted, "not a relay member")
 )
 
@@ -167,6 +168,8 @@ func (a *Authorizer) checkAccess(
 	}
 	// c.Closed comes from a cache and may be stale, so only the response decides.
 	switch {
+	case len(resp.GetLapsed()) > 0:
+		return agent, ErrLapsed
 	case len(resp.GetBanned()) > 0:
 		return agent, ErrBanned
 	case len(resp.GetAllowed()) != 1 || !resp.GetAllowed()[0]:

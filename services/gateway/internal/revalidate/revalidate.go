@@ -237,14 +237,17 @@ func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions [
 
 // accessResult is a CheckAccess response indexed by public key.
 type accessResult struct {
-	allowed, banned   map[string]bool
+	allowed           map[string]bool
+	banned            map[string]error // the reason for each key
 	communityNotFound bool
 }
 
 // denial returns the error for a session that has no allowed key.
 func (a *accessResult) denial(sess Client) error {
-	if slices.ContainsFunc(sess.Principal().GetPubkeys(), func(k []byte) bool { return a.banned[string(k)] }) {
-		return authz.ErrBanned
+	for _, k := range sess.Principal().GetPubkeys() {
+		if err := a.banned[string(k)]; err != nil {
+			return err
+		}
 	}
 	return authz.ErrNotMember
 }
@@ -266,13 +269,16 @@ func (r *Revalidator) fetchAccess(
 	result := &accessResult{
 		communityNotFound: resp.GetCommunityNotFound(),
 		allowed:           make(map[string]bool, len(keys)),
-		banned:            make(map[string]bool, len(resp.GetBanned())),
+		banned:            make(map[string]error, len(resp.GetBanned())),
 	}
 	for i, k := range keys {
 		result.allowed[string(k)] = resp.GetAllowed()[i]
 	}
 	for _, k := range resp.GetBanned() {
-		result.banned[string(k)] = true
+		result.banned[string(k)] = authz.ErrBanned
+	}
+	for _, k := range resp.GetLapsed() {
+		result.banned[string(k)] = authz.ErrLapsed
 	}
 	return result, nil
 }

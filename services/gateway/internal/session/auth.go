@@ -161,7 +161,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		}
 		reply(reason, fault.Message(err))
 		if reason == fault.Blocked && s.Principal() == nil {
-			s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(authz.ErrBanned), metrics.OutcomeAuth)
+			s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(err), metrics.OutcomeAuth)
 		}
 		return
 	}

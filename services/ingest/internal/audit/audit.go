@@ -71,6 +71,10 @@ const (
 	KindAllowed    Action = "kind.allowed"
 	KindDisallowed Action = "kind.disallowed"
 
+	KeyReleased Action = "key.released" // from escrow, after a sign-in
+
+	LeaseEnded Action = "lease.ended"
+
 	MemberAdded       Action = "member.added"
 	MemberRemoved     Action = "member.removed"
 	MemberRoleChanged Action = "member.role_changed"
@@ -78,6 +82,13 @@ const (
 
 	NetworkBlocked   Action = "network.blocked"
 	NetworkUnblocked Action = "network.unblocked"
+
+	PersonSignedIn    Action = "person.signed_in"
+	PersonDeactivated Action = "person.deactivated"
+	PersonReactivated Action = "person.reactivated"
+
+	ProviderSaved   Action = "provider.saved"
+	ProviderRemoved Action = "provider.removed"
 
 	ReportResolved Action = "report.resolved"
 

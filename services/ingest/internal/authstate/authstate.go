@@ -76,6 +76,7 @@ func newState() policy.State {
 		ChannelMembers:  map[policy.ChannelMemberKey]bool{},
 		Hosts:           map[string]int64{},
 		DisallowedKinds: map[policy.KindKey]bool{},
+		Lapsed:          map[policy.MemberKey]bool{},
 		Banned:          map[policy.MemberKey]bool{},
 		TimedOut:        map[policy.MemberKey]int64{},
 		Owners:          map[policy.MemberKey]nostr.PubKey{},

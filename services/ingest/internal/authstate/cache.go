@@ -61,7 +61,7 @@ func (c *Cache) Forget(community int64) { c.stamps.Remove(community) }
 // History, and the Version of each of its Communities.
 type Cached struct {
 	policy.State
-	// ValidUntil is when the first attestation expires, in Unix microseconds, or 0 if none does.
+	// ValidUntil is when the first attestation or lease ends, in Unix microseconds, or 0 if none does.
 	ValidUntil int64
 	// Missing holds the communities for which a standing was not cached.
 	Missing map[int64]bool
@@ -78,8 +78,8 @@ func (c *Cache) Load(candidates []*policy.Candidate) *Cached {
 				continue
 			}
 			row.apply(key, candidate, &cached.State)
-			if row.AttestedUntil != 0 {
-				cached.ValidUntil = min(cmp.Or(cached.ValidUntil, row.AttestedUntil), row.AttestedUntil)
+			if row.ValidUntil != 0 {
+				cached.ValidUntil = min(cmp.Or(cached.ValidUntil, row.ValidUntil), row.ValidUntil)
 			}
 		}
 	}

@@ -36,12 +36,14 @@ SELECT q.n, ` + communityColumns + `,
     ` + access.Guest("c.id", "q.pubkey") + ` AS guest,
     c.access = 'closed' AND ` + access.Member("c.id", "q.pubkey") + ` AS member,
     ` + access.Banned("c.id", "q.pubkey") + ` AS banned,
+    ` + access.Lapsed("c.id", "q.pubkey") + ` AS lapsed,
     coalesce(ceil(extract(epoch FROM ` + access.TimedOutUntil("c.id", "q.pubkey") + `))::bigint, 0) AS timed_out_until,
     coalesce(` + access.VanishedUntil("c.id", "q.pubkey") + `, -1) AS vanished_until,
     ` + access.OwnerOf("c.id", "q.pubkey") + ` AS owner,
-    coalesce((SELECT (extract(epoch FROM a.until) * 1000000)::bigint FROM ingest.agents a
-        WHERE a.community_id = c.id AND a.pubkey = q.pubkey AND nullif(a.until, 'infinity') > now()), 0)
-        AS attested_until,
+    coalesce((extract(epoch FROM least(
+        (SELECT a.until FROM ingest.agents a
+            WHERE a.community_id = c.id AND a.pubkey = q.pubkey AND nullif(a.until, 'infinity') > now()),
+        nullif(` + access.LeasedUntil("c.id", "q.pubkey") + `, '-infinity'))) * 1000000)::bigint, 0) AS valid_until,
     coalesce(ch.id, 0) AS channel_id, coalesce(ch.acl_version, 0) AS channel_acl_version,
     coalesce(ch.visibility = 'private', false) AS private, coalesce(ch.restricted, false) AS restricted,
     ch.archived_at IS NOT NULL AS channel_archived, coalesce(ch.previous_required, false) AS previous_required,
@@ -104,10 +106,11 @@ type standingRow struct {
 	KindDisallowed bool
 
 	Guest, Member, Banned bool
+	Lapsed                bool
 	TimedOutUntil         int64 // Unix seconds, or 0
 	VanishedUntil         int64 // Unix seconds, or -1
 	Owner                 []byte
-	AttestedUntil         int64 // Unix microseconds, or 0
+	ValidUntil            int64 // when an attestation or lease ends, in Unix microseconds, or 0
 
 	ChannelID                                                         int64 // 0 if the channel does not exist
 	ChannelACLVersion                                                 uint64
@@ -127,6 +130,9 @@ func (r *standingRow) apply(key standingKey, c *policy.Candidate, st *policy.Sta
 	}
 	if r.Banned {
 		st.Banned[user] = true
+	}
+	if r.Lapsed {
+		st.Lapsed[user] = true
 	}
 	if r.TimedOutUntil > 0 {
 		st.TimedOut[user] = r.TimedOutUntil

@@ -67,6 +67,7 @@ var purgeStatements = []string{
 	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
 	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
+	purgeTable("people"), purgeTable("leases"), purgeTable("identity_providers"),
 	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
 }
 

@@ -173,6 +173,8 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 			switch table {
 			case "ingest.channels", "ingest.events", "ingest.huddles":
 			case "ingest.community_hosts": // already has a row
+			case "ingest.identity_providers":
+				require.NoError(t, fillTable(f, table, community, 1))
 			default:
 				require.NoError(t, fillTable(f, table, community, rows), table)
 			}

@@ -184,6 +184,15 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	return tx.BumpACL(ctx)
 }
 
+// RevokeWithAgents makes gateways revalidate the connections of a user and of the user's agents.
+func RevokeWithAgents(ctx context.Context, tx *txn.Tx, user nostr.PubKey) error {
+	agents, _, err := agentsOf(ctx, tx, user)
+	for _, key := range append(agents, user) {
+		tx.Revoke(key)
+	}
+	return err
+}
+
 // deleteCredentials deletes what would become valid again if a removed user were readmitted: the
 // API tokens of the user and the dependent agents, and the user's provisional attestations.
 func deleteCredentials(ctx context.Context, tx *txn.Tx, user nostr.PubKey, dependent []nostr.PubKey) error {

@@ -30,6 +30,8 @@ type State struct {
 	DisallowedKinds map[KindKey]bool
 	// Banned holds the users who are banned, directly or through their owner.
 	Banned map[MemberKey]bool
+	// Lapsed holds the users in Banned whose only obstacle is a lease that has ended.
+	Lapsed map[MemberKey]bool
 	// TimedOut maps users to the end of their own or their owner's timeout, in Unix seconds.
 	TimedOut map[MemberKey]int64
 	// Members holds the writers with access to a closed community, directly or through their owner.

@@ -82,13 +82,14 @@ func (im *Import) Allows(channel int64) bool {
 // authorizeImport is Authorize for an imported event. The community's moderation decisions apply.
 func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 	_, reacts := ReactionOf(c.Event)
+	author := MemberKey{c.Community, c.Event.PubKey}
 	allowed := c.Channel == "" || c.Import.Allows(st.Channels[c.ChannelKey()].ID)
 	switch {
 	case c.Vanish != nil:
 		return authorizeVanish(c, st)
 	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
-	case st.Banned[MemberKey{c.Community, c.Event.PubKey}] && !c.Import.Complete:
+	case st.Banned[author] && !st.Lapsed[author] && !c.Import.Complete:
 		return Verdict{fault.Blocked, "the author is banned from this community"}
 	case !allowed:
 		return channelNotImported

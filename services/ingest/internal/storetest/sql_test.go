@@ -33,6 +33,7 @@ var fragments = map[string]any{
 	"TimedOutUntil": access.TimedOutUntil, "Unexpired": access.Unexpired, "Vanished": access.Vanished,
 	"VanishedUntil": access.VanishedUntil, "UploadedFile": access.UploadedFile, "ChannelFile": access.ChannelFile,
 	"ReadsFile": access.ReadsFile, "OwnerOf": access.OwnerOf, "Owns": access.Owns,
+	"Lapsed": access.Lapsed, "LeasedUntil": access.LeasedUntil,
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.
@@ -128,6 +129,10 @@ var allowedSeqScans = map[string]string{
 	"relaykey.sqlFinish": "Seq Scan relay_keys",
 	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
 	"repos.sqlOutdated":  "Seq Scan relay_keys",
+	// These run only while the escrow secret is rotated, or for "apiary doctor".
+	"people.sqlStalePeople":    "Seq Scan people",
+	"people.sqlStaleProviders": "Seq Scan identity_providers",
+	"people.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
 }

@@ -23,6 +23,8 @@ type Topic struct {
 	History int64
 	// Users holds the facts about each key.
 	Users map[nostr.PubKey]access.User
+	// Lapsed holds the keys that are banned only because a lease has ended.
+	Lapsed [][]byte
 	// Agents lists the keys that are agents. It is set only for the global topic.
 	Agents []Agent
 	// Channel is nil if the topic is global or the channel does not exist.
@@ -31,7 +33,7 @@ type Topic struct {
 	Standby bool
 	// Time is when expirations were evaluated, in Unix microseconds on the database clock.
 	Time int64
-	// Expiries lists the keys that have a ban or attestation expiring after Time.
+	// Expiries lists the keys that have a ban, lease or attestation expiring after Time.
 	Expiries []Expiry
 }
 
@@ -129,7 +131,7 @@ func (t *Topic) Behind(want MinState) bool {
 // expiration, and each key's earliest future expiry.
 //
 // Index: communities_pkey, channels_h_key, community_members_pkey, channel_members_pkey,
-// banned_pubkeys_pkey, agents_pkey.
+// banned_pubkeys_pkey, leases_pkey, agents_pkey.
 var topicAccess = `
 SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bigint,
     c.id IS NOT NULL AND c.archived_at IS NULL, coalesce(c.access = 'closed', false),
@@ -138,6 +140,7 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
     ARRAY(SELECT coalesce(c.access = 'closed', false) AND ` + access.Member("c.id", "q.key") + `
         FROM unnest($3::bytea[]) AS q (key)) AS members,
     ARRAY(SELECT ` + access.Banned("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)) AS banned,
+    ARRAY(SELECT q.key FROM unnest($3::bytea[]) AS q (key) WHERE ` + access.Lapsed("c.id", "q.key") + `) AS lapsed,
     ARRAY(SELECT a.pubkey || a.owner || boolsend(a.provisional) FROM ingest.agents a
         WHERE $2 = '' AND a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])) AS agents,
     coalesce(ch.id, 0), coalesce(ch.visibility = 'private', false), coalesce(ch.acl_version, 0),
@@ -154,6 +157,8 @@ SELECT pg_catalog.pg_is_in_recovery(), (extract(epoch FROM now()) * 1000000)::bi
             CROSS JOIN LATERAL (SELECT o.expires_at FROM ingest.banned_pubkeys o
                 WHERE o.community_id = c.id AND o.pubkey = a.owner OFFSET 0) AS b
             WHERE a.community_id = c.id AND a.pubkey = ANY ($3::bytea[])
+            UNION ALL
+            SELECT q.key, ` + access.LeasedUntil("c.id", "q.key") + ` FROM unnest($3::bytea[]) AS q (key)
         ) AS e (pubkey, at)
         WHERE e.at > now() GROUP BY e.pubkey),
     ` + postgres.HistoryID + `
@@ -173,7 +178,7 @@ func (s *Store) TopicAccess(ctx context.Context, community tenant.ID, h string, 
 		var agents, expiries [][]byte
 		err := conn.QueryRow(ctx, topicAccess, int64(community), h, keyBytes(keys)).Scan(&t.Standby, &t.Time,
 			&t.Community.Active, &t.Community.Closed, &t.Community.Public, &t.CommunityVersion, &roles, &members, &banned,
-			&agents, &ch.ID, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
+			&t.Lapsed, &agents, &ch.ID, &ch.Private, &ch.Version, &channelMembers, &expiries, &t.History)
 		if err != nil {
 			return fmt.Errorf("read topic access: %w", err)
 		}

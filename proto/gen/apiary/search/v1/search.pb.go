@@ -1676,7 +1676,9 @@ type CheckAccessResponse struct {
 	Guests []*Guest `protobuf:"bytes,10,rep,name=guests,proto3" json:"guests,omitempty"`
 	// channel_id is the channel's surrogate key, or 0. The result applies only to events that have
 	// the same Header.channel_id.
-	ChannelId     int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
+	ChannelId int64 `protobuf:"varint,11,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
+	// lapsed lists the keys in banned whose only obstacle is a lease that has ended.
+	Lapsed        [][]byte `protobuf:"bytes,12,rep,name=lapsed,proto3" json:"lapsed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1786,6 +1788,13 @@ func (x *CheckAccessResponse) GetChannelId() int64 {
 		return x.ChannelId
 	}
 	return 0
+}
+
+func (x *CheckAccessResponse) GetLapsed() [][]byte {
+	if x != nil {
+		return x.Lapsed
+	}
+	return nil
 }
 
 // Guest is a key with the community role guest.
@@ -2192,7 +2201,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x19min_community_acl_version\x18\x04 \x01(\x04R\x16minCommunityAclVersion\x125\n" +
 	"\x17min_channel_acl_version\x18\x05 \x01(\x04R\x14minChannelAclVersion\x12\x19\n" +
 	"\bmin_time\x18\x06 \x01(\x03R\aminTime\x12\x14\n" +
-	"\x05peers\x18\a \x03(\fR\x05peers\"\xba\x03\n" +
+	"\x05peers\x18\a \x03(\fR\x05peers\"\xd2\x03\n" +
 	"\x13CheckAccessResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x03(\bR\aallowed\x122\n" +
 	"\x15community_acl_version\x18\x02 \x01(\x04R\x13communityAclVersion\x12.\n" +
@@ -2208,7 +2217,8 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x06guests\x18\n" +
 	" \x03(\v2\x17.apiary.search.v1.GuestR\x06guests\x12\x1d\n" +
 	"\n" +
-	"channel_id\x18\v \x01(\x03R\tchannelId\"5\n" +
+	"channel_id\x18\v \x01(\x03R\tchannelId\x12\x16\n" +
+	"\x06lapsed\x18\f \x03(\fR\x06lapsed\"5\n" +
 	"\x05Guest\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05peers\x18\x02 \x03(\fR\x05peers\"W\n" +

@@ -1,0 +1,312 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: people_subject.
+	sqlBySubject = `
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3`
+
+	// Binds a provisioned row to an account. A row that is bound already never matches.
+	// Index: people_external_id.
+	sqlBind = `
+UPDATE ingest.people p SET issuer = $2, subject = $3
+WHERE p.community_id = $1 AND p.external_id = $4 AND p.subject IS NULL
+RETURNING ` + personColumns
+
+	// Index: people_external_id.
+	sqlInsertPerson = `
+INSERT INTO ingest.people AS p (community_id, issuer, subject, external_id)
+SELECT $1, $2, $3, CASE WHEN NOT EXISTS (
+    SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $4) THEN nullif($4, '') END
+RETURNING ` + personColumns
+
+	// Index: people_pkey.
+	sqlStartSession = `
+UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif($3, ''), name),
+    sid = nullif($4, ''), refresh_token = $5, renew_at = CASE WHEN $5::bytea IS NOT NULL THEN now() + $6::interval END
+WHERE community_id = $1 AND id = $2`
+
+	// Index: people_pkey.
+	sqlSaveClaims = `
+UPDATE ingest.people SET verified_email = $3, groups = coalesce($4::text[], '{}'), role = $5
+WHERE community_id = $1 AND id = $2`
+
+	// Index: http_tokens_pkey.
+	sqlUseOnce = `
+INSERT INTO ingest.http_tokens (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+)
+
+// Indexes: those of package access.
+var sqlBarred = `SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2")
+
+// Errors of a sign-in. Their messages are meant for clients.
+var (
+	ErrReplayed    = fault.New(fault.Invalid, "this token has already been used")
+	ErrNotAdmitted = fault.New(fault.Restricted, "your account is not in a group that can use this community")
+	ErrDeactivated = fault.New(fault.Restricted, "your account has been deactivated")
+	ErrSelfHeld    = fault.New(fault.Restricted,
+		"your account is linked to a key that you hold; sign in with that key, or ask an admin to replace it")
+	ErrOtherKey = fault.New(fault.Restricted,
+		"your account already has another key; use that key, or ask an admin to replace it")
+	ErrExemptKey = fault.New(fault.Restricted, "the emergency key cannot be linked to an account")
+
+	errBanned          = fault.New(fault.Blocked, policy.Banned.Message)
+	errProviderChanged = fault.New(fault.Invalid, "the community's provider has changed; sign in again")
+)
+
+// Claims is what a provider says about an account.
+type Claims struct {
+	Subject string
+	// SessionID is the sid claim, and ExternalID the claim that the settings name. Both can be empty.
+	SessionID, ExternalID string
+	Name, Picture         string
+	// VerifiedEmail is in lower case. It is empty unless the provider has verified the address.
+	VerifiedEmail string
+	// Groups is sorted.
+	Groups []string
+}
+
+// Once identifies a token that is accepted only once. It is remembered until Expiry.
+type Once struct {
+	ID     string
+	Expiry time.Time
+}
+
+func (o Once) use(ctx context.Context, tx *txn.Tx) error {
+	id := sha256.Sum256([]byte("sign-in " + o.ID)) // the table also holds event IDs
+	switch tag, err := tx.Conn.Exec(ctx, sqlUseOnce, tx.Community, id[:], o.Expiry); {
+	case err != nil:
+		return fmt.Errorf("record token: %w", err)
+	case tag.RowsAffected() == 0:
+		return ErrReplayed
+	}
+	return nil
+}
+
+// Login is a sign-in whose ID token has been verified.
+type Login struct {
+	// Provider issued the token.
+	Provider Provider
+	Claims   Claims
+	// Nonce is that of the token.
+	Nonce Once
+	// RefreshToken is empty if the provider gave none.
+	RefreshToken string
+	// OwnKey is a key that the client has proved to hold. If it is zero, the key comes from escrow.
+	OwnKey nostr.PubKey
+}
+
+// Admission is the result of a sign-in.
+type Admission struct {
+	PubKey nostr.PubKey
+	Role   access.Role
+	// Key is the key from escrow, or nil after a sign-in with OwnKey.
+	Key *nostr.SecretKey
+}
+
+// SignIn makes the account's key a member with a lease. A refusal changes nothing, and is a
+// [fault.Error].
+func (s *Store) SignIn(ctx context.Context, l Login) (a Admission, err error) {
+	_, err = s.db.ModifyActive(ctx, l.Provider.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+		a, err = s.signIn(ctx, tx, l)
+		return err
+	})
+	return a, err
+}
+
+func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, err error) {
+	provider, err := readProvider(ctx, tx.Reader)
+	role := provider.roleOf(l.Claims.Groups)
+	switch {
+	case err != nil:
+		return a, err
+	case provider.Issuer != l.Provider.Issuer:
+		return a, errProviderChanged
+	case role == "":
+		return a, ErrNotAdmitted
+	}
+	if err := l.Nonce.use(ctx, tx); err != nil {
+		return a, err
+	}
+	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
+	switch {
+	case err != nil:
+		return a, err
+	case !p.Active:
+		return a, ErrDeactivated
+	case l.OwnKey.IsZero():
+		a.Key, err = s.release(provider, &p)
+	default:
+		err = s.link(ctx, tx, provider, &p, l.OwnKey)
+	}
+	if err != nil {
+		return a, err
+	}
+	if err := s.startSession(ctx, tx, p, l); err != nil {
+		return a, err
+	}
+	tx.Actor = p.PubKey
+	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
+	if a.Key != nil {
+		tx.Audit(audit.KeyReleased, p.object())
+	}
+	a.PubKey = p.PubKey
+	p.Name = cmp.Or(l.Claims.Name, p.Name)
+	a.Role, err = s.apply(ctx, tx, p, l.Claims, role, true)
+	return a, err
+}
+
+func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
+	p, err := queryPerson(ctx, tx.Reader, sqlBySubject, issuer, c.Subject)
+	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
+		p, err = queryPerson(ctx, tx.Reader, sqlBind, issuer, c.Subject, c.ExternalID)
+	}
+	if errors.Is(err, ErrNotFound) {
+		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson, issuer, c.Subject, c.ExternalID)
+	}
+	return p, err
+}
+
+// release returns p's key from escrow. It sets a new one in p if there is none.
+func (s *Store) release(provider Provider, p *Person) (key *nostr.SecretKey, err error) {
+	switch {
+	case provider.ForbidEscrow:
+		return nil, ErrNoEscrow
+	case p.Escrowed:
+		text, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...)
+		if err != nil {
+			return nil, err
+		}
+		return nostr.ParseSecretKey(text)
+	case !p.PubKey.IsZero():
+		// The lease is not renewed either. An admin may have rebound the account to someone else's key.
+		return nil, ErrSelfHeld
+	}
+	key, p.sealedKey, err = s.generateKey(*p)
+	if err != nil {
+		return nil, err
+	}
+	p.PubKey = key.PubKey()
+	p.Escrowed = true
+	return key, nil
+}
+
+// link sets a key that the client holds in p.
+func (s *Store) link(ctx context.Context, tx *txn.Tx, provider Provider, p *Person, key nostr.PubKey) (err error) {
+	switch {
+	case key == provider.ExemptKey:
+		return ErrExemptKey
+	case p.PubKey.IsZero():
+		p.PubKey = key
+		p.sealedKey, err = s.takeOver(ctx, tx, *p)
+	case p.PubKey != key:
+		return ErrOtherKey
+	}
+	if provider.ForbidEscrow {
+		p.sealedKey = nil // the person has the key, so nothing is lost
+	}
+	p.Escrowed = p.sealedKey != nil
+	return err
+}
+
+// takeOver detaches p's new key from an account at an earlier issuer, if it has one. That is how
+// people keep their identity when a community changes providers. It returns the key sealed for p, if
+// it was in escrow.
+func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, p Person) ([]byte, error) {
+	holder, err := ByKey(ctx, tx.Reader, p.PubKey)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case holder.Issuer == p.Issuer, !holder.Active:
+		return nil, ErrKeyInUse
+	}
+	if err := tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, holder.ID, nil, nil); err != nil || !holder.Escrowed {
+		return nil, err
+	}
+	text, err := s.keyring.Open(holder.sealedKey, holder.label(purposeKey)...)
+	if err != nil {
+		return nil, err
+	}
+	return s.keyring.Seal(text, p.label(purposeKey)...)
+}
+
+// startSession stores p's key and the tokens of l, unless the key is banned.
+func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login) (err error) {
+	var barred bool
+	if err := tx.Conn.QueryRow(ctx, sqlBarred, tx.Community, p.PubKey[:]).Scan(&barred); err != nil {
+		return fmt.Errorf("check ban: %w", err)
+	}
+	if barred {
+		return errBanned
+	}
+	var token []byte
+	if l.RefreshToken != "" {
+		if token, err = s.keyring.Seal(l.RefreshToken, p.label(purposeRefreshToken)...); err != nil {
+			return err
+		}
+	}
+	if err := tx.Exec(ctx, "store key", sqlSetKey, tx.Community, p.ID, p.PubKey[:], p.sealedKey); err != nil {
+		return err
+	}
+	return tx.Exec(ctx, "start session", sqlStartSession,
+		tx.Community, p.ID, l.Claims.Name, l.Claims.SessionID, token, RenewalInterval)
+}
+
+// apply grants p a lease, stores the claims and returns the key's role. join adds the key if it is not
+// a member. A member's role changes only when the claimed role does, so a moderator's choice lasts
+// until then. Owners keep theirs.
+func (s *Store) apply(
+	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
+) (access.Role, error) {
+	err := tx.Exec(ctx, "store claims", sqlSaveClaims, tx.Community, p.ID, c.VerifiedEmail, c.Groups, claimed)
+	if err != nil {
+		return "", err
+	}
+	if err := grantLease(ctx, tx, p.PubKey); err != nil {
+		return "", err
+	}
+	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil || role == "" && !join {
+		return "", err
+	}
+	changed := claimed != cmp.Or(p.Role, access.RoleMember)
+	if role == "" || changed && role != claimed && role != access.RoleOwner {
+		action := audit.MemberRoleChanged
+		if role == "" {
+			action = audit.MemberAdded
+		}
+		tx.Audit(action, p.object().With("role", string(claimed)))
+		role = claimed
+		if err := membership.Put(ctx, tx, p.PubKey, role); err != nil {
+			return "", err
+		}
+	}
+	p.VerifiedEmail = c.VerifiedEmail
+	p.Groups = c.Groups
+	p.Role = claimed
+	for _, hook := range s.hooks {
+		if err := hook(ctx, tx, p); err != nil {
+			return "", err
+		}
+	}
+	return role, nil
+}
