@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
 )
 
 // maxListedAlerts is the number of a group's alerts that a message describes.
@@ -18,9 +21,9 @@ const maxListedAlerts = 20
 //
 // The result omits externalURL, which differs among the peers of an Alertmanager cluster. Their
 // notifications are therefore recognized as retries of each other.
-func parseAlerts(root value) (Message, error) {
-	alerts := root.list("alerts")
-	status := root.text("status")
+func parseAlerts(root jsonvalue.Value) (Message, error) {
+	alerts := root.List("alerts")
+	status := root.Text("status")
 	switch {
 	case len(alerts) == 0:
 		return Message{}, errors.New(`"alerts" must be a list with at least one alert`)
@@ -28,61 +31,65 @@ func parseAlerts(root value) (Message, error) {
 		return Message{}, errors.New(`"status" must be "firing" or "resolved"`)
 	}
 	m := Message{Format: Alertmanager, Resolved: status == "resolved"}
-	if root.has("orgId") {
+	if root.Has("orgId") {
 		m.Format = Grafana
 	}
-	group := cmp.Or(root.text("groupKey"), labelList(root.fields("groupLabels")))
-	m.Thread = fmt.Sprintf("alerts:%q%q%q", root.text("orgId"), root.text("receiver"), group)
-	slices.SortStableFunc(alerts, func(a, b value) int {
-		return cmp.Or(cmp.Compare(a.text("status"), b.text("status")),
-			cmp.Compare(a.text("fingerprint"), b.text("fingerprint")))
+	group := cmp.Or(root.Text("groupKey"), labelList(root.Fields("groupLabels")))
+	m.Thread = fmt.Sprintf("alerts:%q%q%q", root.Text("orgId"), root.Text("receiver"), group)
+	slices.SortStableFunc(alerts, func(a, b jsonvalue.Value) int {
+		return cmp.Or(cmp.Compare(a.Text("status"), b.Text("status")),
+			cmp.Compare(a.Text("fingerprint"), b.Text("fingerprint")))
 	})
-	occurrences := each(alerts, func(a value) string { return a.text("fingerprint") + a.text("startsAt") })
+	occurrences := jsonvalue.Each(alerts, func(a jsonvalue.Value) string {
+		return a.Text("fingerprint") + a.Text("startsAt")
+	})
 	m.Occurrence = strings.Join(occurrences, " ")
 	if m.Resolved {
-		m.Occurrence += alerts[0].text("endsAt")
+		m.Occurrence += alerts[0].Text("endsAt")
 	}
 	m.Text = describeGroup(root, alerts)
 	return m, nil
 }
 
 // describeGroup states once what the alerts have in common, and then lists their differences.
-func describeGroup(root value, alerts []value) string {
+func describeGroup(root jsonvalue.Value, alerts []jsonvalue.Value) string {
 	labels := shared(alerts, "labels")
 	annotations := shared(alerts, "annotations")
-	omitted, _ := strconv.Atoi(root.text("truncatedAlerts"))
+	omitted, _ := strconv.Atoi(root.Text("truncatedAlerts"))
 	total := len(alerts) + max(omitted, 0)
-	title := bold(join(": ", strings.ToUpper(root.text("status")), escape(oneLine(labels["alertname"]))))
+	name := markdown.Escape(markdown.OneLine(labels["alertname"]))
+	title := markdown.Bold(markdown.Join(": ", strings.ToUpper(root.Text("status")), name))
 	if total > 1 {
 		title += fmt.Sprintf(" (%d alerts)", total)
 	}
 	named := maps.Clone(labels)
 	delete(named, "alertname")
-	lines := []string{join(" ", title, labelList(named)), describeAnnotations(annotations, "\n")}
+	lines := []string{markdown.Join(" ", title, labelList(named)), describeAnnotations(annotations, "\n")}
 	if total == 1 {
-		return join("\n", append(lines, describeSource(alerts[0]))...)
+		return markdown.Join("\n", append(lines, describeSource(alerts[0]))...)
 	}
 	listed := alerts[:min(len(alerts), maxListedAlerts)]
 	for _, alert := range listed {
 		state := ""
-		if alert.text("status") != root.text("status") {
-			state = bold(escape(oneLine(alert.text("status"))))
+		if alert.Text("status") != root.Text("status") {
+			state = markdown.Bold(markdown.Escape(markdown.OneLine(alert.Text("status"))))
 		}
-		lines = append(lines, "- "+join(" ", state, labelList(without(alert.fields("labels"), labels)),
-			oneLine(describeAnnotations(without(alert.fields("annotations"), annotations), " · ")), describeSource(alert)))
+		lines = append(lines, "- "+markdown.Join(" ", state, labelList(without(alert.Fields("labels"), labels)),
+			markdown.OneLine(describeAnnotations(without(alert.Fields("annotations"), annotations), " · ")),
+			describeSource(alert)))
 	}
 	if total > len(listed) {
 		lines = append(lines, fmt.Sprintf("- and %d more", total-len(listed)))
 	}
-	return join("\n", lines...)
+	return markdown.Join("\n", lines...)
 }
 
 // shared returns the labels or annotations that all alerts have with the same value.
-func shared(alerts []value, path string) map[string]string {
-	common := alerts[0].fields(path)
+func shared(alerts []jsonvalue.Value, path string) map[string]string {
+	common := alerts[0].Fields(path)
 	for _, alert := range alerts[1:] {
 		// Filtering common instead would scan the first alert's map, which never shrinks, for each alert.
-		own := alert.fields(path)
+		own := alert.Fields(path)
 		maps.DeleteFunc(own, func(name, text string) bool { return common[name] != text })
 		common = own
 	}
@@ -101,10 +108,10 @@ func labelList(labels map[string]string) string {
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		if !isInternal(name) {
-			parts = append(parts, code(name+"="+labels[name]))
+			parts = append(parts, markdown.Code(name+"="+labels[name]))
 		}
 	}
-	return join(" ", parts...)
+	return markdown.Join(" ", parts...)
 }
 
 // describeAnnotations keeps the conventional prose annotations as written, because rule authors use
@@ -119,22 +126,22 @@ func describeAnnotations(annotations map[string]string, separator string) string
 		text := annotations[name]
 		switch {
 		case slices.Contains(prose, name), isInternal(name):
-		case linkTarget.MatchString(text):
-			parts = append(parts, link(strings.TrimSuffix(name, "_url"), text))
+		case markdown.IsLinkTarget(text):
+			parts = append(parts, markdown.Link(strings.TrimSuffix(name, "_url"), text))
 		default:
-			parts = append(parts, escape(name)+": "+text)
+			parts = append(parts, markdown.Escape(name)+": "+text)
 		}
 	}
-	return join(separator, parts...)
+	return markdown.Join(separator, parts...)
 }
 
 // describeSource returns an alert's measured values and its links.
-func describeSource(alert value) string {
-	return join(" · ",
-		labelList(alert.fields("values")),
-		optionalLink("source", alert.text("generatorURL")),
-		optionalLink("dashboard", alert.text("dashboardURL")),
-		optionalLink("panel", alert.text("panelURL")),
-		optionalLink("silence", alert.text("silenceURL")),
+func describeSource(alert jsonvalue.Value) string {
+	return markdown.Join(" · ",
+		labelList(alert.Fields("values")),
+		markdown.OptionalLink("source", alert.Text("generatorURL")),
+		markdown.OptionalLink("dashboard", alert.Text("dashboardURL")),
+		markdown.OptionalLink("panel", alert.Text("panelURL")),
+		markdown.OptionalLink("silence", alert.Text("silenceURL")),
 	)
 }

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
 )
 
 const (
@@ -14,36 +17,36 @@ const (
 
 // parseGitHub converts any of GitHub's webhook events. Events of one issue, pull request or
 // discussion share a thread.
-func parseGitHub(event string, root value) Message {
+func parseGitHub(event string, root jsonvalue.Value) Message {
 	m := Message{Format: GitHub}
 	var action, details string
 	topic, noun := githubTopic(root)
-	if topic.has("number") {
+	if topic.Has("number") {
 		// Discussions, issues and pull requests share one sequence of numbers.
-		repository := cmp.Or(root.text("repository.id"), root.text("repository.full_name"))
-		m.Thread = "github:" + repository + "#" + topic.text("number")
+		repository := cmp.Or(root.Text("repository.id"), root.Text("repository.full_name"))
+		m.Thread = "github:" + repository + "#" + topic.Text("number")
 		action, details = describeTopicEvent(event, root, topic, noun)
 	} else {
 		action, details = describeRepositoryEvent(event, root)
 	}
-	name := cmp.Or(root.text("repository.full_name"), root.text("organization.login"))
-	place := link(name, root.text("repository.html_url"))
-	actor := escape(cmp.Or(root.text("sender.login"), root.text("pusher.name")))
-	m.Text = join("\n", join(": ", place, join(" ", bold(actor), action)), details)
+	name := cmp.Or(root.Text("repository.full_name"), root.Text("organization.login"))
+	place := markdown.Link(name, root.Text("repository.html_url"))
+	actor := markdown.Escape(cmp.Or(root.Text("sender.login"), root.Text("pusher.name")))
+	m.Text = markdown.Join("\n", markdown.Join(": ", place, markdown.Join(" ", markdown.Bold(actor), action)), details)
 	return m
 }
 
 // githubTopic returns the issue, pull request or discussion that an event is about, if any.
-func githubTopic(root value) (topic value, noun string) {
+func githubTopic(root jsonvalue.Value) (topic jsonvalue.Value, noun string) {
 	switch {
-	case root.has("pull_request"):
-		return root.get("pull_request"), "pull request"
-	case root.has("issue.pull_request"):
-		return root.get("issue"), "pull request"
-	case root.has("issue"):
-		return root.get("issue"), "issue"
+	case root.Has("pull_request"):
+		return root.Get("pull_request"), "pull request"
+	case root.Has("issue.pull_request"):
+		return root.Get("issue"), "pull request"
+	case root.Has("issue"):
+		return root.Get("issue"), "issue"
 	}
-	return root.get("discussion"), "discussion"
+	return root.Get("discussion"), "discussion"
 }
 
 // topicVerbs holds the actions whose names do not read as verbs.
@@ -57,85 +60,87 @@ var topicVerbs = map[string]string{
 
 var reviewVerbs = map[string]string{"approved": "approved", "changes_requested": "requested changes to"}
 
-func describeTopicEvent(event string, root, topic value, noun string) (action, details string) {
-	name := root.text("action")
+func describeTopicEvent(event string, root, topic jsonvalue.Value, noun string) (action, details string) {
+	name := root.Text("action")
 	verb := cmp.Or(topicVerbs[name], words(name))
-	target := topic.text("html_url")
+	target := topic.Text("html_url")
 	switch {
-	case root.has("comment") && name == "created":
+	case root.Has("comment") && name == "created":
 		verb = "commented on"
-		target = root.text("comment.html_url")
-		details = excerpt(root.text("comment.body"))
-	case root.has("comment"):
+		target = root.Text("comment.html_url")
+		details = excerpt(root.Text("comment.body"))
+	case root.Has("comment"):
 		verb += " a comment on"
-	case root.has("review") && name == "submitted":
-		verb = cmp.Or(reviewVerbs[strings.ToLower(root.text("review.state"))], "reviewed")
-		details = excerpt(root.text("review.body"))
+	case root.Has("review") && name == "submitted":
+		verb = cmp.Or(reviewVerbs[strings.ToLower(root.Text("review.state"))], "reviewed")
+		details = excerpt(root.Text("review.body"))
 	case strings.HasPrefix(event, "pull_request_review"):
 		verb += " a review of"
-	case name == "closed" && topic.text("merged") == "true":
+	case name == "closed" && topic.Text("merged") == "true":
 		verb = "merged"
 	case name == "opened", name == "created":
-		details = excerpt(topic.text("body"))
+		details = excerpt(topic.Text("body"))
 	default:
-		details = code(cmp.Or(root.text("label.name"), root.text("assignee.login"), root.text("requested_reviewer.login")))
+		details = markdown.Code(
+			cmp.Or(root.Text("label.name"), root.Text("assignee.login"), root.Text("requested_reviewer.login")))
 	}
-	return join(" ", verb, noun, link("#"+topic.text("number")+" "+topic.text("title"), target)), details
+	return markdown.Join(" ", verb, noun, markdown.Link("#"+topic.Text("number")+" "+topic.Text("title"), target)), details
 }
 
-func describeRepositoryEvent(event string, root value) (action, details string) {
-	subject := root.get(event)
+func describeRepositoryEvent(event string, root jsonvalue.Value) (action, details string) {
+	subject := root.Get(event)
 	switch event {
 	case "ping":
 		return "connected this webhook", ""
 	case "push":
 		return describePush(root)
 	case "create", "delete":
-		return join(" ", event+"d", escape(root.text("ref_type")), code(root.text("ref"))), ""
+		return markdown.Join(" ", event+"d", markdown.Escape(root.Text("ref_type")), markdown.Code(root.Text("ref"))), ""
 	case "fork":
-		return "forked it to " + link(root.text("forkee.full_name"), root.text("forkee.html_url")), ""
+		return "forked it to " + markdown.Link(root.Text("forkee.full_name"), root.Text("forkee.html_url")), ""
 	case "release":
-		title := link(cmp.Or(subject.text("name"), subject.text("tag_name")), subject.text("html_url"))
-		if root.text("action") == "published" {
-			details = excerpt(subject.text("body"))
+		title := markdown.Link(cmp.Or(subject.Text("name"), subject.Text("tag_name")), subject.Text("html_url"))
+		if root.Text("action") == "published" {
+			details = excerpt(subject.Text("body"))
 		}
-		return join(" ", words(root.text("action")), "release", title), details
+		return markdown.Join(" ", words(root.Text("action")), "release", title), details
 	case "commit_comment":
-		commit := link(fmt.Sprintf("%.7s", root.text("comment.commit_id")), root.text("comment.html_url"))
-		return "commented on commit " + commit, excerpt(root.text("comment.body"))
+		commit := markdown.Link(fmt.Sprintf("%.7s", root.Text("comment.commit_id")), root.Text("comment.html_url"))
+		return "commented on commit " + commit, excerpt(root.Text("comment.body"))
 	case "status":
 		subject = root
 	}
-	if root.has("alert") {
-		subject = root.get("alert")
+	if root.Has("alert") {
+		subject = root.Get("alert")
 	}
-	title := cmp.Or(subject.text("name"), subject.text("title"), subject.text("login"), subject.text("environment"))
-	state := cmp.Or(subject.text("conclusion"), root.text("state"),
-		root.text("deployment_status.state"), root.text("action"))
-	return "· " + join(" ",
+	title := cmp.Or(subject.Text("name"), subject.Text("title"), subject.Text("login"), subject.Text("environment"))
+	state := cmp.Or(subject.Text("conclusion"), root.Text("state"),
+		root.Text("deployment_status.state"), root.Text("action"))
+	return "· " + markdown.Join(" ",
 		words(event),
-		link(cmp.Or(root.text("context"), title), cmp.Or(subject.text("html_url"), subject.text("target_url"))),
-		code(subject.text("head_branch")),
-		bold(words(state)),
+		markdown.Link(cmp.Or(root.Text("context"), title), cmp.Or(subject.Text("html_url"), subject.Text("target_url"))),
+		markdown.Code(subject.Text("head_branch")),
+		markdown.Bold(words(state)),
 	), ""
 }
 
-func describePush(root value) (action, details string) {
-	ref := code(strings.TrimPrefix(strings.TrimPrefix(root.text("ref"), "refs/heads/"), "refs/tags/"))
-	commits := root.list("commits")
+func describePush(root jsonvalue.Value) (action, details string) {
+	ref := markdown.Code(strings.TrimPrefix(strings.TrimPrefix(root.Text("ref"), "refs/heads/"), "refs/tags/"))
+	commits := root.List("commits")
 	verb := "pushed"
-	if root.text("forced") == "true" {
+	if root.Text("forced") == "true" {
 		verb = "force-pushed"
 	}
 	switch {
-	case root.text("deleted") == "true":
+	case root.Text("deleted") == "true":
 		return "deleted " + ref, ""
 	case len(commits) == 0:
 		return verb + " " + ref, ""
 	}
-	lines := each(commits[:min(len(commits), maxListedCommits)], func(commit value) string {
-		summary, _, _ := strings.Cut(commit.text("message"), "\n")
-		return "- " + link(fmt.Sprintf("%.7s", commit.text("id")), commit.text("url")) + " " + escape(summary)
+	lines := jsonvalue.Each(commits[:min(len(commits), maxListedCommits)], func(commit jsonvalue.Value) string {
+		summary, _, _ := strings.Cut(commit.Text("message"), "\n")
+		id := markdown.Link(fmt.Sprintf("%.7s", commit.Text("id")), commit.Text("url"))
+		return "- " + id + " " + markdown.Escape(summary)
 	})
 	if len(commits) > maxListedCommits {
 		lines = append(lines, fmt.Sprintf("- and %d more", len(commits)-maxListedCommits))
@@ -144,11 +149,13 @@ func describePush(root value) (action, details string) {
 	if len(commits) == 1 {
 		count = "1 commit"
 	}
-	return verb + " " + link(count, root.text("compare")) + " to " + ref, strings.Join(lines, "\n")
+	return verb + " " + markdown.Link(count, root.Text("compare")) + " to " + ref, strings.Join(lines, "\n")
 }
 
 // words turns an identifier such as workflow_run into text.
-func words(identifier string) string { return escape(strings.ReplaceAll(identifier, "_", " ")) }
+func words(identifier string) string {
+	return markdown.Escape(strings.ReplaceAll(identifier, "_", " "))
+}
 
 // excerpt quotes text that any GitHub user can have written, so that it cannot pose as the summary.
-func excerpt(body string) string { return quote(truncate(body, maxExcerptSize)) }
+func excerpt(body string) string { return markdown.Quote(markdown.Truncate(body, maxExcerptSize)) }

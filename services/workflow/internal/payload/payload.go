@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
 )
 
 // MaxTextSize is the size at which a message is truncated, in bytes.
@@ -50,40 +53,39 @@ func Parse(body []byte, githubEvent string) (m Message, err error) {
 	switch {
 	case githubEvent != "":
 		m = parseGitHub(githubEvent, root)
-	case root.has("alerts") && !root.has("text") && !root.has("blocks") && !root.has("attachments"):
+	case root.Has("alerts") && !root.Has("text") && !root.Has("blocks") && !root.Has("attachments"):
 		m, err = parseAlerts(root)
 	default:
 		m, err = parseSlack(root)
 	}
-	m.Text = truncate(strings.ToValidUTF8(strings.TrimSpace(m.Text), "\uFFFD"), MaxTextSize)
+	m.Text = markdown.Truncate(strings.ToValidUTF8(strings.TrimSpace(m.Text), "\uFFFD"), MaxTextSize)
 	return m, err
 }
 
 // decode ignores the Content-Type, because curl and many scripts label JSON as a form.
-func decode(body []byte) (value, error) {
+func decode(body []byte) (jsonvalue.Value, error) {
 	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\uFEFF")))
 	if len(body) == 0 {
-		return value{}, errors.New(`the body is empty; send JSON such as {"text": "Hello"}`)
+		return jsonvalue.Value{}, errors.New(`the body is empty; send JSON such as {"text": "Hello"}`)
 	}
 	if bytes.IndexAny(body, "{[") != 0 {
 		body = formPayload(string(body))
 	}
 	if len(body) == 0 {
-		return value{}, errors.New(`the body must be JSON, or a form with JSON in the field "payload"`)
+		return jsonvalue.Value{}, errors.New(`the body must be JSON, or a form with JSON in the field "payload"`)
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.UseNumber()
-	var root any
-	if err := decoder.Decode(&root); err != nil {
-		return value{}, fmt.Errorf("the JSON is malformed: %w", err)
+	root, err := jsonvalue.Decode(decoder)
+	if err != nil {
+		return jsonvalue.Value{}, fmt.Errorf("the JSON is malformed: %w", err)
 	}
 	if len(bytes.TrimSpace(body[decoder.InputOffset():])) > 0 {
-		return value{}, errors.New("the JSON is followed by other data")
+		return jsonvalue.Value{}, errors.New("the JSON is followed by other data")
 	}
-	if _, ok := root.(map[string]any); !ok {
-		return value{}, errors.New("the JSON must be an object")
+	if !root.IsObject() {
+		return jsonvalue.Value{}, errors.New("the JSON must be an object")
 	}
-	return value{root}, nil
+	return root, nil
 }
 
 // formPayload returns a form's field "payload". It also accepts JSON that was not URL-encoded, as
@@ -94,52 +96,4 @@ func formPayload(form string) []byte {
 	}
 	fields, _ := url.ParseQuery(form) // a malformed field is left out
 	return []byte(fields.Get("payload"))
-}
-
-// value is a decoded JSON value. Senders disagree about types, so a missing field or one of another
-// type reads as empty instead of failing the message.
-type value struct{ v any }
-
-// get follows a path of field names that are separated by dots.
-func (v value) get(path string) value {
-	for name := range strings.SplitSeq(path, ".") {
-		object, _ := v.v.(map[string]any)
-		v = value{object[name]}
-	}
-	return v
-}
-
-func (v value) has(path string) bool { return v.get(path).v != nil }
-
-// text returns the string, number or Boolean at path.
-func (v value) text(path string) string { return v.get(path).scalar() }
-
-func (v value) scalar() string {
-	switch v.v.(type) {
-	case string, json.Number, bool:
-		return fmt.Sprint(v.v)
-	}
-	return ""
-}
-
-func (v value) list(path string) []value { return v.get(path).items() }
-
-func (v value) items() (items []value) {
-	list, _ := v.v.([]any)
-	for _, item := range list {
-		items = append(items, value{item})
-	}
-	return items
-}
-
-// fields returns the nonempty scalar fields of the object at path.
-func (v value) fields(path string) map[string]string {
-	object, _ := v.get(path).v.(map[string]any)
-	fields := map[string]string{}
-	for name, field := range object {
-		if text := (value{field}).scalar(); text != "" {
-			fields[name] = text
-		}
-	}
-	return fields
 }
