@@ -71,6 +71,9 @@ type Env struct {
 	// Draining is closed when the instance starts to drain. The service must then end its long-lived
 	// streams, because the gRPC server waits for them before the service's Drain is called.
 	Draining <-chan struct{}
+	// Unready is closed when the process starts to fail readiness checks, which is the drain delay
+	// before Draining. It is nil if the process has no health state.
+	Unready <-chan struct{}
 }
 
 // Database specifies how a service accesses Postgres.

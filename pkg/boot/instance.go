@@ -83,6 +83,9 @@ func NewInstance(ctx context.Context, d Descriptor, h Host) (*Instance, error) {
 		},
 		group: lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }}),
 	}
+	if h.Health != nil {
+		inst.env.Unready = h.Health.Draining()
+	}
 	if d.UsesDataDir {
 		inst.env.DataDir = filepath.Join(h.DataDir, d.Name)
 	}

@@ -42,7 +42,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				Ingest: env.Peers["ingest"], Fanout: env.Peers["fanout"], Search: env.Peers["search"],
 				Audit: env.Peers["audit"], Workflow: env.Peers["workflow"], Media: env.Peers["media"],
 				Control: env.Bus, Pairing: env.Bus, Usage: env.Bus, Status: env.Status, Version: buildinfo.Read().Version,
-				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+				Huddles: env.Bus, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer, Draining: env.Unready,
 			})
 		},
 	}

@@ -68,6 +68,8 @@ type Deps struct {
 	Status *clusterstatus.Reporter
 	// Usage carries quota usage between gateways. If it is nil, this gateway allows the full quotas.
 	Usage usage.Bus
+	// Draining is closed when /_readiness must start to fail. It may be nil.
+	Draining <-chan struct{}
 	// Version is shown in NIP-11.
 	Version string
 	// Log, Meter and Tracer may be nil.
@@ -209,7 +211,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
-		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter,
+		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
 		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
 			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
 			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),

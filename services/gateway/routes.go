@@ -51,6 +51,8 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("POST /api/invites/claim", api.ClaimInvite)
 	r.Handle("POST /api/invites/accept-policy", api.AcceptPolicy)
 	r.Handle("GET /api/join-policy", api.JoinPolicy)
+	r.Handle("GET /api/join-policy/terms", api.Terms)
+	r.Handle("GET /api/join-policy/privacy", api.Privacy)
 	r.Handle("GET /terms", api.Terms)
 	r.Handle("GET /privacy", api.Privacy)
 

@@ -44,12 +44,14 @@ func testJoinPolicy(t *testing.T, c *e2e.Cluster) {
 	require.NoError(t, json.Unmarshal([]byte(text), &current))
 	require.Equal(t, "# Be <kind>", current.Policy.Terms)
 	require.True(t, current.Policy.Age)
-	status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, "/terms", nil, "")
-	require.Equal(t, http.StatusOK, status)
-	require.Contains(t, text, "# Be &lt;kind&gt;")
-	status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, "/privacy", nil, "")
-	require.Equal(t, http.StatusNotFound, status)
-	require.JSONEq(t, `{"error":"join_policy_not_configured"}`, text)
+	for _, prefix := range []string{"", "/api/join-policy"} {
+		status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, prefix+"/terms", nil, "")
+		require.Equal(t, http.StatusOK, status)
+		require.Contains(t, text, "# Be &lt;kind&gt;")
+		status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, prefix+"/privacy", nil, "")
+		require.Equal(t, http.StatusNotFound, status)
+		require.JSONEq(t, `{"error":"join_policy_not_configured"}`, text)
+	}
 	status, _ = e2e.HTTP(t, http.MethodGet, c.Gateway(0), "unknown.example", "/terms", nil, "")
 	require.Equal(t, http.StatusNotFound, status)
 

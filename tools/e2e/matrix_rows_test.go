@@ -25,6 +25,7 @@ var matrixExemptions = map[string][]string{
 	"it is public": {
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
+		"GET /api/join-policy/terms", "GET /api/join-policy/privacy",
 	},
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},

@@ -477,6 +477,22 @@ paths:
                       age_attestation_required: {type: boolean}
                       version: {type: string}
         default: {$ref: "#/components/responses/Error"}
+  /api/join-policy/terms:
+    get:
+      tags: [Invites]
+      summary: Get the terms of use, at the path that Buzz's clients open
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/join-policy/privacy:
+    get:
+      tags: [Invites]
+      summary: Get the privacy policy, at the path that Buzz's clients open
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
   /terms:
     get:
       tags: [Invites]

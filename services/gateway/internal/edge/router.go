@@ -44,6 +44,8 @@ type Router struct {
 	AllowedOrigins []string
 	// Operator receives all requests to the operator hosts.
 	Operator *operatorapi.API
+	// Draining is closed when load balancers must stop sending requests. It may be nil.
+	Draining <-chan struct{}
 
 	Directory *Directory
 	Limiter   *ratelimit.Limiter
@@ -111,6 +113,9 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	ctx := r.Context()
+	if rt.serveProbe(w, r) {
+		return
+	}
 	rt.inspectProxy(r)
 	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
@@ -170,6 +175,29 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	caller.Closed = c.Closed
 	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
 	rt.mux.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// serveProbe answers a load balancer's health check, and reports whether r was one. The paths are
+// those of Buzz. A check names no community and must not be rate limited.
+func (rt *Router) serveProbe(w http.ResponseWriter, r *http.Request) bool {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return false
+	}
+	switch r.URL.Path {
+	case "/health", "/_liveness":
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		_, _ = io.WriteString(w, "ok") // fails only if the client disconnected
+	case "/_readiness":
+		select {
+		case <-rt.Draining:
+			httpjson.Write(w, http.StatusServiceUnavailable, map[string]string{"status": "shutting_down"})
+		default:
+			httpjson.Write(w, http.StatusOK, map[string]string{"status": "ready"})
+		}
+	default:
+		return false
+	}
+	return true
 }
 
 // stripPrefix returns r without the path prefix.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/gateway"
+	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
 	"github.com/apiary-relay/apiary/services/gateway/internal/gatewaytest"
 )
 
@@ -342,4 +344,20 @@ func TestInfo_IsServedAtInfoPathForAnyHost(t *testing.T) {
 	require.Equal(t, known, unknown)
 	status, _, _ = gw.Request(http.MethodPost, "unknown.example", "/info", nil)
 	require.Equal(t, http.StatusNotFound, status)
+}
+
+func TestRouter_AnswersProbesOnAnyHost(t *testing.T) {
+	draining := make(chan struct{})
+	router := &edge.Router{Draining: draining}
+	probe := func() (statuses []int) {
+		for _, path := range []string{"/health", "/_liveness", "/_readiness"} {
+			w := httptest.NewRecorder()
+			router.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://10.0.0.1"+path, nil))
+			statuses = append(statuses, w.Code)
+		}
+		return statuses
+	}
+	require.Equal(t, []int{200, 200, 200}, probe())
+	close(draining)
+	require.Equal(t, []int{200, 200, 503}, probe())
 }
