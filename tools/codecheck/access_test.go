@@ -38,6 +38,11 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlPruneTimeouts",
 		"services/ingest/internal/people.sqlBanLapsed",
 	},
+	"records the memberships that a ban ended": {
+		"services/ingest/internal/moderation.sqlFormerAccess",
+		"services/ingest/internal/moderation.sqlKeepFormerAccess",
+		"services/ingest/internal/membership.sqlForgetFormerAccess",
+	},
 	"records or carries out a vanish request": {
 		"services/ingest/internal/events.sqlInsertVanished",
 		"services/ingest/internal/events.sqlUnfinishedVanished",

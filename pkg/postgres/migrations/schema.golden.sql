@@ -1017,6 +1017,9 @@ CREATE TABLE ingest.banned_pubkeys (
     decided_by bytea NOT NULL,
     decided_at timestamp with time zone DEFAULT now() NOT NULL,
     expires_at timestamp with time zone,
+    former_role text DEFAULT ''::text NOT NULL,
+    former_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
+    CONSTRAINT banned_pubkeys_former_role_check CHECK ((former_role = ANY (ARRAY[''::text, 'member'::text, 'guest'::text]))),
     CONSTRAINT banned_pubkeys_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 

@@ -27,6 +27,10 @@ RETURNING xmax = 0`
 	// Index: community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
 
+	// Index: banned_pubkeys_pkey.
+	sqlForgetFormerAccess = `
+UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]' WHERE community_id = $1 AND pubkey = $2`
+
 	// Index: api_tokens_issuer.
 	sqlDeleteTokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY ($2::bytea[])`
 
@@ -151,6 +155,10 @@ func dismissAgents(ctx context.Context, tx *txn.Tx, guest nostr.PubKey) error {
 // response.
 func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
+		return err
+	}
+	// The end of a ban must not undo a removal that happened during it.
+	if err := tx.Exec(ctx, "forget former access", sqlForgetFormerAccess, tx.Community, pubkey[:]); err != nil {
 		return err
 	}
 	agents, dependent, err := agentsOf(ctx, tx, pubkey)

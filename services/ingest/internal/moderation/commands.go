@@ -43,7 +43,7 @@ var (
 	}
 	unbanHandler = command.Handler[*Sanction]{
 		Kind:    nostr.KindUnban,
-		Rules:   policy.CommandRules{AllowTimedOut: true},
+		Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseUnban,
 		Execute: executeUnban,
 		Action:  audit.UserUnbanned,
@@ -129,7 +129,7 @@ func executeBan(ctx context.Context, tx *txn.Tx, s *Sanction) (policy.Verdict, e
 	if v, err := authorizeWithAgents(ctx, tx, s.Target); err != nil || !v.Accepted() {
 		return v, err
 	}
-	if err := ban(ctx, tx, s); err != nil {
+	if err := suspend(ctx, tx, s); err != nil {
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, s.log(ctx, tx, modlog.Ban)

@@ -132,7 +132,7 @@ func BanPubKey(pubkey nostr.PubKey) Change {
 			if err := asError(authorizeWithAgents(ctx, tx.Tx, pubkey)); err != nil {
 				return err
 			}
-			return ban(ctx, tx.Tx, &Sanction{Target: pubkey, Reason: tx.reason})
+			return suspend(ctx, tx.Tx, &Sanction{Target: pubkey, Reason: tx.reason})
 		},
 	}
 }

@@ -221,7 +221,7 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 		return policy.Verdict{}, timeOut(ctx, tx, s)
 	default:
 		tx.Audit(audit.UserBanned, sanctionObject(tx, s))
-		return policy.Verdict{}, ban(ctx, tx, s)
+		return policy.Verdict{}, suspend(ctx, tx, s)
 	}
 }
 

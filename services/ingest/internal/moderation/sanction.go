@@ -34,7 +34,9 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
     expires_at = excluded.expires_at`
 
 	// Index: banned_pubkeys_pkey.
-	sqlUnbanPubKey = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
+	sqlUnbanPubKey = `
+DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
+RETURNING pubkey, former_role, former_channels`
 
 	// Replaces an existing timeout. Index: timeouts_pkey.
 	sqlTimeOut = `
@@ -49,8 +51,12 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 SELECT community_id FROM ingest.banned_pubkeys WHERE expires_at <= now()
 GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
 
+	// The limit keeps the events about the restored members within one bus message.
 	// Index: banned_pubkeys_pkey.
-	sqlDeleteExpiredBans = `DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now()`
+	sqlDeleteExpiredBans = `
+DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
+    SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
+RETURNING pubkey, former_role, former_channels`
 
 	// Indexes: timeouts_expiry, timeouts_pkey.
 	sqlPruneTimeouts = `
@@ -136,14 +142,7 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 }
 
 func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
-	tag, err := tx.Conn.Exec(ctx, sqlUnbanPubKey, tx.Community, pubkey[:])
-	if err != nil {
-		return fmt.Errorf("lift ban: %w", err)
-	}
-	if tag.RowsAffected() == 0 {
-		return nil
-	}
-	return tx.BumpACL(ctx)
+	return liftBans(ctx, tx, sqlUnbanPubKey, tx.Community, pubkey[:])
 }
 
 // timeOut denies the target write access.
@@ -152,8 +151,8 @@ func timeOut(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	return tx.Exec(ctx, "store timeout", sqlTimeOut, tx.Community, s.Target[:], s.Reason, tx.Actor[:], s.Until)
 }
 
-// ExpireBans deletes expired bans in up to limit communities and bumps their ACL versions to
-// invalidate cached access. It returns the number of communities.
+// ExpireBans deletes expired bans in up to limit communities and restores the memberships that
+// they ended. It returns the number of communities.
 func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 	communities, err := s.db.QueryIDs(ctx, sqlExpiredBans, limit)
 	if err != nil {
@@ -161,11 +160,7 @@ func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 	}
 	for _, community := range communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
-			tag, err := tx.Conn.Exec(ctx, sqlDeleteExpiredBans, community)
-			if err != nil || tag.RowsAffected() == 0 {
-				return err
-			}
-			return tx.BumpACL(ctx)
+			return liftBans(ctx, tx, sqlDeleteExpiredBans, community)
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
 			return 0, fmt.Errorf("expire bans: %w", err)
 		}

@@ -156,8 +156,47 @@ WHERE community_id = $1 AND action = 'ban' AND actor = $2 AND command_id = $3 AN
 
 	f.MustAccept(f.Command(closed, "admin", nostr.KindBan, storetest.P("bob")))
 	f.MustAccept(f.Command(closed, "admin", nostr.KindUnban, storetest.P("bob")))
-	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bob", nostrtest.Content("again"))),
-		"unbanning must not restore membership")
+	f.MustAccept(f.CandidateIn(closed, "bob", nostrtest.Content("again")))
+}
+
+func TestBan_EndRestoresMemberships(t *testing.T) {
+	f := storetest.New(t).WithKey()
+	bob := nostrtest.PubKey("bob")
+	send := func(user string, kind nostr.Kind, h string, tags ...nostrtest.Option) {
+		f.MustAccept(f.Command(f.Community, user, kind, append(tags, nostrtest.Tag("h", h))...))
+	}
+	access := func() (list string) {
+		require.NoError(t, f.Admin.QueryRow(t.Context(), `
+SELECT concat_ws(' ', (SELECT role FROM ingest.community_members WHERE pubkey = $1),
+    (SELECT string_agg(c.h || ':' || m.role, ' ' ORDER BY c.h) FROM ingest.channel_members m
+        JOIN ingest.channels c ON c.id = m.channel_id WHERE m.pubkey = $1))`, bob[:]).Scan(&list))
+		return list
+	}
+	f.PutMember(f.Community, "bob", policy.RoleAdmin)
+	for h, visibility := range map[string]string{"kept": "private", "deleted": "private", "hidden": "open"} {
+		send("alice", nostr.KindCreateGroup, h, nostrtest.Tag("name", h), nostrtest.Tag("visibility", visibility))
+		send("alice", nostr.KindPutUser, h, storetest.P("bob"), nostrtest.Tag("role", "owner"))
+	}
+	f.Moderate(moderation.BanPubKey(bob))
+	f.Moderate(moderation.BanPubKey(bob))
+	require.Empty(t, access())
+	send("alice", nostr.KindEditMetadata, "hidden", nostrtest.Tag("visibility", "private"))
+	send("alice", nostr.KindDeleteGroup, "deleted")
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindUnban, storetest.P("bob")))
+	require.Equal(t, "member kept:admin", access())
+
+	f.PutMember(f.Community, "bob", policy.RoleGuest)
+	f.Moderate(moderation.BanPubKey(bob))
+	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.banned_pubkeys SET expires_at = now()`)
+	require.NoError(t, err)
+	_, err = f.Moderation.ExpireBans(t.Context(), 10)
+	require.NoError(t, err)
+	require.Equal(t, "guest kept:admin", access())
+
+	f.Moderate(moderation.BanPubKey(bob))
+	f.Moderate(moderation.UnallowPubKey(bob))
+	f.Moderate(moderation.UnbanPubKey(bob))
+	require.Empty(t, access(), "a removal during the ban must last")
 }
 
 func TestBan_Expires(t *testing.T) {
