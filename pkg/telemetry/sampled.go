@@ -21,7 +21,10 @@ func SampledIf(log *slog.Logger, interval time.Duration, active func(slog.Level)
 	})
 }
 
-const maxSampledLines = 1000
+const (
+	maxSampledLines = 1000
+	keySuppressed   = "suppressed"
+)
 
 type lineKey struct {
 	level   slog.Level
@@ -41,10 +44,11 @@ type sampler struct {
 	lines    map[lineKey]*line // guarded by mu, as are its values
 }
 
-// allow reports whether to write a record, and how many were suppressed before it.
-func (s *sampler) allow(key lineKey, now time.Time) (suppressed int64, ok bool) {
+// allow reports whether to write a record, and how many were suppressed before it. carried is the
+// number that an outer sampler suppressed before the record.
+func (s *sampler) allow(key lineKey, now time.Time, carried int64) (suppressed int64, ok bool) {
 	if !s.active(key.level) {
-		return 0, true
+		return carried, true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,12 +58,12 @@ func (s *sampler) allow(key lineKey, now time.Time) (suppressed int64, ok bool) 
 		if len(s.lines) < maxSampledLines {
 			s.lines[key] = &line{last: now}
 		}
-		return 0, true
+		return carried, true
 	case now.Sub(l.last) < s.interval:
-		l.suppressed++
+		l.suppressed += 1 + carried
 		return 0, false
 	}
-	suppressed = l.suppressed
+	suppressed = l.suppressed + carried
 	l.last = now
 	l.suppressed = 0
 	return suppressed, true
@@ -75,14 +79,28 @@ func (h *sampledHandler) Enabled(ctx context.Context, l slog.Level) bool {
 }
 
 func (h *sampledHandler) Handle(ctx context.Context, r slog.Record) error {
-	suppressed, ok := h.sampler.allow(lineKey{r.Level, r.Message}, r.Time)
+	r, carried := cutSuppressed(r)
+	suppressed, ok := h.sampler.allow(lineKey{r.Level, r.Message}, r.Time, carried)
 	if !ok {
 		return nil
 	}
 	if suppressed > 0 {
-		r.AddAttrs(slog.Int64("suppressed", suppressed))
+		r.AddAttrs(slog.Int64(keySuppressed, suppressed))
 	}
 	return h.next.Handle(ctx, r)
+}
+
+// cutSuppressed removes the count that an outer sampler added. Strict JSON parsers reject a repeated key.
+func cutSuppressed(r slog.Record) (rest slog.Record, count int64) {
+	rest = slog.NewRecord(r.Time, r.Level, r.Message, r.PC)
+	for attr := range r.Attrs {
+		if attr.Key == keySuppressed && attr.Value.Kind() == slog.KindInt64 {
+			count = attr.Value.Int64()
+		} else {
+			rest.AddAttrs(attr)
+		}
+	}
+	return rest, count
 }
 
 func (h *sampledHandler) WithAttrs(attrs []slog.Attr) slog.Handler {

@@ -91,6 +91,19 @@ func TestNewLogger_AddsContextAttributes(t *testing.T) {
 	require.Contains(t, out.String(), "level=WARN msg=hello service=search version=v1\n")
 }
 
+func TestSampled_NestedSamplersReportOneCount(t *testing.T) {
+	var out strings.Builder
+	inner := telemetry.Sampled(slog.New(slog.NewTextHandler(&out, nil)), time.Minute)
+	handler := telemetry.Sampled(inner, time.Second).Handler()
+	start := time.Now()
+	for _, seconds := range []time.Duration{0, 0, 2, 2, 2, 60} {
+		record := slog.NewRecord(start.Add(seconds*time.Second), slog.LevelWarn, "down", 0)
+		record.AddAttrs(slog.Int("n", 1))
+		require.NoError(t, handler.Handle(t.Context(), record))
+	}
+	require.Regexp(t, `^.* msg=down n=1\n.* msg=down n=1 suppressed=4\n$`, out.String())
+}
+
 func TestSampled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
