@@ -92,6 +92,8 @@ type Connector interface {
 
 // Pool is a Postgres connection pool.
 type Pool interface {
+	// Service fails if this program must not use the database. It runs before the other components.
+	lifecycle.Service
 	// Ping reports whether the database is usable.
 	Ping(ctx context.Context) error
 	Close()

@@ -123,6 +123,7 @@ func (i *Instance) connect(ctx context.Context, d Descriptor, h Host) (err error
 		if i.env.DB, err = h.Postgres.Open(ctx, d.Database, h.RPC); err != nil {
 			return err
 		}
+		i.add("postgres", i.env.DB)
 	}
 	// All connections of a process use one meter, so that they do not export duplicate series.
 	i.env.Bus, err = bus.Connect(ctx, h.NATS, bus.Options{

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -123,6 +124,40 @@ func TestInstance_AssumesDatabaseRole(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	require.ErrorContains(t, start(boot.Database{Role: "apiary_unknown"}).DB.Ping(t.Context()), "apiary_unknown")
+}
+
+func TestInstance_RefusesSchemaThatIsTooNew(t *testing.T) {
+	host := unreachableHost()
+	host.Postgres = connector(pgtest.URL(t))
+	d := boot.Descriptor{
+		Name: "files", Public: true, Database: boot.Database{Role: "apiary_media"},
+		New: func(env *boot.Env) (lifecycle.Service, error) { return fakeService{env}, nil },
+	}
+	build := func() *boot.Instance {
+		inst, err := boot.NewInstance(t.Context(), d, host)
+		require.NoError(t, err)
+		t.Cleanup(inst.Close)
+		return inst
+	}
+	running := build()
+	ready, done := make(chan struct{}), make(chan error, 1)
+	go func() { done <- running.Run(t.Context(), func() { close(ready) }) }()
+	<-ready
+	env := running.Service.(fakeService).env
+	require.NoError(t, env.DB.Ping(t.Context()))
+
+	_, err := pgtest.New(t).Exec(t.Context(), `
+CREATE OR REPLACE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) LANGUAGE sql
+AS $$ SELECT 99999::bigint, '9.0.0' $$`)
+	require.NoError(t, err)
+	err = build().Run(t.Context(), func() {})
+	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
+	require.ErrorContains(t, err, "run Apiary 9.0.0 or later")
+
+	// A replica that is already running stops at its next connection.
+	database.Pool(env).Reset()
+	require.ErrorIs(t, env.DB.Ping(t.Context()), postgres.ErrSchemaTooNew)
+	require.ErrorIs(t, <-done, postgres.ErrSchemaTooNew)
 }
 
 func TestNewInstance_RequiresCredentials(t *testing.T) {

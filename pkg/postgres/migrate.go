@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -13,6 +14,7 @@ import (
 	"github.com/pressly/goose/v3"
 	"github.com/pressly/goose/v3/lock"
 
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 )
 
@@ -24,6 +26,9 @@ var (
 		`upgraded; its data was not changed. To keep its events, run "apiary export HOST FILE" for each community ` +
 		`with the version that created it, then use a new database or data directory with this version, create the ` +
 		`communities, and load the files with "apiary import HOST FILE"`)
+	// ErrSchemaTooNew means that a later release changed the database in a way that this program cannot
+	// handle.
+	ErrSchemaTooNew = errors.New("the database was upgraded by a newer release of Apiary")
 	// ErrPooled means that an operation that needs its own session was attempted through a pooler.
 	ErrPooled = errors.New("migrations hold a session lock and cannot run through a connection pooler; " +
 		"connect directly to Postgres")
@@ -31,7 +36,11 @@ var (
 
 const (
 	// migrationLockTimeout is short because all queries on a table queue behind a waiting migration.
-	migrationLockTimeout = "10s"
+	// It is less than the default deadlock_timeout, so the migration gives way instead of a client.
+	migrationLockTimeout = "500ms"
+	// A migration that cannot lock its tables is retried after a pause, for about four minutes.
+	migrationAttempts = 100
+	migrationPause    = 2 * time.Second
 	// migrationLockTries limits the wait for a concurrent run, at one attempt per second.
 	migrationLockTries = 300
 	// firstMigration starts the current migration history. Lower versions belong to pre-release schemas.
@@ -41,11 +50,21 @@ const (
 )
 
 // Migrate applies all pending migrations. Concurrent calls are serialized. The user in url must own
-// the database and be able to create any missing roles. If the database has a pre-release schema,
-// Migrate changes nothing and returns ErrSchemaIncompatible.
+// the database and be able to create any missing roles. It changes nothing if it returns
+// ErrSchemaIncompatible or ErrSchemaTooNew.
 func Migrate(ctx context.Context, url string) error {
 	return withProvider(ctx, url, func(p *goose.Provider) error {
 		_, err := p.Up(ctx)
+		for n := 1; code(err) == codeLockNotAvailable && n < migrationAttempts; n++ {
+			if !lifecycle.Sleep(ctx, migrationPause) {
+				break
+			}
+			_, err = p.Up(ctx)
+		}
+		if code(err) == codeLockNotAvailable {
+			return fmt.Errorf("migrate up: %w; a long transaction, such as a backup, is using the table; "+
+				"try again when it has ended", err)
+		}
 		if code(err) == codePrivilege {
 			return fmt.Errorf("migrate up: %w; connect as the database's owner, and if it lacks CREATEROLE, have an "+
 				"administrator run the output of `apiary migrate roles OWNER` first", err)
@@ -140,7 +159,7 @@ SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname || '.' || table
     EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = 'ingest' AND tablename = 'communities')`
 
 // SchemaVersion returns the newest applied migration, or 0 for an empty database. It returns
-// ErrSchemaIncompatible for a pre-release schema.
+// ErrSchemaIncompatible for a pre-release schema, and ErrSchemaTooNew for one that excludes this program.
 func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 	var versioned, populated bool
 	err = q.QueryRow(ctx, sqlSchemaState, schemaTable).Scan(&versioned, &populated)
@@ -153,11 +172,36 @@ func SchemaVersion(ctx context.Context, q Querier) (version int64, err error) {
 	if (populated && !versioned) || (version > 0 && version < firstMigration) {
 		return 0, ErrSchemaIncompatible
 	}
-	return version, nil
+	latest, err := migrations.Latest()
+	if err == nil && version > latest {
+		err = checkOldestVersion(ctx, q)
+	}
+	return version, err
 }
 
-// CheckSchema returns ErrSchemaBehind if migrations are pending, or ErrSchemaIncompatible. A newer
-// schema is accepted, because each release's schema also supports the previous release.
+// checkOldestVersion returns ErrSchemaTooNew if the schema requires a program with later migrations
+// than this one's. A schema that records no requirement accepts every program.
+func checkOldestVersion(ctx context.Context, q Querier) error {
+	var need int64
+	var release string
+	err := q.QueryRow(ctx, `SELECT migration, release FROM public.apiary_oldest_version()`, pgx.QueryExecModeExec).
+		Scan(&need, &release)
+	if code(err) == codeUndefinedFunction {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the oldest version that the schema supports: %w", err)
+	}
+	have, err := migrations.Latest()
+	if err != nil || have >= need {
+		return err
+	}
+	return fmt.Errorf("%w: it needs a program that knows migration %d, and this one ends at %d; run Apiary %s or "+
+		"later, or restore a backup from before the upgrade into a new database", ErrSchemaTooNew, need, have, release)
+}
+
+// CheckSchema returns ErrSchemaBehind if migrations are pending, or an error of SchemaVersion. A newer
+// schema is accepted if it still supports this program.
 func CheckSchema(ctx context.Context, q Querier) error {
 	have, err := SchemaVersion(ctx, q)
 	if err != nil {

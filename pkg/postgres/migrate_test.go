@@ -3,6 +3,7 @@ package postgres_test
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"net/url"
 	"strings"
 	"sync"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -65,6 +67,63 @@ func TestMigrate_SerializesConcurrentRuns(t *testing.T) {
 	for range cap(errs) {
 		require.NoError(t, <-errs)
 	}
+}
+
+func TestMigrate_AcceptsNewerSchemaOnlyIfItSupportsThisProgram(t *testing.T) {
+	t.Parallel()
+	p := pgtest.New(t)
+	latest, err := migrations.Latest()
+	require.NoError(t, err)
+	upgrade := func(version, oldest int64) {
+		_, err := p.Exec(t.Context(), fmt.Sprintf(`
+INSERT INTO public.apiary_migrations (version_id, is_applied) VALUES (%d, true);
+CREATE OR REPLACE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) LANGUAGE sql
+AS $$ SELECT %d::bigint, '9.0.0' $$`, version, oldest))
+		require.NoError(t, err)
+	}
+	upgrade(latest+1, latest)
+	require.NoError(t, postgres.Migrate(t.Context(), pgtest.URL(t)))
+	require.NoError(t, postgres.CheckSchema(t.Context(), p))
+
+	upgrade(latest+2, latest+1)
+	err = postgres.Migrate(t.Context(), pgtest.URL(t))
+	require.ErrorIs(t, err, postgres.ErrSchemaTooNew)
+	require.ErrorContains(t, err, "run Apiary 9.0.0 or later, or restore a backup")
+	require.ErrorIs(t, postgres.CheckSchema(t.Context(), p), postgres.ErrSchemaTooNew)
+}
+
+// Statements queue behind a migration that waits for a lock, so it must give way and try again.
+func TestMigrate_RetriesWhileTableIsLocked(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a retry")
+	}
+	t.Parallel()
+	db := pgtest.Empty(t)
+	p := pool(t, db, "")
+	_, err := postgres.Migrations(t.Context(), db) // creates the version table
+	require.NoError(t, err)
+	holder, err := p.Begin(t.Context())
+	require.NoError(t, err)
+	defer holder.Rollback(t.Context())
+	_, err = holder.Exec(t.Context(), `LOCK public.apiary_migrations IN SHARE MODE`)
+	require.NoError(t, err)
+
+	done := make(chan error, 1)
+	go func() { done <- postgres.Migrate(t.Context(), db) }()
+	waits := map[time.Time]bool{}
+	require.Eventually(t, func() bool {
+		var since time.Time
+		err := p.QueryRow(t.Context(), `
+SELECT waitstart FROM pg_locks WHERE relation = 'public.apiary_migrations'::regclass AND waitstart IS NOT NULL
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`).Scan(&since)
+		if err == nil {
+			waits[since] = true
+		}
+		return len(waits) > 1
+	}, 2*time.Minute, 20*time.Millisecond)
+	require.NoError(t, holder.Rollback(t.Context()))
+	require.NoError(t, <-done)
+	require.NoError(t, postgres.CheckSchema(t.Context(), p))
 }
 
 func TestMigrate_ReportsConnectionErrors(t *testing.T) {

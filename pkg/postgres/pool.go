@@ -28,14 +28,17 @@ type Config struct {
 	URL              config.Secret `help:"Postgres URL, such as postgres://user:password@host:5432/apiary. The user must be a member of the service roles. If unset, the all-in-one runs its own server." env:"DATABASE_URL" placeholder:"URL"`
 	MaxConns         int32         `help:"Maximum number of connections per service." default:"10"`
 	StatementTimeout time.Duration `help:"Maximum duration of a SQL statement. 0 disables the timeout." default:"10s" min:"0" advanced:""`
-	LockTimeout      time.Duration `help:"Maximum time a statement waits for a lock. 0 disables the timeout." default:"3s" min:"0" advanced:""`
-	IdleTxTimeout    time.Duration `help:"Maximum idle time within a transaction. 0 disables the timeout." default:"10s" min:"0" advanced:""`
-	ConnectTimeout   time.Duration `help:"Maximum time to open a connection." default:"5s" advanced:""`
 
 	// Role is assumed by every connection. If empty, the login role is used.
 	Role string `group:"internal"`
 	// AppName is the application_name shown in pg_stat_activity.
 	AppName string `default:"apiary" group:"internal"`
+	// LockTimeout is the maximum time a statement waits for a lock. 0 disables the timeout.
+	LockTimeout time.Duration `default:"3s" min:"0" group:"internal"`
+	// IdleTxTimeout is the maximum idle time within a transaction. 0 disables the timeout.
+	IdleTxTimeout time.Duration `default:"10s" min:"0" group:"internal"`
+	// ConnectTimeout is the maximum time to open a connection.
+	ConnectTimeout time.Duration `default:"5s" group:"internal"`
 }
 
 // Validate reports all invalid settings.
@@ -67,6 +70,9 @@ type PoolOptions struct {
 	// OnStorageError, if set, is called when a statement fails because the disk is full, faulty or
 	// read-only. It must not block.
 	OnStorageError func(error)
+	// OnSchemaTooNew, if set, makes each new connection check that the schema supports this program. If
+	// it does not, the connection fails and the function is called with the error. It must not block.
+	OnSchemaTooNew func(error)
 	// TracerProvider, if set, records a span for each statement.
 	TracerProvider trace.TracerProvider
 	// MeterProvider, if set, exports connection and wait metrics.
@@ -106,7 +112,18 @@ func NewPool(ctx context.Context, cfg Config, opts PoolOptions) (*pgxpool.Pool, 
 	if cfg.StatementTimeout > 0 {
 		guardConnections(pc.ConnConfig, cfg.StatementTimeout+responseGrace)
 	}
-	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error { return cfg.configure(ctx, conn, opts.ReadOnly) }
+	pc.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		if err := cfg.configure(ctx, conn, opts.ReadOnly); err != nil || opts.OnSchemaTooNew == nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout)
+		defer cancel()
+		err := checkOldestVersion(ctx, conn)
+		if errors.Is(err, ErrSchemaTooNew) {
+			opts.OnSchemaTooNew(err)
+		}
+		return err
+	}
 	keepOpen := pc.ConnConfig.OnPgError
 	pc.ConnConfig.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
 		if opts.OnStorageError != nil && (err.Code == codeDiskFull || err.Code == codeIOError || err.Code == codeReadOnly) {

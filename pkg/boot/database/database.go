@@ -22,6 +22,8 @@ const (
 	// standbyStall is the wait after which the standby counts as down. A check that had less time left
 	// proves nothing.
 	standbyStall = 2 * time.Second
+	// startupWait limits the wait for the first connection, because a service starts without Postgres.
+	startupWait = 2 * time.Second
 )
 
 // Connector implements boot.Connector. It is also the configuration struct for the postgres.*
@@ -39,11 +41,11 @@ func (c *Connector) Open(ctx context.Context, db boot.Database, deps rpc.Deps) (
 	cfg := postgres.Config(*c)
 	cfg.Role = db.Role
 	cfg.AppName = db.Role
-	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly}
+	pool := &checkedPool{cfg: cfg, readOnly: db.ReadOnly, tooNew: make(chan error, 1)}
 	var err error
 	pool.Pool, err = postgres.NewPool(ctx, cfg, postgres.PoolOptions{
-		OnStorageError: pool.storageError.Set,
-		ReadOnly:       db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
+		OnStorageError: pool.storageError.Set, OnSchemaTooNew: pool.reportTooNew,
+		ReadOnly: db.ReadOnly, TracerProvider: deps.TracerProvider, MeterProvider: deps.MeterProvider,
 	})
 	if err != nil {
 		return nil, err
@@ -89,8 +91,37 @@ type checkedPool struct {
 	readOnly     bool
 	storageError recent.Error
 	standbyError recent.Error
+	tooNew       chan error // holds the first postgres.ErrSchemaTooNew
 	cfg          postgres.Config
 	standby      *pgxpool.Pool // set by OpenStandby
+}
+
+func (p *checkedPool) reportTooNew(err error) {
+	select {
+	case p.tooNew <- err:
+	default:
+	}
+}
+
+// Run fails as soon as a connection finds that the schema is too new for this program. If Postgres is
+// reachable, that happens before it calls ready.
+func (p *checkedPool) Run(ctx context.Context, ready func()) error {
+	first, cancel := context.WithTimeout(ctx, startupWait)
+	conn, err := p.Acquire(first)
+	cancel()
+	if errors.Is(err, postgres.ErrSchemaTooNew) {
+		return err
+	}
+	if err == nil {
+		conn.Release()
+	}
+	ready()
+	select {
+	case err := <-p.tooNew:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
 }
 
 // Close closes the pool and any standby pool.

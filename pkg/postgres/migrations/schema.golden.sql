@@ -642,6 +642,10 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) RETURNS record
+    LANGUAGE sql STABLE
+    AS $$ SELECT 128::bigint, '0.1.0' $$;
+
 CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
     LANGUAGE sql
     AS $$
@@ -2626,6 +2630,12 @@ GRANT ALL ON FUNCTION media.lock_community(community bigint) TO apiary_media;
 REVOKE ALL ON FUNCTION media.pack_changed() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION media.upload_changed() FROM PUBLIC;
+
+GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) TO apiary_ingest;
+GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) TO apiary_search;
+GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) TO apiary_audit;
+GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) TO apiary_workflow;
+GRANT ALL ON FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) TO apiary_media;
 
 REVOKE ALL ON FUNCTION search.lock_documents(community bigint) FROM PUBLIC;
 GRANT ALL ON FUNCTION search.lock_documents(community bigint) TO apiary_search;

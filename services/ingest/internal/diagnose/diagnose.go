@@ -82,6 +82,10 @@ func checkSchema(ctx context.Context, db *pgxpool.Pool) (findings, error) {
 		return findings{clusterstatus.Error("the database schema is older than this release",
 			`Run "apiary migrate up" as the owner of the database.`)}, nil
 	}
+	if errors.Is(err, postgres.ErrSchemaTooNew) {
+		return findings{clusterstatus.Error(err.Error(),
+			"Replace the older replicas now. They exit when they reconnect.")}, nil
+	}
 	return nil, err
 }
 
