@@ -55,8 +55,8 @@ func (c *Config) Validate() error { return config.CheckRanges(c) }
 // DrainConfig times a graceful shutdown. In Kubernetes, the sum of both durations must be less than
 // the pod's termination grace period.
 type DrainConfig struct {
-	Delay   time.Duration `help:"Time to keep serving after a shutdown signal, so that load balancers can remove this process." default:"0s" min:"0"`
-	Timeout time.Duration `help:"Maximum time to finish in-flight work during shutdown." default:"20s"`
+	Delay   time.Duration `help:"Time to keep serving after a shutdown signal, so that load balancers can remove this process." default:"0s" min:"0" advanced:""`
+	Timeout time.Duration `help:"Maximum time to finish in-flight work during shutdown." default:"20s" advanced:""`
 }
 
 // DataConfig locates the data directory.

@@ -140,6 +140,7 @@ func serviceCommand(name string, flags *serviceFlags, build Build) Run {
 // run parses args, calls work and returns the exit code.
 func run(name string, cfg any, opts config.Options, args []string, std Streams, work Run) int {
 	opts.Stdout = std.Out
+	opts.OtherVariables = allVariables()
 	loaded, err := config.Parse(name, cfg, args, opts)
 	if errors.Is(err, config.ErrHelp) {
 		return exitClean

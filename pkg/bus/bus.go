@@ -25,13 +25,16 @@ import (
 
 // Config configures a NATS connection.
 type Config struct {
-	URL          config.Secret `help:"Comma-separated NATS server URLs, such as nats://user:password@host:4222 or tls://host:4222." default:"nats://127.0.0.1:4222"`
-	Credentials  string        `help:"Path to a NATS credentials file (JWT and NKey seed)." type:"path" placeholder:"PATH"`
-	CA           string        `help:"Path to the CA certificates that verify the NATS server." type:"path" placeholder:"PATH"`
-	Cert         string        `help:"Path to a client certificate for NATS. Reloaded for each connection." type:"path" placeholder:"PATH"`
-	Key          string        `help:"Path to the private key of --nats.cert." type:"path" placeholder:"PATH"`
-	UseAuthKey   bool          `help:"Log in to NATS with an NKey derived from --auth.key. The server must include the nats-users.conf file from 'apiary auth keygen'."`
-	PingInterval time.Duration `help:"Interval between NATS pings. The client reconnects after three missed responses." default:"2s" advanced:""`
+	URL         config.Secret `help:"Comma-separated NATS server URLs, such as nats://user:password@host:4222 or tls://host:4222." default:"nats://127.0.0.1:4222"`
+	Credentials string        `help:"Path to a NATS credentials file (JWT and NKey seed)." type:"path" placeholder:"PATH"`
+	CA          string        `help:"Path to the CA certificates that verify the NATS server." type:"path" placeholder:"PATH"`
+	Cert        string        `help:"Path to a client certificate for NATS. Reloaded for each connection." type:"path" placeholder:"PATH"`
+	Key         string        `help:"Path to the private key of --nats.cert." type:"path" placeholder:"PATH"`
+	UseAuthKey  bool          `help:"Log in to NATS with an NKey derived from --auth.key. The server must include the nats-users.conf file from 'apiary auth keygen'."`
+
+	// PingInterval is the interval between NATS pings. The client reconnects after three missed
+	// responses.
+	PingInterval time.Duration `default:"2s" group:"internal"`
 }
 
 // Validate reports all invalid settings.

@@ -324,7 +324,7 @@ func TestReference_ListsDocumentedSettings(t *testing.T) {
 	var got []config.Setting
 	require.NoError(t, json.Unmarshal([]byte(out.String()), &got))
 	require.Subset(t, got, []config.Setting{
-		{Name: "store.url", Envs: []string{"APIARY_STORE_URL", "DATABASE_URL"}, Help: "Database URL."},
+		{Name: "store.url", Envs: []string{"APIARY_STORE_URL", "DATABASE_URL"}, Help: "Database URL.", Secret: true},
 		{Name: "listen", Envs: []string{"APIARY_LISTEN"}, Default: "preset:1", Help: "Address."},
 		{Name: "fast", Envs: []string{"APIARY_FAST"}, Default: "false", Help: "Fast."},
 	})

@@ -4,7 +4,7 @@
 // struct held before parsing, or the `default` tag. A field MaxConns embedded with the prefix
 // "postgres." is the flag --postgres.max-conns, the variable APIARY_POSTGRES_MAX_CONNS and the key
 // max-conns under postgres in a YAML or JSON file. Empty variables are ignored. Unknown keys are
-// errors.
+// errors, and unknown variables are warnings.
 //
 // Fields take kong's struct tags, with these additions and changes:
 //

@@ -51,6 +51,9 @@ type Options struct {
 	Sections []Section
 	// Environ holds KEY=value pairs. Nil means os.Environ().
 	Environ []string
+	// OtherVariables lists the variables of programs that may share this one's environment. They cause
+	// no warning.
+	OtherVariables []string
 	// ReadFile reads the configuration file and secret files. Nil means os.ReadFile.
 	ReadFile func(name string) ([]byte, error)
 	// Stdout receives the help text; nil discards it.
@@ -62,6 +65,7 @@ type Loaded struct {
 	ctx      *kong.Context
 	resolver *resolver
 	sections []Section
+	others   []string // Options.OtherVariables
 }
 
 // builtinFlags are added to every program.
@@ -114,7 +118,7 @@ func load(name string, cfg any, args []string, opts Options) (*Loaded, error) {
 	if opts.Stdout == nil {
 		opts.Stdout = io.Discard
 	}
-	l := &Loaded{sections: append([]Section{{Config: cfg}}, opts.Sections...)}
+	l := &Loaded{sections: append([]Section{{Config: cfg}}, opts.Sections...), others: opts.OtherVariables}
 	printedHelp := false
 	kopts := []kong.Option{
 		kong.Name(name), kong.Description(opts.Description),
@@ -223,9 +227,9 @@ func (l *Loaded) Command() string {
 	return strings.Join(words, " ")
 }
 
-// Warnings collects the results of all Warnings methods.
+// Warnings reports unknown APIARY_ variables, followed by the results of all Warnings methods.
 func (l *Loaded) Warnings() []string {
-	var all []string
+	all := l.unknownVariables()
 	l.walk(func(path string, v any) {
 		if w, ok := v.(interface{ Warnings() []string }); ok {
 			for _, s := range w.Warnings() {

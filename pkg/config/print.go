@@ -27,6 +27,8 @@ type Setting struct {
 	// Advanced settings are listed only by --help-all.
 	Advanced bool   `json:"advanced,omitempty"`
 	Default  string `json:"default,omitempty"`
+	// Secret settings are redacted, and can be read from the file that <VARIABLE>_FILE names.
+	Secret bool `json:"secret,omitempty"`
 
 	// Hidden settings are omitted from the help text and the reference.
 	Hidden bool `json:"-"`
@@ -63,14 +65,14 @@ func (l *Loaded) flags() []*kong.Flag {
 func (l *Loaded) setting(f *kong.Flag) Setting {
 	s := Setting{
 		Name: f.Name, Envs: l.resolver.envs[f], Help: f.Help, Default: defaultOf(f), Hidden: f.Hidden,
-		Group: f.Tag.Group, Advanced: f.Tag.Has(advancedTag),
+		Group: f.Tag.Group, Advanced: f.Tag.Has(advancedTag), Secret: isSecret(f),
 		Value: format(f, f.Target), Source: l.resolver.sources[f],
 	}
 	if s.Source.Kind == "" {
 		s.Source.Kind = FromDefault
 	}
 	s.Changed = s.Source.Kind != FromDefault && s.Value != s.Default
-	if isSecret(f) {
+	if s.Secret {
 		s.Value = redact(s.Value)
 		if f.Default != f.Tag.Default { // a default in a struct tag is public
 			s.Default = redact(s.Default)

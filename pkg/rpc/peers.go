@@ -20,10 +20,14 @@ import (
 // PeersConfig configures discovery and health checking for a service's replicas. Zero durations
 // select the defaults.
 type PeersConfig struct {
-	Targets         []string      `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
-	PingInterval    time.Duration `help:"Interval between health checks of a replica." default:"500ms" hidden:""`
-	PingTimeout     time.Duration `help:"Time after which an unresponsive replica is considered down." default:"1s" hidden:""`
-	ResolveInterval time.Duration `help:"Interval between DNS lookups of dns:/// targets." default:"2s" hidden:""`
+	Targets []string `help:"Replica addresses: HOST:PORT, unix:///PATH, or dns:///NAME:PORT to use every address of a DNS name." placeholder:"TARGET"`
+
+	// PingInterval is the interval between health checks of a replica.
+	PingInterval time.Duration `default:"500ms" group:"internal"`
+	// PingTimeout is the time after which an unresponsive replica is considered down.
+	PingTimeout time.Duration `default:"1s" group:"internal"`
+	// ResolveInterval is the interval between DNS lookups of dns:/// targets.
+	ResolveInterval time.Duration `default:"2s" group:"internal"`
 }
 
 const (

@@ -42,7 +42,7 @@ type LogConfig struct {
 // TraceConfig configures span sampling and export.
 type TraceConfig struct {
 	Endpoint string  `help:"OTLP/gRPC endpoint for traces, such as http://host:4317 (https for TLS). Empty disables tracing." env:"APIARY_TRACE_ENDPOINT,OTEL_EXPORTER_OTLP_ENDPOINT"`
-	Ratio    float64 `help:"Fraction of new traces to sample, from 0 to 1. Incoming sampled traces are always kept." default:"0.01"`
+	Ratio    float64 `help:"Fraction of new traces to sample, from 0 to 1. Incoming sampled traces are always kept." default:"0.01" advanced:""`
 }
 
 // Validate reports invalid settings.

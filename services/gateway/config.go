@@ -30,77 +30,54 @@ import (
 type Config struct {
 	config.Shared `group:"internal"`
 
-	Listen              string        `help:"Address to listen on for WebSocket and HTTP clients. Short form: --listen." default:"127.0.0.1:3000" hostport:"" shorthand:"listen"`
-	TrustForwardedHost  bool          `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
-	TrustedProxies      []string      `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
-	PathPrefix          string        `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
-	AllowedOrigins      []string      `help:"Other websites that may use the community at localhost, such as https://app.example, or * for all. Other hosts allow every origin." placeholder:"ORIGIN"`
-	DisableWebApp       bool          `help:"Do not serve the web app."`
-	DisableHuddles      bool          `help:"Refuse the audio connections of huddles (voice rooms)."`
-	StaticDir           string        `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir"`
-	Contact             string        `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY"`
-	RelayPubkey         string        `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY"`
-	OperatorHosts       []string      `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
-	OperatorKeys        []string      `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
-	MaxQueries          int64         `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16"`
-	MaxHTTPRequests     int           `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32"`
-	HostCacheTTL        time.Duration `help:"Time to cache the community of a hostname, at most 5s." default:"5s" max:"5s" advanced:""`
-	RevalidateInterval  time.Duration `help:"Interval between access checks of open connections, which catch missed revocations. 0 disables them." default:"30s" min:"0" advanced:""`
-	SpreadSubscriptions int           `help:"Number of subscriptions in one community above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"5000" min:"0" advanced:""`
-	SpreadDeliveries    int           `help:"Deliveries per second in one community above which the gateway uses additional fanout replicas. 0 disables the threshold." default:"50000" min:"0" advanced:""`
+	Listen             string   `help:"Address to listen on for WebSocket and HTTP clients. Short form: --listen." default:"127.0.0.1:3000" hostport:"" shorthand:"listen"`
+	TrustForwardedHost bool     `help:"Select the community by the last X-Forwarded-Host value. Enable only behind a proxy that sets this header."`
+	TrustedProxies     []string `help:"IP addresses or CIDR ranges of proxies whose X-Forwarded-For header is trusted." placeholder:"CIDR"`
+	PathPrefix         string   `help:"Path under which a proxy exposes the relay, such as /relay. The proxy may strip it or pass it through." placeholder:"PATH"`
+	AllowedOrigins     []string `help:"Other websites that may use the community at localhost, such as https://app.example, or * for all. Other hosts allow every origin." placeholder:"ORIGIN"`
+	DisableWebApp      bool     `help:"Do not serve the web app."`
+	DisableHuddles     bool     `help:"Refuse the audio connections of huddles (voice rooms)."`
+	StaticDir          string   `help:"Directory with index.html and assets/ to serve instead of the built-in web app. Short form: --static-dir." placeholder:"DIR" shorthand:"static-dir" advanced:""`
+	Contact            string   `help:"Hex public key advertised as the NIP-11 contact of communities that have no owner." placeholder:"PUBKEY" advanced:""`
+	RelayPubkey        string   `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY" advanced:""`
+	OperatorHosts      []string `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
+	OperatorKeys       []string `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
+	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16" advanced:""`
+	MaxHTTPRequests    int      `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32" advanced:""`
 
 	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
 	MaxConnectionsPerIP     int `help:"Maximum number of WebSocket connections per client IP address, and of its concurrent HTTP requests. 0 disables the limit." default:"2000" min:"0" group:"Client limits"`
-	MaxUnauthenticatedPerIP int `help:"Maximum number of WebSocket connections per client IP address that have not authenticated. 0 disables the limit." default:"256" min:"0" group:"Client limits"`
+	MaxUnauthenticatedPerIP int `help:"Maximum number of WebSocket connections per client IP address that have not authenticated. 0 disables the limit." default:"256" min:"0" advanced:"" group:"Client limits"`
 	// The upper bound keeps an event well within rpc.MaxMessageBytes.
-	MaxMessageSize    int   `help:"Maximum size of an incoming WebSocket message. An event must also fit in --ingest.batch-size." default:"512KiB" type:"size" max:"4MiB" group:"Client limits"`
-	MaxSubscriptions  int   `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" group:"Client limits"`
-	MaxFilters        int   `help:"Maximum number of filters in a REQ or COUNT, at most 128. HTTP queries can always have 128." default:"10" max:"128" group:"Client limits"`
-	MaxChannels       int   `help:"Maximum number of #h values in a REQ, COUNT or HTTP query." default:"128" max:"5000" group:"Client limits"`
-	MaxLiveChannels   int   `help:"Maximum number of #h values in a REQ whose filters all have limit 0. Applies instead of --gateway.max-channels." default:"2048" max:"5000" group:"Client limits"`
-	MaxFilterValues   int64 `help:"Maximum number of filter values in all subscriptions of a connection. A filter counts its values plus 16, once per channel. 0 disables the limit." default:"200000" min:"0" advanced:"" group:"Client limits"`
-	MaxSubscriptionID int   `help:"Maximum length of a subscription ID, in bytes." default:"256" advanced:"" group:"Client limits"`
-	MaxPendingEvents  int   `help:"Maximum number of events per connection that are waiting for an OK." default:"128" advanced:"" group:"Client limits"`
-	MaxQueriesPerConn int64 `help:"Maximum number of concurrent stored-event queries per connection." default:"4" advanced:"" group:"Client limits"`
+	MaxMessageSize   int `help:"Maximum size of an incoming WebSocket message. An event must also fit in a commit batch of 896 KiB." default:"512KiB" type:"size" max:"4MiB" advanced:"" group:"Client limits"`
+	MaxSubscriptions int `help:"Maximum number of open subscriptions per connection. 0 disables the limit." default:"1024" min:"0" advanced:"" group:"Client limits"`
+	MaxFilters       int `help:"Maximum number of filters in a REQ or COUNT, at most 128. HTTP queries can always have 128." default:"10" max:"128" advanced:"" group:"Client limits"`
+	MaxChannels      int `help:"Maximum number of #h values in a REQ, COUNT or HTTP query." default:"128" max:"5000" advanced:"" group:"Client limits"`
 
-	EventRate              int `help:"Maximum EVENT messages per second per connection. A large event counts once per 4 KiB. 0 disables the limit." default:"100" min:"0" group:"Rate limits"`
-	EventBurst             int `help:"Burst size for --gateway.event-rate, in events." default:"1000" group:"Rate limits"`
-	ReqRate                int `help:"Maximum REQ and COUNT messages per second per connection. 0 disables the limit." default:"50" min:"0" group:"Rate limits"`
-	ReqBurst               int `help:"Burst size for --gateway.req-rate, in messages." default:"1200" group:"Rate limits"`
-	ReadRate               int `help:"Maximum bytes read per second per connection. Each message or ping counts an extra 1 KiB. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
-	IPReadRate             int `help:"Maximum bytes read per second per client IP address, in addition to 32 KiB per connection. 0 disables the limit." default:"2MiB" type:"size" min:"0" group:"Rate limits"`
-	IPRequestRate          int `help:"Maximum HTTP requests and WebSocket upgrades per second per client IP address. 0 disables the limit." default:"250" min:"0" group:"Rate limits"`
+	EventRate              int `help:"Maximum EVENT messages per second per connection. A large event counts once per 4 KiB. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Rate limits"`
+	EventBurst             int `help:"Burst size for --gateway.event-rate, in events." default:"1000" advanced:"" group:"Rate limits"`
+	ReqRate                int `help:"Maximum REQ and COUNT messages per second per connection. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
+	ReqBurst               int `help:"Burst size for --gateway.req-rate, in messages." default:"1200" advanced:"" group:"Rate limits"`
+	ReadRate               int `help:"Maximum bytes read per second per connection. Each message or ping counts an extra 1 KiB. 0 disables the limit." default:"2MiB" type:"size" min:"0" advanced:"" group:"Rate limits"`
+	IPReadRate             int `help:"Maximum bytes read per second per client IP address, in addition to 32 KiB per connection. 0 disables the limit." default:"2MiB" type:"size" min:"0" advanced:"" group:"Rate limits"`
+	IPRequestRate          int `help:"Maximum HTTP requests and WebSocket upgrades per second per client IP address. 0 disables the limit." default:"250" min:"0" advanced:"" group:"Rate limits"`
 	IPRequestBurst         int `help:"Burst size for --gateway.ip-request-rate, in requests." default:"10000" advanced:"" group:"Rate limits"`
-	ViolationRate          int `help:"Malformed messages, invalid events and failed logins per second above which a client IP address is throttled. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
-	ViolationBurst         int `help:"Burst size for --gateway.violation-rate, in violations." default:"1000" advanced:"" group:"Rate limits"`
-	AgentEventsPerMinute   int `help:"Maximum non-ephemeral events per minute per agent (NIP-OA), on each gateway. 0 disables the limit." default:"120" min:"0" group:"Rate limits"`
-	OwnerEventsPerMinute   int `help:"Maximum non-ephemeral events per minute from all agents of one owner, on each gateway. 0 disables the limit." default:"1200" min:"0" group:"Rate limits"`
-	AgentRequestsPerMinute int `help:"Maximum signed HTTP requests per minute per agent, excluding events, on each gateway. 0 disables the limit." default:"600" min:"0" group:"Rate limits"`
+	AgentEventsPerMinute   int `help:"Maximum non-ephemeral events per minute per agent (NIP-OA), on each gateway. 0 disables the limit." default:"120" min:"0" advanced:"" group:"Rate limits"`
+	OwnerEventsPerMinute   int `help:"Maximum non-ephemeral events per minute from all agents of one owner, on each gateway. 0 disables the limit." default:"1200" min:"0" advanced:"" group:"Rate limits"`
+	AgentRequestsPerMinute int `help:"Maximum signed HTTP requests per minute per agent, excluding events, on each gateway. 0 disables the limit." default:"600" min:"0" advanced:"" group:"Rate limits"`
 
-	CommunityConnections int64 `help:"Default quota of WebSocket connections per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
-	CommunityEventRate   int64 `help:"Default quota of events per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
-	CommunityReqRate     int64 `help:"Default quota of queries per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
-	CommunityHTTPRate    int64 `help:"Default quota of HTTP requests per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" group:"Quotas"`
+	CommunityConnections int64 `help:"Default quota of WebSocket connections per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" advanced:"" group:"Quotas"`
+	CommunityEventRate   int64 `help:"Default quota of events per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" advanced:"" group:"Quotas"`
+	CommunityReqRate     int64 `help:"Default quota of queries per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" advanced:"" group:"Quotas"`
+	CommunityHTTPRate    int64 `help:"Default quota of HTTP requests per second per community, across all gateways. 0 disables the limit." default:"0" min:"0" max:"100000000" advanced:"" group:"Quotas"`
 
-	AuthTimeout   time.Duration `help:"Time a client has to respond to the NIP-42 challenge, except in public communities. 0 disables the timeout." default:"2m" min:"0" group:"Timeouts"`
-	AuthWindow    time.Duration `help:"Maximum difference between an AUTH event's created_at and the current time." default:"10m" advanced:"" group:"Timeouts"`
-	PingInterval  time.Duration `help:"Interval between WebSocket pings. 0 disables pings." default:"30s" min:"0" group:"Timeouts"`
-	MissedPongs   int           `help:"Number of consecutive missed pongs after which a connection is closed." default:"3" advanced:"" group:"Timeouts"`
-	WriteTimeout  time.Duration `help:"Maximum time a write to a client may make no progress. A write of up to 1 MiB may take 12 times as long in total." default:"20s" advanced:"" group:"Timeouts"`
-	SlowStrikes   int           `help:"Seconds a client's send queue may stay full before the client is disconnected." default:"15" name:"slow-client-seconds" advanced:"" group:"Timeouts"`
-	SubmitTimeout time.Duration `help:"Maximum time to wait for ingest to accept or reject an event, including a retry." default:"15s" advanced:"" group:"Timeouts"`
-	AttachTimeout time.Duration `help:"Maximum time to register a new subscription with fanout." default:"5s" advanced:"" group:"Timeouts"`
-	ResumeTimeout time.Duration `help:"Maximum time a subscription may take to catch up on a fanout replica before it is closed as lagged." default:"30s" advanced:"" group:"Timeouts"`
-	RPCTimeout    time.Duration `help:"Maximum time to wait for one response from another service." default:"10s" advanced:"" group:"Timeouts"`
-	QueryTimeout  time.Duration `help:"Maximum duration of a stored-event query, including the time the client takes to read the results." default:"2m" group:"Timeouts"`
+	PingInterval time.Duration `help:"Interval between WebSocket pings. 0 disables pings." default:"30s" min:"0" advanced:""`
 
-	DrainWindow time.Duration `help:"Period over which client connections are closed at shutdown. Capped by --drain.timeout." default:"20s" min:"0" group:"Startup and shutdown"`
+	DrainWindow time.Duration `help:"Period over which client connections are closed at shutdown. Capped by --drain.timeout." default:"20s" min:"0" advanced:"" group:"Startup and shutdown"`
 
-	SendQueueFrames    int   `help:"Maximum number of events queued for one connection." default:"1000" advanced:"" group:"Buffers"`
-	SendQueueSize      int   `help:"Maximum size of the events queued for one connection." default:"8MiB" type:"size" group:"Buffers"`
-	TotalSendQueueSize int64 `help:"Combined size of all send queues above which each is limited to 1/32 of --gateway.send-queue-size. 0 disables the limit." default:"1GiB" type:"size" min:"0" group:"Buffers"`
-	HistoryBufferSize  int64 `help:"Maximum combined size of query results buffered for slow clients. One connection may use 1/8 of it." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
-	TotalPendingSize   int64 `help:"Maximum combined size of the events that are waiting for ingest." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
+	TotalSendQueueSize int64 `help:"Combined size of all send queues above which each is limited to 256 KiB instead of 8 MiB. 0 disables the limit." default:"1GiB" type:"size" min:"0" advanced:""`
+
+	// The remaining fields are not settings. Only tests change them.
 
 	// Workers is the number of REQ and COUNT messages processed concurrently per connection.
 	Workers int `default:"8" group:"internal"`
@@ -112,6 +89,56 @@ type Config struct {
 	ReadBurst int `default:"16MiB" type:"size" group:"internal"`
 	// IPReadBurst is the burst size for IPReadRate.
 	IPReadBurst int `default:"2MiB" type:"size" group:"internal"`
+	// HostCacheTTL is the time to cache the community of a hostname, at most 5s.
+	HostCacheTTL time.Duration `default:"5s" max:"5s" group:"internal"`
+	// RevalidateInterval is the interval between access checks of open connections, which catch
+	// missed revocations. 0 disables them.
+	RevalidateInterval time.Duration `default:"30s" min:"0" group:"internal"`
+	// SpreadSubscriptions is the number of subscriptions in one community above which the gateway
+	// uses additional fanout replicas. 0 disables the threshold.
+	SpreadSubscriptions int `default:"5000" min:"0" group:"internal"`
+	// MaxFilterValues is the maximum number of filter values in all subscriptions of a connection. A
+	// filter counts its values plus 16, once per channel. 0 disables the limit.
+	MaxFilterValues int64 `default:"200000" min:"0" group:"internal"`
+	// MaxSubscriptionID is the maximum length of a subscription ID, in bytes.
+	MaxSubscriptionID int `default:"256" group:"internal"`
+	// MaxPendingEvents is the maximum number of events per connection that are waiting for an OK.
+	MaxPendingEvents int `default:"128" group:"internal"`
+	// MaxQueriesPerConn is the maximum number of concurrent stored-event queries per connection.
+	MaxQueriesPerConn int64 `default:"4" group:"internal"`
+	// AuthTimeout is the time a client has to respond to the NIP-42 challenge, except in public
+	// communities. 0 disables the timeout.
+	AuthTimeout time.Duration `default:"2m" min:"0" group:"internal"`
+	// WriteTimeout is the maximum time a write to a client may make no progress. A write of up to 1
+	// MiB may take 12 times as long in total.
+	WriteTimeout time.Duration `default:"20s" group:"internal"`
+	// SubmitTimeout is the maximum time to wait for ingest to accept or reject an event, including a
+	// retry.
+	SubmitTimeout time.Duration `default:"15s" group:"internal"`
+	// AttachTimeout is the maximum time to register a new subscription with fanout.
+	AttachTimeout time.Duration `default:"5s" group:"internal"`
+	// ResumeTimeout is the maximum time a subscription may take to catch up on a fanout replica
+	// before it is closed as lagged.
+	ResumeTimeout time.Duration `default:"30s" group:"internal"`
+	// RPCTimeout is the maximum time to wait for one response from another service.
+	RPCTimeout time.Duration `default:"10s" group:"internal"`
+	// SendQueueFrames is the maximum number of events queued for one connection.
+	SendQueueFrames int `default:"1000" group:"internal"`
+	// SendQueueSize is the maximum size of the events queued for one connection.
+	SendQueueSize int `default:"8MiB" type:"size" group:"internal"`
+	// HistoryBufferSize is the maximum combined size of query results buffered for slow clients. One
+	// connection may use 1/8 of it.
+	HistoryBufferSize int64 `default:"128MiB" type:"size" group:"internal"`
+	// MaxLiveChannels replaces MaxChannels for a REQ whose filters all have limit 0.
+	MaxLiveChannels int `default:"2048" max:"5000" group:"internal"`
+	// ViolationRate is the number of malformed messages, invalid events and failed logins per second
+	// above which a client IP address is throttled. 0 disables the limit.
+	ViolationRate int `default:"50" min:"0" group:"internal"`
+	// ViolationBurst is the burst size for ViolationRate.
+	ViolationBurst int `default:"1000" group:"internal"`
+	// SlowStrikes is the number of seconds that a client's send queue may stay full before the
+	// client is disconnected.
+	SlowStrikes int `default:"15" group:"internal"`
 }
 
 // validPrefix matches clean paths that need no escaping, and the empty string.
@@ -175,6 +202,17 @@ const (
 	spareConnections = 1024
 	// hostCacheSize is the maximum number of cached host lookups.
 	hostCacheSize = 4096
+	// pendingBytes is the maximum combined size of the events that are waiting for ingest.
+	pendingBytes = 128 << 20
+	// spreadDeliveries is the number of deliveries per second in one community above which the gateway
+	// uses additional fanout replicas.
+	spreadDeliveries = 50_000
+	// missedPongs is the number of consecutive missed pongs after which a connection is closed.
+	missedPongs = 3
+	// authWindow is the maximum difference between an AUTH event's created_at and the current time.
+	authWindow = 10 * time.Minute
+	// queryTimeout limits a stored-event query, including the time the client takes to read the results.
+	queryTimeout = 2 * time.Minute
 
 	// Presence reports: the maximum keys per report, the delays after a success and a failure, and the
 	// refresh interval to use until ingest supplies one.
@@ -204,7 +242,7 @@ func (c *Config) conn() conn.Config {
 		QueueFrames: c.SendQueueFrames, QueueBytes: c.SendQueueSize, Pressure: conn.NewPressure(c.TotalSendQueueSize),
 		ControlFrames: controlFrames, ControlBytes: controlBytes,
 		FlushFrames: flushFrames, FlushBytes: flushBytes,
-		PingInterval: c.PingInterval, MissedPongs: c.MissedPongs,
+		PingInterval: c.PingInterval, MissedPongs: missedPongs,
 		SlowStrikes: c.SlowStrikes, SlowInterval: slowInterval,
 		WriteTimeout: c.WriteTimeout, CloseTimeout: closeTimeout,
 	}
@@ -213,19 +251,19 @@ func (c *Config) conn() conn.Config {
 func (c *Config) session() session.Config {
 	return session.Config{
 		Wire:        c.wire(),
-		AuthTimeout: c.AuthTimeout, AuthWindow: c.AuthWindow, MaxKeys: maxKeys,
+		AuthTimeout: c.AuthTimeout, AuthWindow: authWindow, MaxKeys: maxKeys,
 		MaxSubs: c.MaxSubscriptions, MaxSubValues: c.MaxFilterValues,
 		MaxPendingEvents: c.MaxPendingEvents,
 		MaxCounts:        maxCounts, Workers: c.Workers,
 		MaxQueriesPerConn: c.MaxQueriesPerConn, HistoryBytes: c.HistoryBufferSize,
-		AttachTimeout: c.AttachTimeout, RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
+		AttachTimeout: c.AttachTimeout, RPCTimeout: c.RPCTimeout, QueryTimeout: queryTimeout,
 	}
 }
 
 func (c *Config) query() query.Config {
 	return query.Config{
 		MaxChannels: c.MaxChannels, MaxLimit: c.MaxLimit, DefaultLimit: c.DefaultLimit(), MaxQueries: int(c.MaxQueries),
-		MaxLiveChannels: c.MaxLiveChannels, RPCTimeout: c.RPCTimeout, QueryTimeout: c.QueryTimeout,
+		MaxLiveChannels: c.MaxLiveChannels, RPCTimeout: c.RPCTimeout, QueryTimeout: queryTimeout,
 	}
 }
 
@@ -272,7 +310,7 @@ func (c *Config) rateLimits(u *usage.Tracker) ratelimit.Config {
 func (c *Config) live() live.Config {
 	return live.Config{
 		ResumeTimeout: c.ResumeTimeout, Warmup: settleTime,
-		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: c.SpreadDeliveries},
+		Spread: live.Spread{Subscriptions: c.SpreadSubscriptions, Deliveries: spreadDeliveries},
 	}
 }
 

@@ -169,7 +169,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
 		Queries: querymux.NewClient(deps.Search), Timelines: searchv1.NewTimelineServiceClient(deps.Search),
 	})
-	publisher := submit.NewPublisher(s.submit, cfg.TotalPendingSize, deps.Tracer, m)
+	publisher := submit.NewPublisher(s.submit, pendingBytes, deps.Tracer, m)
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},

@@ -123,7 +123,7 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 // addHuddles registers the audio route, and advertises it unless it is disabled.
 func (s *Service) addHuddles(r *edge.Router, authorizer *authz.Authorizer, deps Deps, log *slog.Logger) error {
 	cfg := huddle.Config{
-		Disabled: s.cfg.DisableHuddles || deps.Huddles == nil, AuthWindow: s.cfg.AuthWindow, RPCTimeout: s.cfg.RPCTimeout,
+		Disabled: s.cfg.DisableHuddles || deps.Huddles == nil, AuthWindow: authWindow, RPCTimeout: s.cfg.RPCTimeout,
 	}
 	huddles, err := huddle.New(cfg, huddle.Deps{
 		Log: log, Meter: deps.Meter, Bus: deps.Huddles, Ingest: ingestv1.NewHuddleServiceClient(deps.Ingest),

@@ -22,33 +22,26 @@ type Config struct {
 	PreviousRelayPubkey string        `help:"Hex public key of the relay key that --ingest.relay-key replaces. Setting it starts a rotation, which re-signs the relay's state events." placeholder:"PUBKEY" advanced:""`
 	EscrowSecret        config.Secret `help:"Random secret of at least 32 characters that encrypts people's keys and tokens. Company sign-in is disabled without it. To rotate it, list the new secret and then the old one, separated by a comma. The all-in-one generates one by default." placeholder:"SECRET"`
 	SignInAllow         []string      `help:"Internal host names, IP addresses and CIDR prefixes at which any community's sign-in provider may be. Public addresses are always allowed." placeholder:"HOST"`
-	VerifyWorkers       int           `help:"Number of signature verification workers. Events over 16 KiB get a separate pool, one third as large. 0 uses 75% of the CPUs." default:"0" min:"0" advanced:""`
-	BatchEvents         int           `help:"Maximum number of events per transaction." default:"1024" advanced:""`
-	BatchSize           int           `help:"Maximum size of the events in one transaction. Capped by the NATS max_payload." default:"896KiB" min:"512KiB" type:"size" advanced:""`
-	CommitTimeout       time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" advanced:"" group:"Timeouts"`
-	TotalPendingSize    int64         `help:"Maximum combined size of the events that are being verified or committed." default:"128MiB" type:"size" advanced:"" group:"Buffers"`
-
-	AgentFramesPerSecond int `help:"Maximum observer frames (NIP-AO) per second per agent. 0 disables the limit." default:"100" min:"0" group:"Rate limits"`
+	// CommitTimeout is a flag only so that the failover tests can shorten it in a separate process.
+	CommitTimeout time.Duration `help:"Maximum time to commit a batch, including retries." default:"10s" hidden:""`
 
 	// The upper bound limits the cost of removing a member, which also removes the member's agents.
-	AgentsPerOwner            int `help:"Maximum number of agents (NIP-OA) per owner in a community." default:"100" max:"10000" group:"Quotas"`
-	ChannelsPerMember         int `help:"Maximum number of channels that a member and their agents can create. Owners and admins are exempt. 0 disables the limit." default:"500" min:"0" group:"Quotas"`
-	ChannelsPerCommunity      int `help:"Maximum number of channels per community, including archived ones. 0 disables the limit." default:"10000" min:"0" group:"Quotas"`
-	ConversationsPerMember    int `help:"Maximum number of direct message conversations that a member and their agents can start. Owners and admins are exempt. 0 disables the limit." default:"1000" min:"0" group:"Quotas"`
-	ConversationsPerCommunity int `help:"Maximum number of direct message conversations per community. 0 disables the limit." default:"100000" min:"0" group:"Quotas"`
-	RepositoriesPerKey        int `help:"Maximum number of hosted Git repositories that one key can own in a community. 0 disables the limit." default:"100" min:"0" group:"Quotas"`
-	CommunitiesPerOwner       int `help:"Maximum number of communities that one key can own, including archived ones. 0 disables the limit." default:"100" min:"0" group:"Quotas"`
+	AgentsPerOwner            int `help:"Maximum number of agents (NIP-OA) per owner in a community." default:"100" max:"10000" advanced:"" group:"Quotas"`
+	ChannelsPerMember         int `help:"Maximum number of channels that a member and their agents can create. Owners and admins are exempt. 0 disables the limit." default:"500" min:"0" advanced:"" group:"Quotas"`
+	ChannelsPerCommunity      int `help:"Maximum number of channels per community, including archived ones. 0 disables the limit." default:"10000" min:"0" advanced:"" group:"Quotas"`
+	ConversationsPerMember    int `help:"Maximum number of direct message conversations that a member and their agents can start. Owners and admins are exempt. 0 disables the limit." default:"1000" min:"0" advanced:"" group:"Quotas"`
+	ConversationsPerCommunity int `help:"Maximum number of direct message conversations per community. 0 disables the limit." default:"100000" min:"0" advanced:"" group:"Quotas"`
+	RepositoriesPerKey        int `help:"Maximum number of hosted Git repositories that one key can own in a community. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Quotas"`
+	CommunitiesPerOwner       int `help:"Maximum number of communities that one key can own, including archived ones. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Quotas"`
 
-	JoinTerms          string `help:"Terms of use that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" group:"Invites"`
-	JoinPrivacy        string `help:"Privacy policy that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" group:"Invites"`
-	JoinAgeAttestation bool   `help:"Require users to confirm their age to claim an invite. Requires a relay key." group:"Invites"`
+	JoinTerms          string `help:"Terms of use that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" advanced:"" group:"Invites"`
+	JoinPrivacy        string `help:"Privacy policy that users must accept to claim an invite. Requires a relay key." placeholder:"MARKDOWN" advanced:"" group:"Invites"`
+	JoinAgeAttestation bool   `help:"Require users to confirm their age to claim an invite. Requires a relay key." advanced:"" group:"Invites"`
 
-	CommitLogRetention  time.Duration `help:"Maximum time to keep deleted events and audit records for a consumer service that has not processed them. The consumer misses older ones." default:"168h" group:"Retention"`
-	ModerationRetention time.Duration `help:"Time to keep moderation log entries. The latest 500 per community are always kept. 0 keeps all." default:"8760h" min:"0" group:"Retention"`
-	ExpiryInterval      time.Duration `help:"Interval between purges of expired events (NIP-40). 0 disables purging." default:"30s" min:"0" advanced:"" group:"Retention"`
-	PresenceTTL         time.Duration `help:"Time a user stays online after the last report from their gateway." default:"3m" min:"1s" advanced:"" group:"Retention"`
+	CommitLogRetention  time.Duration `help:"Maximum time to keep deleted events and audit records for a consumer service that has not processed them. The consumer misses older ones." default:"168h" advanced:"" group:"Retention"`
+	ModerationRetention time.Duration `help:"Time to keep moderation log entries. The latest 500 per community are always kept. 0 keeps all." default:"8760h" min:"0" advanced:"" group:"Retention"`
 
-	PresenceReplicas   int   `help:"Number of replicas of the presence bucket. Use 3 with a NATS cluster." default:"1" max:"5" group:"NATS"`
+	PresenceReplicas   int   `help:"Number of replicas of the presence bucket. Use 3 with a NATS cluster." default:"1" max:"5" advanced:"" group:"NATS"`
 	PresenceBucketSize int64 `help:"Maximum memory usage of the presence bucket. Updates are dropped when it is full." default:"64MiB" type:"size" advanced:"" group:"NATS"`
 
 	// StreamWindow is the maximum number of pending submissions per gateway stream.
@@ -56,7 +49,24 @@ type Config struct {
 	// QueueEvents is the maximum number of verified events queued behind the next batch. A stalled
 	// community can occupy 1,024 per gateway.
 	QueueEvents int `default:"32768" group:"internal"`
+	// VerifyWorkers is the number of signature verification workers. Events over 16 KiB get a
+	// separate pool, one third as large. 0 uses 75% of the CPUs.
+	VerifyWorkers int `default:"0" min:"0" group:"internal"`
+	// ExpiryInterval is the interval between purges of expired events (NIP-40). 0 disables purging.
+	ExpiryInterval time.Duration `default:"30s" min:"0" group:"internal"`
+	// PresenceTTL is the time a user stays online after the last report from their gateway.
+	PresenceTTL time.Duration `default:"3m" min:"1s" group:"internal"`
+	// AgentFramesPerSecond limits the observer frames (NIP-AO) of each agent. 0 disables the limit.
+	AgentFramesPerSecond int `default:"100" min:"0" group:"internal"`
 }
+
+const (
+	// Limits of one transaction. The NATS max_payload, 1 MiB by default, also caps the size.
+	batchEvents = 1024
+	batchBytes  = 896 << 10
+	// pendingBytes is the maximum combined size of the events that are being verified or committed.
+	pendingBytes = 128 << 20
+)
 
 // DefaultConfig returns the default settings.
 func DefaultConfig() Config { return config.MustDefault(Config{}) }
@@ -74,8 +84,6 @@ func (c *Config) Validate() error {
 	check(secretErr == nil, "escrow-secret: %w", secretErr)
 	_, err := nostr.ParsePubKey(c.PreviousRelayPubkey)
 	check(err == nil || c.PreviousRelayPubkey == "", "previous-relay-pubkey must be 64 hex digits")
-	check(c.TotalPendingSize >= int64(c.BatchSize),
-		"total-pending-size must be at least batch-size (%d), got %d", c.BatchSize, c.TotalPendingSize)
 	check(isJoinText(c.JoinTerms), "join-terms must be UTF-8 text of at most %d bytes", membership.MaxJoinText)
 	check(isJoinText(c.JoinPrivacy), "join-privacy must be UTF-8 text of at most %d bytes", membership.MaxJoinText)
 	return errors.Join(errs...)

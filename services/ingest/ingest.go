@@ -141,7 +141,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metrics:    x,
 		now:        deps.Now,
 		bus:        deps.Bus,
-		inFlight:   semaphore.NewWeighted(cfg.TotalPendingSize),
+		inFlight:   semaphore.NewWeighted(pendingBytes),
 		draining:   deps.Draining,
 		vanished:   make(trigger, 1),
 		deleted:    make(trigger, 1),
@@ -157,7 +157,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key)
 	limits := wire.DefaultLimits()
-	limits.Frame = cfg.BatchSize
+	limits.Frame = batchBytes
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,
@@ -200,7 +200,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 func (s *Service) buildQueues(deps Deps) {
 	limits := func() commit.Limits {
 		return commit.Limits{
-			Events: s.cfg.BatchEvents, Bytes: min(s.cfg.BatchSize, s.maxMessageBytes()), Erasures: maxErasures,
+			Events: batchEvents, Bytes: min(batchBytes, s.maxMessageBytes()), Erasures: maxErasures,
 		}
 	}
 	committer := &commit.Committer{
@@ -251,7 +251,7 @@ func (s *Service) maxMessageBytes() int {
 // maxEventBytes returns the maximum size of an event's JSON. An event must fit in a batch, and an
 // ephemeral one can reach subscribers only through NATS.
 func (s *Service) maxEventBytes() int {
-	return min(s.cfg.BatchSize, s.maxMessageBytes()) - policy.SummaryBytes - 2*policy.EnvelopeOverhead
+	return min(batchBytes, s.maxMessageBytes()) - policy.SummaryBytes - 2*policy.EnvelopeOverhead
 }
 
 // Run runs the service until ctx is done. Readiness does not depend on Postgres or NATS.

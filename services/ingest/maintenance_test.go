@@ -97,9 +97,9 @@ VALUES (now() - interval '7 hours', now() + interval '1 hour')`)
 func TestConfig_RejectsInvalidSettings(t *testing.T) {
 	cfg := ingest.DefaultConfig()
 	require.NoError(t, cfg.Validate())
-	bad := ingest.Config{BatchSize: 5, ExpiryInterval: -1}
+	bad := ingest.Config{PresenceReplicas: 6, ExpiryInterval: -1}
 	err := bad.Validate()
-	require.ErrorContains(t, err, "batch-size must be at least 512KiB")
+	require.ErrorContains(t, err, "presence-replicas must be at most 5")
 	require.ErrorContains(t, err, "expiry-interval must be at least 0")
 	_, err = ingest.New(bad, ingest.Deps{})
 	require.ErrorContains(t, err, "configure ingest: ")

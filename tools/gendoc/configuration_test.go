@@ -48,11 +48,10 @@ func TestSettings_SameVariablesInBothTopologies(t *testing.T) {
 		}
 		return envs
 	}
-	// Only the cluster has network connections, and only the all-in-one embeds a NATS server and
-	// creates a community at startup.
+	// Only the cluster has network connections, and only the all-in-one creates a community at startup.
 	cluster := variables(all[:len(all)-1],
-		`^(grpc\.listen|\w+\.targets|auth\..+|nats\.(url|ca|cert|key|use-auth-key|credentials|ping-interval))$`)
-	allInOne := variables(all[len(all)-1:], `^(nats\.max-memory|disable-default-community)$`)
+		`^(grpc\.listen|\w+\.targets|auth\..+|nats\.(url|ca|cert|key|use-auth-key|credentials))$`)
+	allInOne := variables(all[len(all)-1:], `^disable-default-community$`)
 	require.Equal(t, cluster, allInOne)
 	require.Equal(t, []string{"APIARY_INGEST_RELAY_KEY"}, cluster["ingest.relay-key"])
 }

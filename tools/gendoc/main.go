@@ -1,5 +1,5 @@
-// Command gendoc generates the configuration and event kind references, and the Helm chart's
-// README.md, values.schema.json and dashboards:
+// Command gendoc generates the configuration and event kind references, the list of variables in
+// pkg/boot, and the Helm chart's README.md, values.schema.json and dashboards:
 //
 //	gendoc [-bin DIR] [-root DIR] [-o DIR]
 //
@@ -26,6 +26,7 @@ const (
 // Output directories, relative to the root of the repository.
 const (
 	referenceDir = "services/docs/reference"
+	bootDir      = "pkg/boot"
 	chartDir     = "charts/apiary"
 )
 
@@ -75,6 +76,9 @@ func generate(ctx context.Context, bin, root, out string) error {
 		return err
 	}
 	if err := write(filepath.Join(out, referenceDir), reference); err != nil {
+		return err
+	}
+	if err := write(filepath.Join(out, bootDir), map[string][]byte{"variables.txt": known.variables()}); err != nil {
 		return err
 	}
 	return write(filepath.Join(out, chartDir), chart)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // components are the services that the chart deploys.
@@ -26,6 +27,7 @@ var chartManaged = []string{
 type settings []struct {
 	Name     string   `json:"name"`
 	Envs     []string `json:"env"`
+	Secret   bool     `json:"secret"`
 	Programs []string `json:"programs"`
 }
 
@@ -65,4 +67,19 @@ func (s settings) common() []string {
 	return slices.DeleteFunc(s.configurable(components[0]), func(flag string) bool {
 		return slices.ContainsFunc(components, func(c string) bool { return s.of(c)[flag] == nil })
 	})
+}
+
+// variables returns every environment variable that a setting is read from, one per line.
+func (s settings) variables() []byte {
+	var names []string
+	for _, setting := range s {
+		for _, name := range setting.Envs {
+			names = append(names, name)
+			if setting.Secret {
+				names = append(names, name+"_FILE")
+			}
+		}
+	}
+	slices.Sort(names)
+	return []byte(strings.Join(slices.Compact(names), "\n") + "\n")
 }

@@ -15,9 +15,9 @@ import (
 // relays returns the URLs of the gateways to publish to and read from.
 func relays(t *testing.T) (write, read string) {
 	t.Helper()
-	urls := strings.Split(os.Getenv("APIARY_RELAYS"), ",")
+	urls := strings.Split(os.Getenv("APIARY_TEST_RELAYS"), ",")
 	if urls[0] == "" {
-		t.Fatal("APIARY_RELAYS is empty: run `make test-all ONLY=interop`")
+		t.Fatal("APIARY_TEST_RELAYS is empty: run `make test-all ONLY=interop`")
 	}
 	return urls[0], urls[len(urls)-1]
 }

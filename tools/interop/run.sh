@@ -52,8 +52,8 @@ stop() {
 }
 
 run() { # RELAYS
-	APIARY_RELAYS=$1 npm --prefix "$root/tools/interop" test
-	(cd tools/interop && APIARY_RELAYS=$1 GOWORK=off go test -count=1 ./...)
+	APIARY_TEST_RELAYS=$1 npm --prefix "$root/tools/interop" test
+	(cd tools/interop && APIARY_TEST_RELAYS=$1 GOWORK=off go test -count=1 ./...)
 }
 
 (cd tools/interop && npm ci --silent)
@@ -74,6 +74,6 @@ gateways=$(node -e '
 	console.log(state.processes.filter((p) => p.service === "gateway").map((p) => "ws://localhost:" + p.address.split(":").pop()).join(","))
 ' "$data/cluster/cluster.json")
 run "$gateways"
-APIARY_RELAYS="ws://localhost:$port" npm --prefix "$root/tools/interop" test -- nostr-tools.test.mjs
+APIARY_TEST_RELAYS="ws://localhost:$port" npm --prefix "$root/tools/interop" test -- nostr-tools.test.mjs
 node tools/interop/chat.mjs "ws://localhost:$port"
 stop cluster

@@ -1,2 +1,2 @@
-# wants: additional properties 'ingest.batch-events' not allowed
-gateway: {config: {ingest.batch-events: 3}}
+# wants: additional properties 'ingest.agents-per-owner' not allowed
+gateway: {config: {ingest.agents-per-owner: 3}}

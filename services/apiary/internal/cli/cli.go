@@ -103,6 +103,12 @@ func New(args []string, in io.Reader) *Commands {
 // Run executes the selected command.
 func (c *Commands) Run(ctx context.Context, loaded *config.Loaded, std boot.Streams) error {
 	env := command.Env{In: c.in, Out: std.Out, Err: std.Err, JSON: c.JSON, Program: c.args[0], Loaded: loaded}
+	// The server logs its warnings, and completion must not write to the user's prompt.
+	if selected := loaded.Selected(); selected != &c.Serve && selected != &c.Complete {
+		for _, warning := range loaded.Warnings() {
+			env.Notef("warning: %s", warning)
+		}
+	}
 	if err := command.Resolve(ctx, env, loaded.Selected()); err != nil {
 		return err
 	}

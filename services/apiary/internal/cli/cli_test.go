@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -15,4 +18,15 @@ func TestCommands_AllLeavesAreRunnable(t *testing.T) {
 	for _, leaf := range parser.Model.Leaves(false) {
 		require.Implements(t, (*command.Command)(nil), leaf.Target.Addr().Interface(), leaf.Path())
 	}
+}
+
+// Tag a flag as advanced unless most operators need it, or use a constant.
+func TestServe_HelpListsAtMost40Flags(t *testing.T) {
+	var help strings.Builder
+	opts := config.Options{Environ: []string{}, Stdout: &help}
+	_, err := config.Parse("apiary", New([]string{"apiary"}, nil), []string{"serve", "--help"}, opts)
+	require.ErrorIs(t, err, config.ErrHelp)
+	flags := regexp.MustCompile(`(?m)^ {2,6}(-\w, )?--[\w.-]+`).FindAllString(help.String(), -1)
+	require.Contains(t, strings.Join(flags, ""), "--gateway.listen")
+	require.LessOrEqual(t, len(flags), 40, "%q", flags)
 }

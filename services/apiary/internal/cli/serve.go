@@ -52,11 +52,8 @@ type configCheckCmd struct {
 	Settings serve.Config `embed:""`
 }
 
-// Run only prints warnings, because parsing has already validated the settings.
+// Run has nothing to check, because parsing has already validated the settings.
 func (c *configCheckCmd) Run(_ context.Context, env command.Env) error {
-	for _, warning := range env.Loaded.Warnings() {
-		env.Notef("warning: %s", warning)
-	}
 	return env.Print(command.Fields{"valid": true}, "configuration is valid")
 }
 

@@ -185,7 +185,7 @@ func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error
 	return d.print(host, "member_removed", "removed %s from %s%s", pubkey, canonical(host), agentNote)
 }
 
-// cacheNote reflects the maximum of gateway.host-cache-ttl.
+// cacheNote reflects the time for which gateways cache a hostname.
 const cacheNote = "available within 5 seconds"
 
 // canonical returns the normalized form of host, or host itself if it is invalid.

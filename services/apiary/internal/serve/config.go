@@ -6,7 +6,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
-	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
@@ -17,17 +16,11 @@ type Config struct {
 	DisableDefaultCommunity bool               `help:"Do not create an open community for localhost. Set this behind a proxy."`
 	Postgres                database.Connector `embed:"" prefix:"postgres." group:"Postgres"`
 	Services                apiary.Config      `embed:""`
-	NATS                    NATSConfig         `embed:"" prefix:"nats." group:"NATS"`
 	Process                 boot.Config        `embed:""`
 }
 
-// NATSConfig configures the embedded NATS server.
-type NATSConfig struct {
-	MaxMemory int64 `help:"Maximum memory for presence in the embedded NATS server." default:"512MiB" type:"size" advanced:""`
-}
-
-// Validate reports values that are out of range.
-func (c *NATSConfig) Validate() error { return config.CheckRanges(c) }
+// natsMemory is the minimum memory limit of the embedded NATS server, which holds presence.
+const natsMemory = 512 << 20
 
 // autoAdmin is a value of admin.listen that selects the default port if it is free, and any free
 // port otherwise.

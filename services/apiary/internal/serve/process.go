@@ -140,7 +140,7 @@ func (p *process) Run(ctx context.Context, ready func()) (err error) {
 		return err
 	}
 	nats, err := embedded.Start(ctx, embedded.Config{
-		StoreDir: p.dir.Path("nats"), MaxMemory: p.cfg.NATS.MaxMemory,
+		StoreDir: p.dir.Path("nats"), MaxMemory: max(natsMemory, 2*p.cfg.Services.Ingest.PresenceBucketSize),
 		Log: componentLog(p.env, "nats"),
 	})
 	if err != nil {

@@ -32,8 +32,8 @@ import (
 
 // Config holds the git.* settings.
 type Config struct {
-	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size"`
-	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size"`
+	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size" advanced:""`
+	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size" advanced:""`
 	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica. A community may use half." default:"10GiB" type:"size" advanced:""`
 	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Above it, requests of the community that uses the most are aborted." default:"1536MiB" type:"size" advanced:""`
 	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half of what the others leave, and a key an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`

@@ -21,7 +21,7 @@ const (
 	// bystanders is the number of other communities. With several, some are likely to prefer the frozen
 	// replica and some to share batches with the blocked community.
 	bystanders = 6
-	// maxHeadDelay is the default of --postgres.idle-tx-timeout, after which Postgres ends the frozen
+	// maxHeadDelay is postgres.Config.IdleTxTimeout, after which Postgres ends the frozen
 	// transaction, and time for a retry.
 	maxHeadDelay = 15 * time.Second
 
