@@ -9,6 +9,8 @@
 //   - A banned key is not admitted, and neither are its agents. Agents also share their owner's
 //     timeout.
 //   - A key whose lease from company sign-in has ended counts as banned.
+//   - A replaced key and an imported author's key count as banned. So do a replaced key's agents,
+//     until the new key attests them.
 //   - An admitted owner or admin of a community moderates it.
 //   - An admitted key reads the channels that it is a member of. Unless it is a guest, it also
 //     reads every open channel.

@@ -35,6 +35,7 @@ var users = []string{
 	"member's agent", "expiring agent", "expired agent", "provisional agent", "guest's agent", "stranger's agent",
 	"banned admin's agent", "suspended's agent", "pardoned's agent", "timed out's agent", "timeout ended's agent",
 	"lapsed", "lapsed's agent",
+	"archived", "replaced", "imported", "unconfirmed agent",
 }
 
 // readers are the key sets of connections. A plus sign separates the names.
@@ -61,6 +62,13 @@ type agent struct {
 	owner       string
 	until       int64
 	provisional bool
+	suspended   bool
+}
+
+// identity is an archived key.
+type identity struct {
+	imported   bool
+	replacedBy string
 }
 
 type channel struct{ private, archived, conversation bool }
@@ -142,6 +150,7 @@ type community struct {
 
 	roles          map[string]access.Role
 	agents         map[string]agent
+	identities     map[string]identity
 	bans, timeouts map[string]int64 // expirations
 	leases         map[string]int64 // expirations
 	vanished       map[string]int64 // the time of the request
@@ -166,8 +175,10 @@ func newCommunity(name, mode string) *community {
 			"expiring agent":    {owner: "member", until: future},
 			"expired agent":     {owner: "member", until: past},
 			"provisional agent": {owner: "member", provisional: true},
+			"unconfirmed agent": {owner: "member", until: past, suspended: true},
 		},
-		bans: map[string]int64{"banned admin": never, "suspended": future, "pardoned": past},
+		identities: map[string]identity{"archived": {}, "replaced": {replacedBy: "member"}, "imported": {imported: true}},
+		bans:       map[string]int64{"banned admin": never, "suspended": future, "pardoned": past},
 		timeouts: map[string]int64{
 			"timed out": farFuture, "timed out's agent": future, "timeout ended": past,
 		},
@@ -229,6 +240,7 @@ func differingCommunities() []*community {
 		c := newCommunity("partial "+strconv.Itoa(i), "closed")
 		thin(c.roles, c.name+" roles")
 		thin(c.agents, c.name+" agents")
+		thin(c.identities, c.name+" identities")
 		thin(c.bans, c.name+" bans")
 		thin(c.leases, c.name+" leases")
 		thin(c.timeouts, c.name+" timeouts")
@@ -262,9 +274,12 @@ func (c *community) user(name string) access.User {
 	sponsored := sponsor != "" && sponsor != access.RoleGuest && unexpired(a.until) && !c.refusesAgents
 	return access.User{
 		Role: c.roles[name], Member: c.roles[name] != "" || sponsored,
-		Banned: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)),
+		Banned: c.hasBan(name) || c.hasBan(a.owner) || !unexpired(c.leasedUntil(name)) ||
+			a.suspended || c.isRetired(name),
 	}
 }
+
+func (c *community) isRetired(name string) bool { return c.identities[name] != identity{} }
 
 func (c *community) isGuest(name string) bool { return c.roles[name] == access.RoleGuest }
 

@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"go/ast"
@@ -119,6 +120,13 @@ var keyProbes = []probe{
 		name: "OwnerOf", fragment: access.OwnerOf("mc.id", "mu.key"),
 		query: forUsers(nothing, `rtrim(encode({}, 'escape'))`),
 		want:  func(c *community, user, _ string) any { return orNull(c.ownerOf(user)) },
+	},
+	userProbe("Retired", access.Retired("mc.id", "mu.key"), nothing,
+		func(c *community, user, _ string) any { return c.isRetired(user) }),
+	{
+		name: "CurrentKey", fragment: access.CurrentKey("mc.id", "mu.key"),
+		query: forUsers(nothing, `rtrim(encode({}, 'escape'))`),
+		want:  func(c *community, user, _ string) any { return cmp.Or(c.identities[user].replacedBy, user) },
 	},
 	userProbe("Owns", access.Owns("mc.id", "o.key", "mu.key"), allUsers,
 		func(c *community, user, owner string) any { return c.ownerOf(user) == owner }),

@@ -76,9 +76,14 @@ func insertDirectory(b *pgx.Batch, c *community) {
 			c.id, bytesOf(user), role)
 	}
 	for user, a := range c.agents {
-		b.Queue(`INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional)
-			VALUES ($1, $2, $3, to_timestamp(nullif($4::bigint, 0)), $5)`,
-			c.id, bytesOf(user), bytesOf(a.owner), a.until, a.provisional)
+		b.Queue(`INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional, suspended)
+			VALUES ($1, $2, $3, to_timestamp(nullif($4::bigint, 0)), $5, $6)`,
+			c.id, bytesOf(user), bytesOf(a.owner), a.until, a.provisional, a.suspended)
+	}
+	for user, i := range c.identities {
+		b.Queue(`INSERT INTO ingest.archived_identities (community_id, pubkey, imported, replaced_by)
+			VALUES ($1, $2, $3, CASE WHEN $4 THEN $5::bytea END)`,
+			c.id, bytesOf(user), i.imported, i.replacedBy != "", bytesOf(i.replacedBy))
 	}
 	for table, rows := range map[string]map[string]int64{"banned_pubkeys": c.bans, "timeouts": c.timeouts} {
 		for user, expiration := range rows {

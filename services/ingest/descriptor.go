@@ -44,7 +44,10 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.DirectoryService_RemoveHost_FullMethodName,
 				ingestv1.DirectoryService_ReleaseHost_FullMethodName,
 			},
-			"workflow": {ingestv1.RelayService_PublishAsRelay_FullMethodName},
+			"workflow": {
+				ingestv1.IdentityService_ClaimByEmail_FullMethodName,
+				ingestv1.RelayService_PublishAsRelay_FullMethodName,
+			},
 			"media": {
 				ingestv1.AgentService_Attest_FullMethodName,
 				ingestv1.RelayService_PublishRepositoryState_FullMethodName,

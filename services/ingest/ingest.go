@@ -27,6 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
@@ -90,6 +91,7 @@ type Service struct {
 	store       *events.Store
 	channels    *channel.Store
 	members     *membership.Store
+	identities  *identity.Store
 	moderation  *moderation.Store
 	people      *people.Store
 	keyring     *people.Keyring
@@ -176,8 +178,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		})
 		ingestv1.RegisterHistoryServiceServer(r, &history.Server{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
-			OnPurgePending: s.vanished.fire, Imported: x.imported,
+			OnPurgePending: s.vanished.fire, Imported: x.imported, Identities: s.identities,
 		})
+		ingestv1.RegisterIdentityServiceServer(r, &identity.Server{Store: s.identities})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})

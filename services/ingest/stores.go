@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/people"
@@ -44,6 +45,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
+	s.identities = identity.New(s.store, commands)
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
@@ -52,6 +54,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	conversation.Register(commands,
 		channelquota.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)
+	s.identities.Register(commands)
 	moderation.Register(commands)
 	s.people.Register(commands)
 	reads.Register(commands)

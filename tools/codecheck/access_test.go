@@ -36,6 +36,8 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlDefaultTimeout",
 		"services/ingest/internal/moderation.sqlUntimeout",
 		"services/ingest/internal/moderation.sqlPruneTimeouts",
+		"services/ingest/internal/moderation.sqlSanctions",
+		"services/ingest/internal/moderation.sqlMoveSanctions",
 		"services/ingest/internal/people.sqlBanLapsed",
 	},
 	"records the memberships that a ban ended": {

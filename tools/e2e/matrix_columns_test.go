@@ -98,6 +98,15 @@ var matrixColumns = []column{
 		},
 		lacks: allRights,
 	},
+	{name: "key replaced", revoke: (*scene).replaceKey, lacks: allRights},
+	{
+		name: "key replaced in an open community",
+		revoke: func(s *scene) {
+			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.replaceKey()
+		},
+		lacks: allRights,
+	},
 	{
 		name: "timed out",
 		revoke: func(s *scene) {
@@ -173,3 +182,9 @@ func (s *scene) makeGuest() {
 }
 
 func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person"))) }
+
+// replaceKey transfers the person's access to a new key.
+func (s *scene) replaceKey() {
+	s.command(s.owner, nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"), pTag(s.key("person")),
+		nostrtest.Tag("replaced-by", nostrtest.PubKey(s.key("successor")).String()), nostrtest.Tag("transfer"))
+}

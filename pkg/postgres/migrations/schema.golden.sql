@@ -956,6 +956,7 @@ CREATE TABLE ingest.agents (
     owner bytea NOT NULL,
     until timestamp with time zone,
     provisional boolean DEFAULT false NOT NULL,
+    suspended boolean DEFAULT false NOT NULL,
     CONSTRAINT agents_check CHECK (((octet_length(owner) = 32) AND (owner <> pubkey))),
     CONSTRAINT agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
@@ -984,6 +985,11 @@ CREATE TABLE ingest.api_tokens (
 CREATE TABLE ingest.archived_identities (
     community_id bigint NOT NULL,
     pubkey bytea NOT NULL,
+    imported boolean DEFAULT false NOT NULL,
+    replaced_by bytea,
+    email_hash bytea,
+    CONSTRAINT archived_identities_check CHECK (((octet_length(replaced_by) = 32) AND (replaced_by <> pubkey))),
+    CONSTRAINT archived_identities_email_hash_check CHECK ((octet_length(email_hash) = 32)),
     CONSTRAINT archived_identities_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
@@ -1195,10 +1201,10 @@ UNION ALL
     a.pubkey,
     false AS lapsed
    FROM ingest.agents a
-  WHERE (EXISTS ( SELECT
+  WHERE (a.suspended OR (EXISTS ( SELECT
            FROM ingest.banned_pubkeys b
           WHERE ((b.community_id = a.community_id) AND (b.pubkey = a.owner) AND ((b.expires_at IS NULL) OR (b.expires_at > now())))
-         OFFSET 0))
+         OFFSET 0)))
 UNION ALL
  SELECT l.community_id,
     l.pubkey,
@@ -1213,7 +1219,13 @@ UNION ALL
   WHERE (EXISTS ( SELECT
            FROM ingest.leases l
           WHERE ((l.community_id = a.community_id) AND (l.pubkey = a.owner) AND (l.until <= now()))
-         OFFSET 0));
+         OFFSET 0))
+UNION ALL
+ SELECT i.community_id,
+    i.pubkey,
+    false AS lapsed
+   FROM ingest.archived_identities i
+  WHERE (i.imported OR (i.replaced_by IS NOT NULL));
 
 CREATE VIEW ingest.effective_members AS
  SELECT m.community_id,
@@ -1366,6 +1378,18 @@ CREATE TABLE ingest.invites (
     CONSTRAINT invites_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT invites_max_uses_check CHECK ((max_uses > 0)),
     CONSTRAINT invites_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
+);
+
+CREATE TABLE ingest.key_notices (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    replacement bytea NOT NULL,
+    actor bytea NOT NULL,
+    imported boolean NOT NULL,
+    CONSTRAINT key_notices_actor_check CHECK ((octet_length(actor) = 32)),
+    CONSTRAINT key_notices_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT key_notices_replacement_check CHECK ((octet_length(replacement) = 32))
 );
 
 CREATE TABLE ingest.moderation_actions (
@@ -1523,6 +1547,14 @@ CREATE TABLE ingest.vanished (
     until bigint NOT NULL,
     request_id bytea NOT NULL,
     CONSTRAINT vanished_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.verified_emails (
+    community_id bigint NOT NULL,
+    email_hash bytea NOT NULL,
+    pubkey bytea NOT NULL,
+    CONSTRAINT verified_emails_email_hash_check CHECK ((octet_length(email_hash) = 32)),
+    CONSTRAINT verified_emails_pubkey_check CHECK ((octet_length(pubkey) = 32))
 );
 
 CREATE TABLE media.blobs (
@@ -2087,6 +2119,9 @@ ALTER TABLE ONLY ingest.identity_providers
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
 
+ALTER TABLE ONLY ingest.key_notices
+    ADD CONSTRAINT key_notices_pkey PRIMARY KEY (community_id, channel_id, pubkey);
+
 ALTER TABLE ONLY ingest.leases
     ADD CONSTRAINT leases_pkey PRIMARY KEY (community_id, pubkey);
 
@@ -2131,6 +2166,9 @@ ALTER TABLE ONLY ingest.tombstones
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
+
+ALTER TABLE ONLY ingest.verified_emails
+    ADD CONSTRAINT verified_emails_pkey PRIMARY KEY (community_id, email_hash);
 
 ALTER TABLE ONLY media.blobs
     ADD CONSTRAINT blobs_pkey PRIMARY KEY (community_id, sha256);
@@ -2227,6 +2265,8 @@ CREATE INDEX agents_until ON ingest.agents USING btree (until) WHERE (until > '-
 CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
 
 CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (community_id, issuer);
+
+CREATE INDEX archived_identities_email ON ingest.archived_identities USING btree (email_hash) WHERE (email_hash IS NOT NULL);
 
 CREATE INDEX attachments_edited ON ingest.attachments USING btree (edited_id) WHERE (edited_id IS NOT NULL);
 
@@ -2478,6 +2518,9 @@ ALTER TABLE ONLY ingest.identity_providers
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.key_notices
+    ADD CONSTRAINT key_notices_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.leases
     ADD CONSTRAINT leases_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -2501,6 +2544,9 @@ ALTER TABLE ONLY ingest.timeouts
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.verified_emails
+    ADD CONSTRAINT verified_emails_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY media.blobs
     ADD CONSTRAINT blobs_community_id_fkey FOREIGN KEY (community_id) REFERENCES media.communities(id);
@@ -2717,7 +2763,7 @@ GRANT SELECT ON TABLE ingest.allowed_kinds TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE ON TABLE ingest.archived_identities TO apiary_ingest;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.archived_identities TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.attachments TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
@@ -2797,6 +2843,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.identity_providers TO apiary_i
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.key_notices TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.moderation_actions TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.moderation_actions TO apiary_search;
 
@@ -2829,6 +2877,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_media;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.verified_emails TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blobs TO apiary_media;
 

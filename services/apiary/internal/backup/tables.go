@@ -62,6 +62,7 @@ var tables = slices.Concat(
 	},
 	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
 		"channel_members", "channel_invites", "deleted_channels", "read_positions",
+		"key_notices", "verified_emails",
 		"addresses", "tombstones", "address_tombstones", "vanished",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",

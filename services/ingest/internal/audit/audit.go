@@ -63,6 +63,9 @@ const (
 
 	IdentityArchived   Action = "identity.archived"
 	IdentityUnarchived Action = "identity.unarchived"
+	IdentityReplaced   Action = "identity.replaced"
+	IdentityImported   Action = "identity.imported" // one batch of authors
+	IdentityClaimed    Action = "identity.claimed"  // an imported author
 
 	InviteCreated Action = "invite.created"
 	InviteClaimed Action = "invite.claimed" // the actor became a member

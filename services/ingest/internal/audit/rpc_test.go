@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -80,7 +81,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	invites := &membership.InviteServer{Store: f.Members}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
 	mod := &moderation.Server{Store: f.Moderation}
-	hist := &history.Server{Store: f.Events}
+	hist := &history.Server{Store: f.Events, Identities: f.Identities}
 	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
@@ -167,6 +168,17 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		{
 			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{Community: f.Community, Admins: [][]byte{bob, owner}}),
 			"operator", `member.added pubkey:bob role=admin`,
+		},
+		{
+			call(hist.ImportAuthors, &ingestv1.ImportAuthorsRequest{
+				Community: f.Community, Authors: []*ingestv1.ImportedAuthor{{Pubkey: storetest.Key("author"), Email: secret}},
+			}),
+			"operator", `identity.imported community authors=1`,
+		},
+		{
+			call((&identity.Server{Store: f.Identities}).ClaimByEmail,
+				&ingestv1.ClaimByEmailRequest{Community: f.Community, Pubkey: bob, Email: secret}),
+			"bob", `identity.claimed pubkey:\w+ replaced_by=bob`,
 		},
 		{
 			call(hist.ImportChannel, &ingestv1.ImportChannelRequest{

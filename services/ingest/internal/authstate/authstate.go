@@ -78,6 +78,7 @@ func newState() policy.State {
 		DisallowedKinds: map[policy.KindKey]bool{},
 		Lapsed:          map[policy.MemberKey]bool{},
 		Banned:          map[policy.MemberKey]bool{},
+		Retired:         map[policy.MemberKey]bool{},
 		TimedOut:        map[policy.MemberKey]int64{},
 		Owners:          map[policy.MemberKey]nostr.PubKey{},
 		Deleted:         map[policy.EventKey]bool{},

@@ -37,6 +37,7 @@ SELECT q.n, ` + communityColumns + `,
     c.access = 'closed' AND ` + access.Member("c.id", "q.pubkey") + ` AS member,
     ` + access.Banned("c.id", "q.pubkey") + ` AS banned,
     ` + access.Lapsed("c.id", "q.pubkey") + ` AS lapsed,
+    ` + access.Retired("c.id", "q.pubkey") + ` AS retired,
     coalesce(ceil(extract(epoch FROM ` + access.TimedOutUntil("c.id", "q.pubkey") + `))::bigint, 0) AS timed_out_until,
     coalesce(` + access.VanishedUntil("c.id", "q.pubkey") + `, -1) AS vanished_until,
     ` + access.OwnerOf("c.id", "q.pubkey") + ` AS owner,
@@ -107,6 +108,7 @@ type standingRow struct {
 
 	Guest, Member, Banned bool
 	Lapsed                bool
+	Retired               bool
 	TimedOutUntil         int64 // Unix seconds, or 0
 	VanishedUntil         int64 // Unix seconds, or -1
 	Owner                 []byte
@@ -133,6 +135,9 @@ func (r *standingRow) apply(key standingKey, c *policy.Candidate, st *policy.Sta
 	}
 	if r.Lapsed {
 		st.Lapsed[user] = true
+	}
+	if r.Retired {
+		st.Retired[user] = true
 	}
 	if r.TimedOutUntil > 0 {
 		st.TimedOut[user] = r.TimedOutUntil

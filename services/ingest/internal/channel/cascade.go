@@ -45,7 +45,8 @@ SELECT id, h, owned FROM bumped ORDER BY id`
 	// member. It passes over agents whose owners brought them and are in the channel.
 	//
 	// A guest of the community inherits only a private channel, and only if nobody else can. If that
-	// channel went to a community owner instead, demoting its members would be a way to get in.
+	// channel went to a community owner instead, demoting its members would be a way to get in. An
+	// imported author comes last.
 	// Indexes: channel_members_pkey, agents_pkey, community_members_pkey, channels_pkey.
 	sqlInheritChannels = `
 UPDATE ingest.channel_members m SET role = 'owner', added_by = NULL
@@ -60,7 +61,7 @@ CROSS JOIN LATERAL (
             WHERE a.community_id = $1 AND a.pubkey = successor.pubkey AND a.owner = successor.added_by)
         AND (NOT ` + access.Guest("$1", "successor.pubkey") + ` OR EXISTS (SELECT FROM ingest.channels c
             WHERE c.community_id = $1 AND c.id = q.channel_id AND c.visibility = 'private' OFFSET 0))
-    ORDER BY ` + access.Guest("$1", "successor.pubkey") + `,
+    ORDER BY ` + access.Retired("$1", "successor.pubkey") + `, ` + access.Guest("$1", "successor.pubkey") + `,
         successor.role, successor.added_at, successor.pubkey LIMIT 1
 ) AS next
 WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey

@@ -3,7 +3,6 @@ package channel
 import (
 	"context"
 	"crypto/sha256"
-	"maps"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -108,9 +107,13 @@ func Origin(source nostr.PubKey) []byte {
 // *txn.RejectedError if an existing channel has readers that the source did not have, or is private
 // only here. It requires the community lock.
 func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool, err error) {
+	members, err := currentMembers(ctx, tx, s.members)
+	if err != nil {
+		return 0, false, err
+	}
 	keys := [][]byte{}
 	roles := []string{}
-	for key, role := range s.members {
+	for key, role := range members {
 		keys = append(keys, key[:])
 		roles = append(roles, string(role))
 	}
@@ -132,7 +135,9 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 
 	var participants []byte
 	if s.spec.Type == Direct {
-		participants = participantsHash(slices.Collect(maps.Keys(s.members)))
+		if participants, err = importedParticipants(ctx, tx, s.members, members); err != nil {
+			return 0, false, err
+		}
 	}
 	if err := tx.Exec(ctx, "import channel", sqlImportChannel,
 		tx.Community, s.h, s.spec.Type, participants, Origin(s.signer), keys, roles); err != nil {

@@ -125,6 +125,13 @@ func (s *Store) signDue(
 			if err := tx.Conn.QueryRow(ctx, isDueQuery, tx.Community, ch.ID).Scan(&due); err != nil || !due {
 				return err
 			}
+			replaced, err := emitKeyNotices(ctx, tx, ch)
+			if err != nil {
+				return err
+			}
+			if replaced && ch.Type == Direct { // its metadata lists the participants
+				return emitSnapshotNow(ctx, tx, ch, allParts)
+			}
 			return emitSnapshotNow(ctx, tx, ch, parts)
 		}))
 	}

@@ -15,6 +15,7 @@ type notice struct {
 	Type         string   `json:"type"`
 	Actor        string   `json:"actor,omitempty"`
 	Target       string   `json:"target,omitempty"`
+	Replacement  string   `json:"replacement,omitempty"`
 	Topic        *string  `json:"topic,omitempty"`
 	Purpose      *string  `json:"purpose,omitempty"`
 	Visibility   string   `json:"visibility,omitempty"`
@@ -80,15 +81,19 @@ func emitEditNotices(tx *txn.Tx, before, after *Channel) {
 // notify tells a user that they were added to (kind 44100) or removed from (kind 44101) the
 // channel.
 func notify(tx *txn.Tx, ch *Channel, kind nostr.Kind, key nostr.PubKey) {
+	tx.Emit(notification(ch, kind, key, tx.Actor))
+}
+
+func notification(ch *Channel, kind nostr.Kind, key, actor nostr.PubKey) txn.Draft {
 	content := struct {
 		Type    string `json:"type"`
 		Channel string `json:"channel_id"`
 		Actor   string `json:"actor"`
-	}{"member_added", ch.H, tx.Actor.String()}
+	}{"member_added", ch.H, actor.String()}
 	if kind == nostr.KindMemberRemoved {
 		content.Type = "member_removed"
 	}
-	tx.Emit(txn.Draft{Kind: kind, Tags: nostr.Tags{{"p", key.String()}, {"h", ch.H}}, Content: encode(content)})
+	return txn.Draft{Kind: kind, Tags: nostr.Tags{{"p", key.String()}, {"h", ch.H}}, Content: encode(content)}
 }
 
 // notifyMembers calls notify for up to maxNotified members.

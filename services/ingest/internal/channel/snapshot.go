@@ -8,16 +8,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	// Lists owners, then admins, then other members, each in order of joining.
-	// Index: channel_members_pkey.
+var (
+	// Lists owners, then admins, then other members, each in order of joining. It includes imported
+	// authors only if $4 is true. Indexes: channel_members_pkey, archived_identities_pkey.
 	sqlListMembers = `
-SELECT pubkey, role FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2
+SELECT pubkey, role FROM ingest.channel_members m WHERE community_id = $1 AND channel_id = $2
+    AND ($4 OR NOT ` + access.Retired("$1", "m.pubkey") + `)
 ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
 LIMIT $3`
 
@@ -25,11 +27,13 @@ LIMIT $3`
 	sqlMarkSnapshotDue = `
 UPDATE ingest.channels SET snapshot_due = true WHERE community_id = $1 AND id = $2 AND NOT snapshot_due`
 
-	// Clears the pending full snapshot if $3 is true, and the pending member list if $4 is true.
-	// Index: channels_pkey.
+	// Clears the pending full snapshot if $3 is true, and the pending member list if $4 is true. The
+	// list stays pending while key notices wait to be posted with it. Indexes: channels_pkey, key_notices_pkey.
 	sqlClearDue = `
 UPDATE ingest.channels
-SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE WHEN NOT $4 THEN members_due_at END
+SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE
+    WHEN NOT $4 OR EXISTS (SELECT FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2)
+    THEN members_due_at END
 WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
 
 	// Only the first change sets the due time, so later changes are signed together with it.
@@ -118,7 +122,7 @@ type member struct {
 }
 
 func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]member, error) {
-	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, ch.ID, limit)
+	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, ch.ID, limit, ch.Type == Direct)
 	if err != nil {
 		return nil, fmt.Errorf("read channel members: %w", err)
 	}

@@ -47,10 +47,11 @@ type Handler[P any] struct {
 // Registry maps kinds to handlers. The zero value is empty. It is safe for concurrent use once
 // registration is complete.
 type Registry struct {
-	handlers map[nostr.Kind]handler
-	onVanish []func(context.Context, *txn.Tx) error
-	onDelete DeleteFunc
-	onAccess []func(context.Context, *txn.Tx) error
+	handlers  map[nostr.Kind]handler
+	onVanish  []func(context.Context, *txn.Tx) error
+	onDelete  DeleteFunc
+	onAccess  []func(context.Context, *txn.Tx) error
+	onReplace []func(context.Context, *txn.Tx, Replacement) error
 }
 
 // handler is a Handler of any payload type.
@@ -155,6 +156,30 @@ func (r *Registry) AccessChanged(ctx context.Context, tx *txn.Tx) error {
 	}
 	for _, fn := range r.onAccess {
 		if err := fn(ctx, tx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Replacement says that a person who had the key Old now has the key New.
+type Replacement struct {
+	Old, New nostr.PubKey
+	// Imported is true if Old stands for an imported author.
+	Imported bool
+}
+
+// OnReplace registers fn to move a feature's per-user state to a replacement key, which may have
+// state of its own. It runs under the community lock, after the new key has received the role and
+// channels of the old one, and before the old one is removed from the community.
+func (r *Registry) OnReplace(fn func(ctx context.Context, tx *txn.Tx, k Replacement) error) {
+	r.onReplace = append(r.onReplace, fn)
+}
+
+// Replace calls the functions registered with OnReplace.
+func (r *Registry) Replace(ctx context.Context, tx *txn.Tx, k Replacement) error {
+	for _, fn := range r.onReplace {
+		if err := fn(ctx, tx, k); err != nil {
 			return err
 		}
 	}

@@ -61,6 +61,7 @@ var purgeStatements = []string{
 	purgeTable("reactions"), purgeTable("replies"), purgeTable("reply_counts"),
 	purgeTable("attachments"), purgeTable("channel_files"),
 	purgeTable("huddle_peers"), purgeTable("huddles"),
+	purgeTable("key_notices"), purgeTable("verified_emails"),
 	purgeTable("channel_invites"), purgeTable("channel_members"), purgeTable("channels"), purgeTable("deleted_channels"),
 	purgeTable("banned_pubkeys"), purgeTable("banned_events"), purgeTable("decided_reports"),
 	purgeTable("report_decisions"),

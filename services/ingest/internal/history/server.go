@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -36,6 +37,7 @@ type Server struct {
 
 	Store       *events.Store
 	Communities *communities.Store
+	Identities  *identity.Store
 	Verifier    *verify.Pool
 	// Key is the relay's signing key.
 	Key *nostr.SecretKey

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ var (
 	// agents_owner, revoked_agents_pkey.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
-    ` + access.Banned("c.id", "$2") + `
+    ` + access.Banned("c.id", "$2") + ` AND NOT coalesce(known.suspended AND known.owner = $3, false)
         OR ` + access.Banned("c.id", "$3") + `,
     ` + access.RoleOf("c.id", "$3") + `,
     known.owner, known.owner = $3 AND (known.until IS NULL OR coalesce(known.until >= $4, false)),
@@ -36,7 +37,8 @@ SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     coalesce(known.provisional, false) AS provisional,
     EXISTS (SELECT FROM ingest.revoked_agents r
         WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = $2) AS revoked,
-    ` + access.RoleOf("c.id", "$2") + ` <> '' AS agent_is_member
+    ` + access.RoleOf("c.id", "$2") + ` <> '' AS agent_is_member,
+    coalesce(known.suspended, false) AS suspended
 FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
@@ -46,7 +48,7 @@ WHERE c.id = $1 AND c.archived_at IS NULL`
 	sqlAttest = `
 INSERT INTO ingest.agents (community_id, pubkey, owner, until, provisional) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (community_id, pubkey) DO UPDATE
-SET owner = excluded.owner, provisional = agents.provisional AND excluded.provisional,
+SET owner = excluded.owner, provisional = agents.provisional AND excluded.provisional, suspended = false,
     until = CASE WHEN agents.owner <> excluded.owner THEN excluded.until
     WHEN agents.until IS NULL OR excluded.until IS NULL THEN NULL
     ELSE greatest(agents.until, excluded.until) END`
@@ -112,6 +114,7 @@ type attestationState struct {
 	provisional          bool          // the recorded attestation is provisional
 	revoked              bool          // the owner has revoked the agent
 	agentIsMember        bool          // in its own right
+	suspended            bool          // the owner's key was replaced since the last attestation
 }
 
 func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, maxAgents int) (attestationState, error) {
@@ -121,7 +124,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	var covered *bool
 	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
 		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents,
-			&st.provisional, &st.revoked, &st.agentIsMember)
+			&st.provisional, &st.revoked, &st.agentIsMember, &st.suspended)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return st, txn.ErrNoCommunity
@@ -129,7 +132,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 		return st, fmt.Errorf("read attestation state: %w", err)
 	}
 	st.version = uint64(version)
-	st.covered = covered != nil && *covered && (a.Provisional || !st.provisional)
+	st.covered = covered != nil && *covered && !st.suspended && (a.Provisional || !st.provisional)
 	if a.Provisional && (!st.closed || !st.admitsAgents || st.agentIsMember) {
 		st.covered = true // it would grant nothing
 	}
@@ -142,7 +145,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 // check returns the reason to reject a, or nil.
 func (st *attestationState) check(a Attestation, maxAgents int) error {
 	switch {
-	case st.banned:
+	case st.banned, st.suspended && a.Provisional:
 		return ErrBanned
 	case st.closed && st.role == "":
 		return ErrNotMember
@@ -201,6 +204,11 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 	if err != nil {
 		return err
 	}
+	if st.suspended { // the suspension may have concealed a ban
+		if banned, err := tx.IsBanned(ctx, a.Agent); err != nil || banned {
+			return cmp.Or(err, ErrBanned)
+		}
+	}
 	if err := channel.AdoptAgent(ctx, tx, a.Agent, a.Owner); err != nil {
 		return err
 	}
@@ -209,7 +217,7 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 		object = object.With("provisional", "true")
 	}
 	tx.Audit(audit.AgentAttested, object)
-	if !st.closed || !st.admitsAgents {
+	if !st.suspended && (!st.closed || !st.admitsAgents) {
 		return nil // the attestation grants no access
 	}
 	return tx.BumpACL(ctx)

@@ -1,13 +1,10 @@
-// Package membership manages access to a community: members and their roles (NIP-43), invites,
-// agents (NIP-OA) and archived identities (NIP-IA). It provides the commands and the gRPC services
-// for them.
+// Package membership manages access to a community: members and their roles (NIP-43), invites and
+// agents (NIP-OA). It provides the commands and the gRPC services for them.
 //
 // Unless noted otherwise, a function that takes a txn.Tx requires the community lock.
 package membership
 
 import (
-	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 )
@@ -32,6 +29,4 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, setProfileHandler)
 	command.Register(r, s.joinHandler())
 	command.Register(r, leaveHandler)
-	command.Register(r, archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
-	command.Register(r, archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
 }

@@ -37,7 +37,7 @@ var (
 		Kind:    nostr.KindBan,
 		Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseBan,
-		Execute: executeBan,
+		Execute: onCurrentKey(executeBan),
 		Action:  audit.UserBanned,
 		Object:  sanctionObject,
 	}
@@ -45,7 +45,7 @@ var (
 		Kind:    nostr.KindUnban,
 		Rules:   policy.CommandRules{AllowTimedOut: true, EmitBytes: policy.MaxEmitBytes},
 		Parse:   parseUnban,
-		Execute: executeUnban,
+		Execute: onCurrentKey(executeUnban),
 		Action:  audit.UserUnbanned,
 		Object:  sanctionObject,
 	}
@@ -53,7 +53,7 @@ var (
 		Kind:    nostr.KindTimeout,
 		Rules:   policy.CommandRules{AllowTimedOut: true},
 		Parse:   parseTimeout,
-		Execute: executeTimeout,
+		Execute: onCurrentKey(executeTimeout),
 		Action:  audit.UserTimedOut,
 		Object:  sanctionObject,
 	}
@@ -61,7 +61,7 @@ var (
 		Kind:    nostr.KindUntimeout,
 		Rules:   policy.CommandRules{AllowTimedOut: true},
 		Parse:   parseSanction,
-		Execute: executeUntimeout,
+		Execute: onCurrentKey(executeUntimeout),
 		Action:  audit.UserTimeoutLifted,
 		Object:  sanctionObject,
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -129,10 +130,14 @@ func BanPubKey(pubkey nostr.PubKey) Change {
 		entry:  modlog.Entry{Action: modlog.Ban, PubKey: pubkey[:]},
 		action: audit.UserBanned, object: audit.User(pubkey),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			if err := asError(authorizeWithAgents(ctx, tx.Tx, pubkey)); err != nil {
+			target, err := tx.CurrentKey(ctx, pubkey)
+			if err != nil {
 				return err
 			}
-			return suspend(ctx, tx.Tx, &Sanction{Target: pubkey, Reason: tx.reason})
+			if err := asError(authorizeWithAgents(ctx, tx.Tx, target)); err != nil {
+				return err
+			}
+			return suspend(ctx, tx.Tx, &Sanction{Target: target, Reason: tx.reason})
 		},
 	}
 }
@@ -142,7 +147,13 @@ func UnbanPubKey(pubkey nostr.PubKey) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Unban, PubKey: pubkey[:]},
 		action: audit.UserUnbanned, object: audit.User(pubkey),
-		apply: func(ctx context.Context, tx *changeTx) error { return unban(ctx, tx.Tx, pubkey) },
+		apply: func(ctx context.Context, tx *changeTx) error {
+			target, err := tx.CurrentKey(ctx, pubkey)
+			if err != nil {
+				return err
+			}
+			return unban(ctx, tx.Tx, target)
+		},
 	}
 }
 
@@ -228,6 +239,9 @@ func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error
 	ev, err := wire.DecodeEvent(raw, wire.Limits{})
 	if err != nil {
 		return fmt.Errorf("decode stored event: %w", err)
+	}
+	if kind.Of(ev.Kind).Sender == kind.Relay && ev.Tags.Count("transfer") > 0 {
+		return &txn.RejectedError{Verdict: AnnouncementProtected}
 	}
 	tx.Erase(ev)
 	return channel.AnnounceRemoval(ctx, tx, h, ev)

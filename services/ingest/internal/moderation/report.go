@@ -203,7 +203,11 @@ func applyReportAction(ctx context.Context, tx *txn.Tx, r *ResolveReport, target
 	if target.pubkey == nil {
 		return ReportHasNoUser, nil
 	}
-	s := &Sanction{Target: *target.pubkey, Reason: r.Reason, Until: r.Until}
+	user, err := tx.CurrentKey(ctx, *target.pubkey)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	s := &Sanction{Target: user, Reason: r.Reason, Until: r.Until}
 	check := authorizeWithAgents
 	if r.Action == ReportKick { // agents that are members themselves are not kicked
 		check = authorize

@@ -32,6 +32,8 @@ type State struct {
 	Banned map[MemberKey]bool
 	// Lapsed holds the users in Banned whose only obstacle is a lease that has ended.
 	Lapsed map[MemberKey]bool
+	// Retired holds the replaced keys and imported authors, which are also in Banned.
+	Retired map[MemberKey]bool
 	// TimedOut maps users to the end of their own or their owner's timeout, in Unix seconds.
 	TimedOut map[MemberKey]int64
 	// Members holds the writers with access to a closed community, directly or through their owner.
@@ -159,6 +161,8 @@ func Authorize(c *Candidate, st *State) Verdict {
 	switch {
 	case c.RelaySigned && c.OnBehalfOf.IsZero():
 		return authorizeRelay(c, st)
+	case st.Retired[MemberKey{c.Community, c.Event.PubKey}]: // a thief must not erase the person's history
+		return Banned
 	case c.Vanish != nil:
 		return authorizeVanish(c, st)
 	case c.Command != nil:

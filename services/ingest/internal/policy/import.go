@@ -89,7 +89,7 @@ func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 		return authorizeVanish(c, st)
 	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
-	case st.Banned[author] && !st.Lapsed[author] && !c.Import.Complete:
+	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !c.Import.Complete:
 		return Verdict{fault.Blocked, "the author is banned from this community"}
 	case !allowed:
 		return channelNotImported

@@ -65,8 +65,19 @@ SELECT n FROM marks JOIN moved USING (channel_id, root_id) ORDER BY n`
 // Index: read_positions_pkey.
 const sqlForgetUser = `DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2`
 
-// Register makes a request to vanish (NIP-62) delete the user's positions.
+// Moves the positions of key $2 to key $3, except where that has its own. Index: read_positions_pkey.
+const sqlMoveUser = `
+WITH moved AS (DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2 RETURNING *)
+INSERT INTO ingest.read_positions (community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at)
+SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at FROM moved
+ON CONFLICT DO NOTHING`
+
+// Register makes a request to vanish (NIP-62) delete the user's positions, and a replacement key
+// inherit them.
 func Register(r *command.Registry) {
+	r.OnReplace(func(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+		return tx.Exec(ctx, "move read positions", sqlMoveUser, tx.Community, k.Old[:], k.New[:])
+	})
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
 		return tx.Exec(ctx, "delete read positions", sqlForgetUser, tx.Community, tx.Actor[:])
 	})

@@ -31,8 +31,8 @@ var (
 	// Indexes: repositories_pkey, events_id.
 	sqlSave = `
 	WITH expired AS (
-	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND id = (
-	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = $1 AND r.name = $2 AND r.owner <> $3))
+	    UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND pubkey <> $3 AND id = (
+	        SELECT r.announcement FROM media.repositories r WHERE r.community_id = $1 AND r.name = $2))
 	INSERT INTO media.repositories AS r
 	    (community_id, name, owner, pusher, channel_id, announcement, rules, default_branch)
 	VALUES ($1, $2, $3, $3, $4, $5, $6, $7)
@@ -51,9 +51,10 @@ type Store struct {
 	MaxPerKey int
 }
 
-// Register adds the announcement command and the deletion hook to r.
+// Register adds the announcement command and its hooks to r.
 func (s *Store) Register(r *command.Registry) {
 	r.OnDelete(orphan)
+	r.OnReplace(inherit)
 	command.Register(r, command.Handler[gitrepo.Announcement]{
 		Kind:    nostr.KindGitRepository,
 		Rules:   policy.CommandRules{DenyGuests: true, Scope: ":git"}, // keeps names unique and the quota exact

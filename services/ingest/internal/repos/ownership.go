@@ -35,6 +35,11 @@ SELECT name FROM media.repositories WHERE community_id = $1 AND owner = $2 AND o
 	// Index: repositories_pkey.
 	sqlOrphan = `
 UPDATE media.repositories SET orphaned_at = now(), state_key = NULL WHERE community_id = $1 AND name = ANY ($2)`
+
+	// Index: repositories_owner.
+	sqlInherit = `
+UPDATE media.repositories SET owner = $3, former_owners = array_remove(array_append(former_owners, owner), $3)
+WHERE owner = $2 AND community_id = $1`
 )
 
 var formerMember = policy.Restricted("you are no longer a member of the repository's channel; ask an admin to adopt it")
@@ -105,4 +110,9 @@ func orphan(ctx context.Context, tx *txn.Tx, targets []command.Address) (policy.
 		return policy.Verdict{}, nil
 	}
 	return policy.Verdict{}, tx.Exec(ctx, "delete repositories", sqlOrphan, tx.Community, names)
+}
+
+// inherit gives a replacement key the old key's repositories. Their clone URLs remain valid.
+func inherit(ctx context.Context, tx *txn.Tx, k command.Replacement) error {
+	return tx.Exec(ctx, "move repositories", sqlInherit, tx.Community, k.Old[:], k.New[:])
 }

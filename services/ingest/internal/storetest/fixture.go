@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -48,6 +49,7 @@ type Fixture struct {
 	Events      *events.Store
 	Channels    *channel.Store
 	Members     *membership.Store
+	Identities  *identity.Store
 	Moderation  *moderation.Store
 	Communities *communities.Store
 	Repos       *repos.Store
@@ -76,6 +78,8 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
+	f.Identities = identity.New(f.Events, f.Commands)
+	f.Identities.Register(f.Commands)
 	conversation.Register(f.Commands, f.cfg.Conversations)
 }
 
@@ -92,6 +96,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
 	register(r, channel.New(nil, channelquota.Quota{}), membership.New(nil, nil), &repos.Store{})
+	identity.New(nil, r).Register(r)
 	conversation.Register(r, channelquota.Quota{})
 	return r
 }

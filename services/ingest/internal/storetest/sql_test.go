@@ -34,6 +34,7 @@ var fragments = map[string]any{
 	"VanishedUntil": access.VanishedUntil, "UploadedFile": access.UploadedFile, "ChannelFile": access.ChannelFile,
 	"ReadsFile": access.ReadsFile, "OwnerOf": access.OwnerOf, "Owns": access.Owns,
 	"Lapsed": access.Lapsed, "LeasedUntil": access.LeasedUntil,
+	"Retired": access.Retired, "CurrentKey": access.CurrentKey,
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.

@@ -23,6 +23,9 @@ var (
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
 	sqlIsBanned = `SELECT ` + access.Banned("$1", "$2")
 
+	// Index: archived_identities_pkey.
+	sqlCurrentKey = `SELECT ` + access.CurrentKey("$1", "$2")
+
 	// Index: communities_pkey.
 	sqlBumpACL = `
 UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
@@ -53,6 +56,15 @@ func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool,
 		return false, fmt.Errorf("check ban: %w", err)
 	}
 	return banned, nil
+}
+
+// CurrentKey returns the key that has replaced pubkey, or else pubkey itself.
+func (r Reader) CurrentKey(ctx context.Context, pubkey nostr.PubKey) (nostr.PubKey, error) {
+	var current []byte
+	if err := r.Conn.QueryRow(ctx, sqlCurrentKey, r.Community, pubkey[:]).Scan(&current); err != nil {
+		return nostr.PubKey{}, fmt.Errorf("read current key: %w", err)
+	}
+	return nostr.PubKey(current), nil
 }
 
 // Tx is one command's or RPC's view of an open transaction. The commands of a batch each get their

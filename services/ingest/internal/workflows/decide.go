@@ -20,13 +20,14 @@ import (
 const maxNoteBytes = 4096
 
 var (
-	// Locks an approval that user $3 can see. An exclusion extends to the user's owner and agents.
-	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey.
+	// Locks an approval that user $3 can see. An exclusion extends to the user's owner, agents
+	// and replacement key.
+	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey, archived_identities_pkey.
 	sqlLockApproval = `
 SELECT a.run_id, d.h, a.approver, role,
     CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END,
     EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
-        WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, x.key)
+        WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, ` + access.CurrentKey("$1", "x.key") + `)
             = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded
 FROM workflow.approvals a
 JOIN workflow.runs r ON r.id = a.run_id

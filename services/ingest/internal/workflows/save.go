@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -23,14 +24,24 @@ import (
 
 const maxPerChannel = 50
 
-const (
+var (
 	// Finds user $3's own workflow, or else another one that the user can see. A hidden workflow must
-	// look like a missing one, so its ID can be used again. Index: definitions_id.
+	// look like a missing one, so its ID can be used again. So can the ID of a workflow that belongs to a
+	// key that the user has replaced. Indexes: definitions_id, archived_identities_pkey.
 	sqlCurrent = `
 SELECT key, owner <> $3 OR channel_id <> $4, encode(version, 'hex'), secret_hash, signing_key
-FROM workflow.live_definitions WHERE community_id = $1 AND id = $2
-    AND (owner = $3 OR workflow.channel_role($1, channel_id, $3, false) IS NOT NULL)
+FROM workflow.live_definitions d WHERE community_id = $1 AND id = $2
+    AND (owner = $3 OR ` + access.CurrentKey("$1", "d.owner") + ` <> $3
+        AND workflow.channel_role($1, channel_id, $3, false) IS NOT NULL)
 ORDER BY owner <> $3 LIMIT 1`
+
+	// Expires the workflows with ID $2 of the keys that user $3 has replaced. Their secrets and runs
+	// are not inherited, because a thief may have had the key.
+	// Indexes: definitions_id, archived_identities_pkey, events_id.
+	sqlExpirePredecessors = `
+UPDATE ingest.events SET expires_at = 1 WHERE community_id = $1 AND id = ANY (ARRAY(
+    SELECT d.version FROM workflow.definitions d WHERE d.id = $2 AND d.community_id = $1
+        AND d.owner <> $3 AND ` + access.CurrentKey("$1", "d.owner") + ` = $3))`
 
 	// Index: definitions_channel.
 	sqlCountOthers = `
@@ -126,6 +137,12 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)), nil
 	}
 
+	if version == "" {
+		err := tx.Exec(ctx, "expire replaced workflow", sqlExpirePredecessors, tx.Community, s.id, tx.Actor[:])
+		if err != nil {
+			return policy.Verdict{}, err
+		}
+	}
 	if tx.Event.Tags.Count("rotate-secrets") > 0 {
 		stored = secrets{}
 	}

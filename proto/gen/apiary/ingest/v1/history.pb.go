@@ -537,6 +537,171 @@ func (x *FindEventsResponse) GetStored() []bool {
 	return nil
 }
 
+// ImportAuthorsRequest lists at most 100 authors.
+type ImportAuthorsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// authors may have been registered before.
+	Authors       []*ImportedAuthor `protobuf:"bytes,2,rep,name=authors,proto3" json:"authors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportAuthorsRequest) Reset() {
+	*x = ImportAuthorsRequest{}
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportAuthorsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportAuthorsRequest) ProtoMessage() {}
+
+func (x *ImportAuthorsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportAuthorsRequest.ProtoReflect.Descriptor instead.
+func (*ImportAuthorsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ImportAuthorsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *ImportAuthorsRequest) GetAuthors() []*ImportedAuthor {
+	if x != nil {
+		return x.Authors
+	}
+	return nil
+}
+
+// ImportedAuthor is an author from another system. Its name is in the profile that its key signs.
+type ImportedAuthor struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// pubkey is the key that signs the author's events, 32 bytes.
+	Pubkey []byte `protobuf:"bytes,1,opt,name=pubkey,proto3" json:"pubkey,omitempty"`
+	// email is the address that can claim the author, if any. Only its hash is stored.
+	Email         string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportedAuthor) Reset() {
+	*x = ImportedAuthor{}
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportedAuthor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportedAuthor) ProtoMessage() {}
+
+func (x *ImportedAuthor) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportedAuthor.ProtoReflect.Descriptor instead.
+func (*ImportedAuthor) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ImportedAuthor) GetPubkey() []byte {
+	if x != nil {
+		return x.Pubkey
+	}
+	return nil
+}
+
+func (x *ImportedAuthor) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
+// ImportAuthorsResponse is the result of ImportAuthors.
+type ImportAuthorsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// added is the number of new authors.
+	Added int64 `protobuf:"varint,1,opt,name=added,proto3" json:"added,omitempty"`
+	// claimed is the number of authors that this call gave to users who had verified their address.
+	Claimed       int64 `protobuf:"varint,2,opt,name=claimed,proto3" json:"claimed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportAuthorsResponse) Reset() {
+	*x = ImportAuthorsResponse{}
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportAuthorsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportAuthorsResponse) ProtoMessage() {}
+
+func (x *ImportAuthorsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportAuthorsResponse.ProtoReflect.Descriptor instead.
+func (*ImportAuthorsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ImportAuthorsResponse) GetAdded() int64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+func (x *ImportAuthorsResponse) GetClaimed() int64 {
+	if x != nil {
+		return x.Claimed
+	}
+	return 0
+}
+
 // ImportEventsRequest is a batch of events in any order.
 type ImportEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -564,7 +729,7 @@ type ImportEventsRequest struct {
 
 func (x *ImportEventsRequest) Reset() {
 	*x = ImportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -576,7 +741,7 @@ func (x *ImportEventsRequest) String() string {
 func (*ImportEventsRequest) ProtoMessage() {}
 
 func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -589,7 +754,7 @@ func (x *ImportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ImportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ImportEventsRequest) GetCommunity() int64 {
@@ -659,7 +824,7 @@ type ImportEventsResponse struct {
 
 func (x *ImportEventsResponse) Reset() {
 	*x = ImportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +836,7 @@ func (x *ImportEventsResponse) String() string {
 func (*ImportEventsResponse) ProtoMessage() {}
 
 func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[9]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +849,7 @@ func (x *ImportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ImportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{9}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ImportEventsResponse) GetResults() []*ImportResult {
@@ -707,7 +872,7 @@ type ImportResult struct {
 
 func (x *ImportResult) Reset() {
 	*x = ImportResult{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +884,7 @@ func (x *ImportResult) String() string {
 func (*ImportResult) ProtoMessage() {}
 
 func (x *ImportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +897,7 @@ func (x *ImportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportResult.ProtoReflect.Descriptor instead.
 func (*ImportResult) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ImportResult) GetOutcome() ImportOutcome {
@@ -766,7 +931,7 @@ type ExportEventsRequest struct {
 
 func (x *ExportEventsRequest) Reset() {
 	*x = ExportEventsRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +943,7 @@ func (x *ExportEventsRequest) String() string {
 func (*ExportEventsRequest) ProtoMessage() {}
 
 func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +956,7 @@ func (x *ExportEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsRequest.ProtoReflect.Descriptor instead.
 func (*ExportEventsRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExportEventsRequest) GetCommunity() int64 {
@@ -833,7 +998,7 @@ type ExportEventsResponse struct {
 
 func (x *ExportEventsResponse) Reset() {
 	*x = ExportEventsResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -845,7 +1010,7 @@ func (x *ExportEventsResponse) String() string {
 func (*ExportEventsResponse) ProtoMessage() {}
 
 func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -858,7 +1023,7 @@ func (x *ExportEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportEventsResponse.ProtoReflect.Descriptor instead.
 func (*ExportEventsResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExportEventsResponse) GetEvents() []*ExportedEvent {
@@ -885,7 +1050,7 @@ type ExportedEvent struct {
 
 func (x *ExportedEvent) Reset() {
 	*x = ExportedEvent{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +1062,7 @@ func (x *ExportedEvent) String() string {
 func (*ExportedEvent) ProtoMessage() {}
 
 func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +1075,7 @@ func (x *ExportedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedEvent.ProtoReflect.Descriptor instead.
 func (*ExportedEvent) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExportedEvent) GetCreatedAt() int64 {
@@ -952,7 +1117,7 @@ type ExportStateRequest struct {
 
 func (x *ExportStateRequest) Reset() {
 	*x = ExportStateRequest{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -964,7 +1129,7 @@ func (x *ExportStateRequest) String() string {
 func (*ExportStateRequest) ProtoMessage() {}
 
 func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -977,7 +1142,7 @@ func (x *ExportStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateRequest.ProtoReflect.Descriptor instead.
 func (*ExportStateRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{14}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExportStateRequest) GetCommunity() int64 {
@@ -1000,7 +1165,7 @@ type ExportStateResponse struct {
 
 func (x *ExportStateResponse) Reset() {
 	*x = ExportStateResponse{}
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1177,7 @@ func (x *ExportStateResponse) String() string {
 func (*ExportStateResponse) ProtoMessage() {}
 
 func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_history_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_history_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1190,7 @@ func (x *ExportStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportStateResponse.ProtoReflect.Descriptor instead.
 func (*ExportStateResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{15}
+	return file_apiary_ingest_v1_history_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExportStateResponse) GetRaw() []byte {
@@ -1071,7 +1236,16 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\fR\x03ids\",\n" +
 	"\x12FindEventsResponse\x12\x16\n" +
-	"\x06stored\x18\x01 \x03(\bR\x06stored\"\x80\x02\n" +
+	"\x06stored\x18\x01 \x03(\bR\x06stored\"p\n" +
+	"\x14ImportAuthorsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12:\n" +
+	"\aauthors\x18\x02 \x03(\v2 .apiary.ingest.v1.ImportedAuthorR\aauthors\">\n" +
+	"\x0eImportedAuthor\x12\x16\n" +
+	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
+	"\x05email\x18\x02 \x01(\tR\x05email\"G\n" +
+	"\x15ImportAuthorsResponse\x12\x14\n" +
+	"\x05added\x18\x01 \x01(\x03R\x05added\x12\x18\n" +
+	"\aclaimed\x18\x02 \x01(\x03R\aclaimed\"\x80\x02\n" +
 	"\x13ImportEventsRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06events\x18\x02 \x03(\fR\x06events\x12\x1f\n" +
@@ -1112,13 +1286,14 @@ const file_apiary_ingest_v1_history_proto_rawDesc = "" +
 	"\x18IMPORT_OUTCOME_DUPLICATE\x10\x02\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_OBSOLETE\x10\x03\x12\x1b\n" +
 	"\x17IMPORT_OUTCOME_DEFERRED\x10\x04\x12\x1b\n" +
-	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\xab\x05\n" +
+	"\x17IMPORT_OUTCOME_REJECTED\x10\x052\x8d\x06\n" +
 	"\x0eHistoryService\x12`\n" +
 	"\rFindCommunity\x12&.apiary.ingest.v1.FindCommunityRequest\x1a'.apiary.ingest.v1.FindCommunityResponse\x12`\n" +
 	"\rImportChannel\x12&.apiary.ingest.v1.ImportChannelRequest\x1a'.apiary.ingest.v1.ImportChannelResponse\x12`\n" +
 	"\rImportMembers\x12&.apiary.ingest.v1.ImportMembersRequest\x1a'.apiary.ingest.v1.ImportMembersResponse\x12W\n" +
 	"\n" +
-	"FindEvents\x12#.apiary.ingest.v1.FindEventsRequest\x1a$.apiary.ingest.v1.FindEventsResponse\x12]\n" +
+	"FindEvents\x12#.apiary.ingest.v1.FindEventsRequest\x1a$.apiary.ingest.v1.FindEventsResponse\x12`\n" +
+	"\rImportAuthors\x12&.apiary.ingest.v1.ImportAuthorsRequest\x1a'.apiary.ingest.v1.ImportAuthorsResponse\x12]\n" +
 	"\fImportEvents\x12%.apiary.ingest.v1.ImportEventsRequest\x1a&.apiary.ingest.v1.ImportEventsResponse\x12]\n" +
 	"\fExportEvents\x12%.apiary.ingest.v1.ExportEventsRequest\x1a&.apiary.ingest.v1.ExportEventsResponse\x12\\\n" +
 	"\vExportState\x12$.apiary.ingest.v1.ExportStateRequest\x1a%.apiary.ingest.v1.ExportStateResponse0\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
@@ -1136,7 +1311,7 @@ func file_apiary_ingest_v1_history_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_history_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_apiary_ingest_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_apiary_ingest_v1_history_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_apiary_ingest_v1_history_proto_goTypes = []any{
 	(ImportOutcome)(0),            // 0: apiary.ingest.v1.ImportOutcome
 	(*FindCommunityRequest)(nil),  // 1: apiary.ingest.v1.FindCommunityRequest
@@ -1147,38 +1322,44 @@ var file_apiary_ingest_v1_history_proto_goTypes = []any{
 	(*ImportMembersResponse)(nil), // 6: apiary.ingest.v1.ImportMembersResponse
 	(*FindEventsRequest)(nil),     // 7: apiary.ingest.v1.FindEventsRequest
 	(*FindEventsResponse)(nil),    // 8: apiary.ingest.v1.FindEventsResponse
-	(*ImportEventsRequest)(nil),   // 9: apiary.ingest.v1.ImportEventsRequest
-	(*ImportEventsResponse)(nil),  // 10: apiary.ingest.v1.ImportEventsResponse
-	(*ImportResult)(nil),          // 11: apiary.ingest.v1.ImportResult
-	(*ExportEventsRequest)(nil),   // 12: apiary.ingest.v1.ExportEventsRequest
-	(*ExportEventsResponse)(nil),  // 13: apiary.ingest.v1.ExportEventsResponse
-	(*ExportedEvent)(nil),         // 14: apiary.ingest.v1.ExportedEvent
-	(*ExportStateRequest)(nil),    // 15: apiary.ingest.v1.ExportStateRequest
-	(*ExportStateResponse)(nil),   // 16: apiary.ingest.v1.ExportStateResponse
+	(*ImportAuthorsRequest)(nil),  // 9: apiary.ingest.v1.ImportAuthorsRequest
+	(*ImportedAuthor)(nil),        // 10: apiary.ingest.v1.ImportedAuthor
+	(*ImportAuthorsResponse)(nil), // 11: apiary.ingest.v1.ImportAuthorsResponse
+	(*ImportEventsRequest)(nil),   // 12: apiary.ingest.v1.ImportEventsRequest
+	(*ImportEventsResponse)(nil),  // 13: apiary.ingest.v1.ImportEventsResponse
+	(*ImportResult)(nil),          // 14: apiary.ingest.v1.ImportResult
+	(*ExportEventsRequest)(nil),   // 15: apiary.ingest.v1.ExportEventsRequest
+	(*ExportEventsResponse)(nil),  // 16: apiary.ingest.v1.ExportEventsResponse
+	(*ExportedEvent)(nil),         // 17: apiary.ingest.v1.ExportedEvent
+	(*ExportStateRequest)(nil),    // 18: apiary.ingest.v1.ExportStateRequest
+	(*ExportStateResponse)(nil),   // 19: apiary.ingest.v1.ExportStateResponse
 }
 var file_apiary_ingest_v1_history_proto_depIdxs = []int32{
-	11, // 0: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
-	0,  // 1: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
-	14, // 2: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
-	1,  // 3: apiary.ingest.v1.HistoryService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
-	3,  // 4: apiary.ingest.v1.HistoryService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
-	5,  // 5: apiary.ingest.v1.HistoryService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
-	7,  // 6: apiary.ingest.v1.HistoryService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
-	9,  // 7: apiary.ingest.v1.HistoryService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
-	12, // 8: apiary.ingest.v1.HistoryService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
-	15, // 9: apiary.ingest.v1.HistoryService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
-	2,  // 10: apiary.ingest.v1.HistoryService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
-	4,  // 11: apiary.ingest.v1.HistoryService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
-	6,  // 12: apiary.ingest.v1.HistoryService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
-	8,  // 13: apiary.ingest.v1.HistoryService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
-	10, // 14: apiary.ingest.v1.HistoryService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
-	13, // 15: apiary.ingest.v1.HistoryService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
-	16, // 16: apiary.ingest.v1.HistoryService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
-	10, // [10:17] is the sub-list for method output_type
-	3,  // [3:10] is the sub-list for method input_type
-	3,  // [3:3] is the sub-list for extension type_name
-	3,  // [3:3] is the sub-list for extension extendee
-	0,  // [0:3] is the sub-list for field type_name
+	10, // 0: apiary.ingest.v1.ImportAuthorsRequest.authors:type_name -> apiary.ingest.v1.ImportedAuthor
+	14, // 1: apiary.ingest.v1.ImportEventsResponse.results:type_name -> apiary.ingest.v1.ImportResult
+	0,  // 2: apiary.ingest.v1.ImportResult.outcome:type_name -> apiary.ingest.v1.ImportOutcome
+	17, // 3: apiary.ingest.v1.ExportEventsResponse.events:type_name -> apiary.ingest.v1.ExportedEvent
+	1,  // 4: apiary.ingest.v1.HistoryService.FindCommunity:input_type -> apiary.ingest.v1.FindCommunityRequest
+	3,  // 5: apiary.ingest.v1.HistoryService.ImportChannel:input_type -> apiary.ingest.v1.ImportChannelRequest
+	5,  // 6: apiary.ingest.v1.HistoryService.ImportMembers:input_type -> apiary.ingest.v1.ImportMembersRequest
+	7,  // 7: apiary.ingest.v1.HistoryService.FindEvents:input_type -> apiary.ingest.v1.FindEventsRequest
+	9,  // 8: apiary.ingest.v1.HistoryService.ImportAuthors:input_type -> apiary.ingest.v1.ImportAuthorsRequest
+	12, // 9: apiary.ingest.v1.HistoryService.ImportEvents:input_type -> apiary.ingest.v1.ImportEventsRequest
+	15, // 10: apiary.ingest.v1.HistoryService.ExportEvents:input_type -> apiary.ingest.v1.ExportEventsRequest
+	18, // 11: apiary.ingest.v1.HistoryService.ExportState:input_type -> apiary.ingest.v1.ExportStateRequest
+	2,  // 12: apiary.ingest.v1.HistoryService.FindCommunity:output_type -> apiary.ingest.v1.FindCommunityResponse
+	4,  // 13: apiary.ingest.v1.HistoryService.ImportChannel:output_type -> apiary.ingest.v1.ImportChannelResponse
+	6,  // 14: apiary.ingest.v1.HistoryService.ImportMembers:output_type -> apiary.ingest.v1.ImportMembersResponse
+	8,  // 15: apiary.ingest.v1.HistoryService.FindEvents:output_type -> apiary.ingest.v1.FindEventsResponse
+	11, // 16: apiary.ingest.v1.HistoryService.ImportAuthors:output_type -> apiary.ingest.v1.ImportAuthorsResponse
+	13, // 17: apiary.ingest.v1.HistoryService.ImportEvents:output_type -> apiary.ingest.v1.ImportEventsResponse
+	16, // 18: apiary.ingest.v1.HistoryService.ExportEvents:output_type -> apiary.ingest.v1.ExportEventsResponse
+	19, // 19: apiary.ingest.v1.HistoryService.ExportState:output_type -> apiary.ingest.v1.ExportStateResponse
+	12, // [12:20] is the sub-list for method output_type
+	4,  // [4:12] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_history_proto_init() }
@@ -1192,7 +1373,7 @@ func file_apiary_ingest_v1_history_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_history_proto_rawDesc), len(file_apiary_ingest_v1_history_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

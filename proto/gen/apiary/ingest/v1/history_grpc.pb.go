@@ -23,6 +23,7 @@ const (
 	HistoryService_ImportChannel_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportChannel"
 	HistoryService_ImportMembers_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportMembers"
 	HistoryService_FindEvents_FullMethodName    = "/apiary.ingest.v1.HistoryService/FindEvents"
+	HistoryService_ImportAuthors_FullMethodName = "/apiary.ingest.v1.HistoryService/ImportAuthors"
 	HistoryService_ImportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ImportEvents"
 	HistoryService_ExportEvents_FullMethodName  = "/apiary.ingest.v1.HistoryService/ExportEvents"
 	HistoryService_ExportState_FullMethodName   = "/apiary.ingest.v1.HistoryService/ExportState"
@@ -43,6 +44,9 @@ type HistoryServiceClient interface {
 	ImportMembers(ctx context.Context, in *ImportMembersRequest, opts ...grpc.CallOption) (*ImportMembersResponse, error)
 	// FindEvents reports which events are stored.
 	FindEvents(ctx context.Context, in *FindEventsRequest, opts ...grpc.CallOption) (*FindEventsResponse, error)
+	// ImportAuthors registers the keys that stand for authors from another system. They can never
+	// authenticate, and a person can claim them. It returns INVALID if one of them is a member.
+	ImportAuthors(ctx context.Context, in *ImportAuthorsRequest, opts ...grpc.CallOption) (*ImportAuthorsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(ctx context.Context, in *ImportEventsRequest, opts ...grpc.CallOption) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -93,6 +97,16 @@ func (c *historyServiceClient) FindEvents(ctx context.Context, in *FindEventsReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindEventsResponse)
 	err := c.cc.Invoke(ctx, HistoryService_FindEvents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *historyServiceClient) ImportAuthors(ctx context.Context, in *ImportAuthorsRequest, opts ...grpc.CallOption) (*ImportAuthorsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ImportAuthorsResponse)
+	err := c.cc.Invoke(ctx, HistoryService_ImportAuthors_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -153,6 +167,9 @@ type HistoryServiceServer interface {
 	ImportMembers(context.Context, *ImportMembersRequest) (*ImportMembersResponse, error)
 	// FindEvents reports which events are stored.
 	FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error)
+	// ImportAuthors registers the keys that stand for authors from another system. They can never
+	// authenticate, and a person can claim them. It returns INVALID if one of them is a member.
+	ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error)
 	// ImportEvents verifies and stores events, without live delivery or workflow triggers.
 	ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error)
 	// ExportEvents returns a page of events, oldest first. It omits relay-signed state.
@@ -180,6 +197,9 @@ func (UnimplementedHistoryServiceServer) ImportMembers(context.Context, *ImportM
 }
 func (UnimplementedHistoryServiceServer) FindEvents(context.Context, *FindEventsRequest) (*FindEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindEvents not implemented")
+}
+func (UnimplementedHistoryServiceServer) ImportAuthors(context.Context, *ImportAuthorsRequest) (*ImportAuthorsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ImportAuthors not implemented")
 }
 func (UnimplementedHistoryServiceServer) ImportEvents(context.Context, *ImportEventsRequest) (*ImportEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ImportEvents not implemented")
@@ -283,6 +303,24 @@ func _HistoryService_FindEvents_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _HistoryService_ImportAuthors_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ImportAuthorsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HistoryServiceServer).ImportAuthors(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: HistoryService_ImportAuthors_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HistoryServiceServer).ImportAuthors(ctx, req.(*ImportAuthorsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _HistoryService_ImportEvents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ImportEventsRequest)
 	if err := dec(in); err != nil {
@@ -352,6 +390,10 @@ var HistoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FindEvents",
 			Handler:    _HistoryService_FindEvents_Handler,
+		},
+		{
+			MethodName: "ImportAuthors",
+			Handler:    _HistoryService_ImportAuthors_Handler,
 		},
 		{
 			MethodName: "ImportEvents",

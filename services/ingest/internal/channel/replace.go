@@ -1,0 +1,162 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+var (
+	// For each channel of key $2 or in $6, queues a notice, deletes the key's invites, bumps the ACL
+	// version and makes the member list due. Returns the IDs of the conversations among them.
+	// Indexes: channel_members_pubkey, channel_invites_pkey, channels_pkey.
+	sqlQueueKeyNotices = `
+WITH queued AS (
+    INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported)
+    SELECT $1, c.id, $2, $3, $4, $5 FROM ingest.channels c
+    WHERE c.community_id = $1 AND c.id = ANY ($6::bigint[] || ARRAY(
+        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2))
+    RETURNING channel_id
+), invites AS (
+    DELETE FROM ingest.channel_invites i
+    USING queued q WHERE i.community_id = $1 AND i.channel_id = q.channel_id AND i.created_by = $2
+), bumped AS (
+    UPDATE ingest.channels c SET acl_version = acl_version + 1, members_due_at = least(members_due_at, now())
+    FROM queued q WHERE c.community_id = $1 AND c.id = q.channel_id
+    RETURNING c.id, c.type
+)
+SELECT ARRAY(SELECT id FROM bumped WHERE type = 'dm')`
+
+	// Where both keys are members, removes key $2 and gives key $3 the role that is later in $4.
+	// Indexes: channel_members_pubkey, channel_members_pkey.
+	sqlMergeMembers = `
+WITH merged AS (
+    DELETE FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2
+        AND ` + access.InChannel("$1", "m.channel_id", "$3") + `
+    RETURNING m.channel_id, m.role
+)
+UPDATE ingest.channel_members m SET role = merged.role FROM merged
+WHERE m.community_id = $1 AND m.channel_id = merged.channel_id AND m.pubkey = $3
+    AND array_position($4::text[], merged.role) > array_position($4::text[], m.role)`
+
+	// Index: channel_members_pubkey.
+	sqlMoveMembers = `
+UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`
+
+	// Indexes: agents_owner, channel_members_pubkey.
+	sqlMoveBroughtAgents = `
+UPDATE ingest.channel_members SET added_by = $3
+WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`
+
+	// Recomputes participantsHash for conversations $2. One keeps its old hash if its participants
+	// already have another conversation, and remains usable by its ID.
+	// Indexes: channel_members_pkey, channels_pkey, channels_participants.
+	sqlRehashConversations = `
+UPDATE ingest.channels c SET participants = q.hash
+FROM (
+    SELECT DISTINCT ON (hash) ids.id, (
+        SELECT sha256(string_agg(m.pubkey, '' ORDER BY m.pubkey)) FROM ingest.channel_members m
+        WHERE m.community_id = $1 AND m.channel_id = ids.id) AS hash
+    FROM unnest($2::bigint[]) AS ids (id) ORDER BY hash, ids.id
+) AS q
+WHERE c.community_id = $1 AND c.id = q.id
+    AND NOT EXISTS (SELECT FROM ingest.channels o WHERE o.community_id = $1 AND o.participants = q.hash OFFSET 0)`
+
+	// Index: key_notices_pkey.
+	sqlTakeKeyNotices = `
+DELETE FROM ingest.key_notices WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
+    SELECT n.pubkey FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2 LIMIT $3))
+RETURNING pubkey, replacement, actor, imported`
+
+	// Index: archived_identities_pkey.
+	sqlCurrentKeys = `SELECT q.key, ` + access.CurrentKey("$1", "q.key") + ` FROM unnest($2::bytea[]) AS q (key)`
+)
+
+// maxKeyNotices keeps one transaction's notices and member lists within policy.MaxEmitBytes.
+const maxKeyNotices = 32
+
+// ReplaceMember gives a replacement key the old key's place in every channel and conversation. A
+// person can be in too many for one transaction to sign events in, so Store.SignMemberLists posts
+// the announcements. The channels in former, which the end of a ban will restore, get one too.
+//
+// It requires the community lock, and the old key must still own its agents.
+func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
+	var conversations []int64
+	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices, tx.Community, k.Old[:], k.New[:], tx.Actor[:], k.Imported, former).
+		Scan(&conversations)
+	if err != nil {
+		return fmt.Errorf("queue key notices: %w", err)
+	}
+	b := &pgx.Batch{}
+	b.Queue(sqlMergeMembers, tx.Community, k.Old[:], k.New[:], roleOrder)
+	b.Queue(sqlMoveMembers, tx.Community, k.Old[:], k.New[:])
+	b.Queue(sqlMoveBroughtAgents, tx.Community, k.Old[:], k.New[:])
+	b.Queue(sqlRehashConversations, tx.Community, conversations)
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("move channel memberships: %w", err)
+	}
+	return nil
+}
+
+// emitKeyNotices posts the notices that ReplaceMember queued, and reports whether there were any.
+// Their tags let guests, who cannot read kind 8002, look up an author's current key.
+func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) {
+	var old, replacement, actor []byte
+	var imported bool
+	rows, _ := tx.Conn.Query(ctx, sqlTakeKeyNotices, tx.Community, ch.ID, maxKeyNotices) // rows reports the error
+	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported}, func() error {
+		n := notice{
+			Type: "key_replaced", Actor: nostr.PubKey(actor).String(),
+			Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
+		}
+		if imported {
+			n.Type = "history_claimed"
+		}
+		tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
+			{"h", ch.H}, {"p", n.Target}, {"replaced-by", n.Replacement}, {"transfer"},
+		}})
+		tx.Emit(notification(ch, nostr.KindMemberAdded, nostr.PubKey(replacement), nostr.PubKey(actor)))
+		return nil
+	})
+	if err != nil {
+		return false, fmt.Errorf("take key notices: %w", err)
+	}
+	return tag.RowsAffected() > 0, nil
+}
+
+// currentMembers returns members with each replaced key exchanged for its replacement.
+func currentMembers(ctx context.Context, tx *txn.Tx, members map[nostr.PubKey]Role) (map[nostr.PubKey]Role, error) {
+	current := make(map[nostr.PubKey]Role, len(members))
+	var listed, key []byte
+	rows, _ := tx.Conn.Query(ctx, sqlCurrentKeys, tx.Community, keyBytes(slices.Collect(maps.Keys(members))))
+	_, err := pgx.ForEachRow(rows, []any{&listed, &key}, func() error { // also reports the query's error
+		if role := members[nostr.PubKey(listed)]; role.outranks(current[nostr.PubKey(key)]) {
+			current[nostr.PubKey(key)] = role
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read current keys: %w", err)
+	}
+	return current, nil
+}
+
+// importedParticipants returns the participantsHash for an imported conversation. It is that of the
+// listed keys if their current ones already have a conversation, as in sqlRehashConversations.
+func importedParticipants(ctx context.Context, tx *txn.Tx, listed, current map[nostr.PubKey]Role) ([]byte, error) {
+	keys := slices.Collect(maps.Keys(current))
+	h, err := FindDirect(ctx, tx, keys)
+	if h != "" {
+		keys = slices.Collect(maps.Keys(listed))
+	}
+	return participantsHash(keys), err
+}
