@@ -12,7 +12,7 @@ import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
 import { describeError, formatDateTime, formatTime, plural } from "../ui/format";
-import { AgentBadge, Avatar, Name } from "../ui/people";
+import { AgentBadge, Avatar, ImportBadges, Name } from "../ui/people";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
@@ -86,6 +86,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
             )}
             {(webhook || fromRelay) && <Status>{webhook ? "Bot" : "Workflow"}</Status>}
             <AgentBadge pubkey={event.pubkey} withOwner />
+            <ImportBadges message={event} />
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
               {formatTime(event.created_at)}
             </Text>
@@ -120,7 +121,7 @@ interface BodyProps {
 /** The current text and the attachments of a message. */
 export function MessageBody({ event, edit, linked }: BodyProps) {
   const references = useTagged(event, edit);
-  const files = attachmentsOf(event);
+  const files = attachmentsOf(edit && tagValue(edit, "imeta") ? edit : event);
   const content = withoutAttachmentLinks((edit ?? event).content, files);
   const { title, text } = event.kind === Kind.ForumPost ? splitTitle(content) : { title: "", text: content };
   return (

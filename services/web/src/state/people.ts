@@ -21,6 +21,8 @@ export interface Profile {
   about?: string;
   /** The blob name of the picture's thumbnail. Pictures on other servers are never loaded. */
   picture?: string;
+  /** Whether the profile says that it is automated (NIP-24). */
+  bot?: boolean;
   event?: Event;
 }
 
@@ -83,6 +85,7 @@ function parseProfile(event: Event): Profile {
     pubkey: event.pubkey,
     name: (text("display_name") || text("name") || placeholder(event.pubkey).name).slice(0, 80),
     about: text("about"),
+    bot: fields.bot === true,
     picture: hash && `${hash}.thumb.jpg`,
     event,
   };

@@ -1,6 +1,6 @@
 import { Group, MultiSelect, Text } from "@mantine/core";
 import { useState } from "react";
-import { type Event, webhookName } from "../relay/events";
+import { type Event, tagValue, webhookName } from "../relay/events";
 import { useImage } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
@@ -55,6 +55,19 @@ export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: 
         </>
       )}
     </Status>
+  );
+}
+
+/** Marks a message that was imported from Slack, and its author if that was a bot. */
+export function ImportBadges({ message }: { message: Event }) {
+  const imported = tagValue(message, "imported_from") === "slack";
+  const isBot = usePeople(({ profiles }) => imported && profiles[message.pubkey]?.bot);
+  if (!imported) return null;
+  return (
+    <>
+      {isBot && <Status>Bot</Status>}
+      <Status>From Slack</Status>
+    </>
   );
 }
 
