@@ -47,7 +47,7 @@ func TestHistory(t *testing.T) {
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
-		"local channel": testLocalChannel, "channel origin": testChannelOrigin,
+		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "Slack": testSlack,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})

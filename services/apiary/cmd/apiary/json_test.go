@@ -49,6 +49,7 @@ func TestCommands_SupportJSON(t *testing.T) {
 			Cmds:  map[string]func(*testscript.TestScript, bool, []string){"json": r.run},
 			Setup: func(env *testscript.Env) error {
 				env.Vars = append(env.Vars, r.environ...)
+				writeSlackExport(t, env.WorkDir, nil)
 				env.Setenv("HOME", env.WorkDir)
 				env.Setenv("GATEWAY", strings.TrimPrefix(server.url, "ws://"))
 				return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+	"github.com/apiary-relay/apiary/services/apiary/internal/slackcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/webhookcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
@@ -55,6 +56,7 @@ type Commands struct {
 	} `cmd:"" help:"Manage communities and their members."`
 	Import struct {
 		Events historycmd.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
+		Slack  slackcmd.Import   `cmd:"" help:"Import a Slack export: channels, DMs, threads, reactions and files."`
 	} `cmd:"" help:"Bring history from another system into a community."`
 	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`

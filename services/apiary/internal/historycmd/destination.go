@@ -81,6 +81,12 @@ func (d *Destination) RequireClosed() error {
 	return d.to.requireAtMost(0, d.WidenAccess)
 }
 
+// Scan calls visit with the JSON of each of the community's events, oldest first. The audit log
+// records it as an export.
+func (d *Destination) Scan(ctx context.Context, visit func(raw []byte) error) error {
+	return d.to.scan(ctx, nil, nil, func(e *ingestv1.ExportedEvent) error { return visit(e.GetRaw()) })
+}
+
 // Source describes the events that Load imports.
 type Source struct {
 	// Keys sign the source's channel state and member list.

@@ -15,6 +15,8 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/klauspost/compress/zstd"
@@ -33,19 +35,32 @@ const (
 	sortChunk = 100_000
 )
 
-// record locates one input line in the spool. Records sort bytewise by created_at and then by ID,
-// so the result of an import does not depend on the order of its input.
+// record locates one input line in the spool. Records sort bytewise by created_at, microseconds
+// and ID, so the result of an import does not depend on the order of its input.
 type record [40]byte
 
 func newRecord(ev *nostr.Event, line, offset int64, size int) (r record) {
 	if ev != nil {
 		binary.BigEndian.PutUint64(r[0:], uint64(ev.CreatedAt))
-		copy(r[8:20], ev.ID[:])
+		binary.BigEndian.PutUint32(r[8:], microseconds(ev))
+		copy(r[12:20], ev.ID[:])
 	}
 	binary.BigEndian.PutUint64(r[20:], uint64(line))
 	binary.BigEndian.PutUint64(r[28:], uint64(offset))
 	binary.BigEndian.PutUint32(r[36:], uint32(size))
 	return r
+}
+
+// microseconds returns the fraction of a second that ends the ID of a message from Slack, or 0.
+// Imported messages of one second are shown in the order in which they are stored.
+func microseconds(ev *nostr.Event) uint32 {
+	for tag := range ev.Tags.All("imported_from") {
+		_, fraction, _ := strings.Cut(tag[len(tag)-1], ".")
+		if n, err := strconv.ParseUint(fraction[:min(len(fraction), 6)], 10, 32); err == nil {
+			return uint32(n)
+		}
+	}
+	return 0
 }
 
 func (r record) line() int64   { return int64(binary.BigEndian.Uint64(r[20:])) }

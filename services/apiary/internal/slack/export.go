@@ -1,0 +1,305 @@
+// Package slack converts a Slack workspace export to signed events (ADR 94).
+//
+// [Open] validates the whole export. An [Import] then copies its files and writes its events. Memory
+// use depends on the numbers of people, day files and threads, but not on the number of messages.
+package slack
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/mail"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
+)
+
+const (
+	maxAuthors       = 500_000
+	maxConversations = 500_000
+	// maxMembers keeps a member list within the import's limit for a line.
+	maxMembers = 40_000
+	// maxParticipants is the relay's limit for a direct conversation.
+	maxParticipants = 9
+	maxNameBytes    = 200
+	maxTopicBytes   = 4000
+	// slackbot is Slack's own user. It also writes the stand-ins for missing messages.
+	slackbot = "USLACKBOT"
+)
+
+var validID = regexp.MustCompile(`^[A-Za-z0-9_]{1,40}$`)
+
+// Export is a validated export.
+type Export struct {
+	// Team is the ID of the workspace.
+	Team string
+	// Messages is the number of entries in the conversations, including notices.
+	Messages int64
+	// Files is the number of attachments that may have a copy.
+	Files int64
+
+	archive       *archive
+	authors       map[string]*Author
+	botNames      map[string]string // by bot ID
+	conversations []*conversation
+	byID          map[string]*conversation
+	withFiles     map[*zip.File]bool // the day files that have attachments
+}
+
+// Author is a person or a bot.
+type Author struct {
+	// ID is Slack's user ID. For a bot without a user, it is the bot ID and any name that it posts under.
+	ID string
+	// Email is empty unless the author is an active person with a confirmed address.
+	Email string
+	// Guest is set for an active single-channel or multi-channel guest.
+	Guest bool
+
+	name, handle, title string
+	bot, deleted        bool
+	updated             int64 // Unix seconds; 0 unless the author is in the user list
+}
+
+func (a *Author) displayName() string { return cmp.Or(a.name, "Slack user "+a.ID) }
+
+type visibility int
+
+const (
+	public visibility = iota
+	private
+	direct
+)
+
+type conversation struct {
+	id, folder, name string
+	topic, purpose   string // mrkdwn
+	visibility       visibility
+	archived         bool
+	created          int64
+	creator          string
+	members          []string // sorted
+	pins             []timestamp
+}
+
+// Open reads and validates a whole export, so that a damaged or hostile one fails before anything is
+// written. It calls progress after each message.
+func Open(ctx context.Context, r io.ReaderAt, size int64, progress func()) (*Export, error) {
+	a, err := openArchive(r, size)
+	if err != nil {
+		return nil, err
+	}
+	x := &Export{
+		archive: a, authors: map[string]*Author{}, botNames: map[string]string{},
+		byID: map[string]*conversation{}, withFiles: map[*zip.File]bool{},
+	}
+	if err := x.readUsers(); err != nil {
+		return nil, err
+	}
+	if err := x.readConversations(); err != nil {
+		return nil, err
+	}
+	for _, c := range x.conversations {
+		for _, day := range a.days[c.folder] {
+			if err := x.eachMessage(ctx, day, func(m *message) error {
+				progress()
+				return x.survey(day, m)
+			}); err != nil {
+				return nil, err
+			}
+		}
+		if err := x.addUsers(c.members); err != nil {
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// Authors returns everyone who needs a key, ordered by ID.
+func (x *Export) Authors() []*Author {
+	return slices.SortedFunc(maps.Values(x.authors), func(a, b *Author) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// addAuthor adds a, unless its ID already has a name.
+func (x *Export) addAuthor(a Author) error {
+	known := x.authors[a.ID]
+	if known != nil && (known.name != "" || known.updated > 0) {
+		return nil
+	}
+	if known == nil && len(x.authors) == maxAuthors {
+		return fmt.Errorf("more than %d authors", maxAuthors)
+	}
+	a.name = cmp.Or(cleanName(a.name), cleanName(a.handle))
+	a.handle = cleanName(a.handle)
+	x.authors[a.ID] = &a
+	return nil
+}
+
+// cleanName returns a short line that does not keep a larger string in memory.
+func cleanName(name string) string {
+	return strings.Clone(markdown.Truncate(markdown.OneLine(sanitize(name)), maxNameBytes))
+}
+
+func (x *Export) readUsers() error {
+	teams := map[string]int{}
+	for _, name := range []string{"users.json", "org_users.json"} {
+		if err := eachItem(x.archive.files[name], func(u jsonvalue.Value) error {
+			if !validID.MatchString(u.Text("id")) {
+				return errors.New("a user has no valid ID")
+			}
+			if team := u.Text("team_id"); validID.MatchString(team) {
+				teams[team]++
+			}
+			a := parseUser(u)
+			if id := u.Text("profile.bot_id"); validID.MatchString(id) {
+				x.botNames[id] = cleanName(a.name)
+			}
+			return x.addAuthor(a)
+		}); err != nil {
+			return err
+		}
+	}
+	x.Team = "T"
+	for _, team := range slices.Sorted(maps.Keys(teams)) { // shared channels add other teams' users
+		if teams[team] > teams[x.Team] {
+			x.Team = team
+		}
+	}
+	return x.addAuthor(Author{ID: slackbot, name: "Slackbot", bot: true})
+}
+
+func parseUser(u jsonvalue.Value) Author {
+	a := Author{
+		ID: u.Text("id"), handle: u.Text("name"), title: cleanName(u.Text("profile.title")),
+		name: cmp.Or(u.Text("profile.real_name"), u.Text("real_name"), u.Text("profile.display_name")),
+		bot:  u.Is("is_bot") || u.Text("id") == slackbot, deleted: u.Is("deleted"), updated: seconds(u.Text("updated")),
+	}
+	if a.bot || a.deleted {
+		return a
+	}
+	a.Guest = u.Is("is_restricted") || u.Is("is_ultra_restricted")
+	email := u.Text("profile.email")
+	address, err := mail.ParseAddress(email)
+	if err == nil && address.Address == email && len(email) <= 254 && u.Text("is_email_confirmed") != "false" {
+		a.Email = email
+	}
+	return a
+}
+
+// seconds parses a time that only orders versions of an event. It is never 0, which clients take for
+// a missing event.
+func seconds(text string) int64 {
+	n, _ := strconv.ParseInt(text, 10, 32)
+	return max(n, 1)
+}
+
+func (x *Export) readConversations() error {
+	folders := map[string]bool{}
+	for _, list := range []struct {
+		name       string
+		visibility visibility
+	}{{"channels.json", public}, {"groups.json", private}, {"mpims.json", direct}, {"dms.json", direct}} {
+		if err := eachItem(x.archive.files[list.name], func(v jsonvalue.Value) error {
+			c, err := x.parseConversation(v, list.visibility)
+			switch {
+			case err != nil:
+				return err
+			case x.byID[c.id] != nil || folders[c.folder]: // the messages would have two audiences
+				return fmt.Errorf("conversation %s has the ID or the folder of another", c.id)
+			case len(x.conversations) == maxConversations:
+				return fmt.Errorf("more than %d conversations", maxConversations)
+			}
+			folders[c.folder] = true
+			x.byID[c.id] = c
+			x.conversations = append(x.conversations, c)
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	if len(x.conversations) == 0 {
+		return errors.New("not a Slack export: it lists no conversations")
+	}
+	return nil
+}
+
+func (x *Export) parseConversation(v jsonvalue.Value, vis visibility) (*conversation, error) {
+	c := &conversation{
+		id: v.Text("id"), folder: norm.NFC.String(cmp.Or(v.Text("name"), v.Text("id"))), visibility: vis,
+		topic:    strings.Clone(markdown.Truncate(v.Text("topic.value"), maxTopicBytes)),
+		purpose:  strings.Clone(markdown.Truncate(v.Text("purpose.value"), maxTopicBytes)),
+		archived: v.Is("is_archived"), created: seconds(v.Text("created")), creator: cleanName(v.Text("creator")),
+	}
+	c.name = cmp.Or(strings.Trim(cleanName(c.folder), "# "), c.id)
+	c.members = slices.Compact(slices.Sorted(slices.Values(jsonvalue.Each(v.List("members"), jsonvalue.Value.Scalar))))
+	switch {
+	case !validID.MatchString(c.id):
+		return nil, errors.New("a conversation has no valid ID")
+	case len(c.folder) > 1024:
+		return nil, fmt.Errorf("the name of conversation %s is too long", c.id)
+	case len(c.members) > maxMembers:
+		return nil, fmt.Errorf("conversation %s has more than %d members", c.id, maxMembers)
+	case vis == public && (v.Is("is_private") || v.Is("is_im") || v.Is("is_mpim")),
+		vis == direct && (len(c.members) == 0 || len(c.members) > maxParticipants):
+		c.visibility = private
+	}
+	for _, id := range c.members {
+		if !validID.MatchString(id) {
+			return nil, fmt.Errorf("conversation %s has a member without a valid ID", c.id)
+		}
+	}
+	for _, pin := range v.List("pins") {
+		if ts, ok := parseTimestamp(pin.Text("id")); ok && len(c.pins) < maxPins {
+			c.pins = append(c.pins, ts)
+		}
+	}
+	return c, nil
+}
+
+// survey records the authors and files of a message.
+func (x *Export) survey(day *zip.File, m *message) error {
+	x.Messages++
+	// An old integration is named only in the notice of its installation.
+	if id := m.Text("bot_id"); m.Text("subtype") == "bot_add" && validID.MatchString(id) && len(x.botNames) < maxAuthors {
+		_, label, _ := strings.Cut(m.Text("text"), "|")
+		x.botNames[id] = cmp.Or(x.botNames[id], cleanName(strings.TrimSuffix(label, ">")))
+	}
+	if m.skipped != "" {
+		return nil
+	}
+	if n := len(m.copyableFiles()); n > 0 {
+		x.Files += int64(n)
+		x.withFiles[day] = true
+	}
+	if err := x.addAuthor(m.author); err != nil {
+		return err
+	}
+	for _, r := range m.List("reactions") {
+		if err := x.addUsers(jsonvalue.Each(r.List("users"), jsonvalue.Value.Scalar)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addUsers adds the users of other workspaces, of whom the export has only an ID.
+func (x *Export) addUsers(ids []string) error {
+	for _, id := range ids {
+		if x.authors[id] != nil || !validID.MatchString(id) {
+			continue
+		}
+		if err := x.addAuthor(Author{ID: id}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

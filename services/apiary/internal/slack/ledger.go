@@ -1,0 +1,122 @@
+package slack
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+)
+
+// stored is a message that the community already has.
+type stored struct {
+	CreatedAt int64
+	// Source is a hash of the conversation's ID and the ts.
+	Source [16]byte
+	ID     nostr.ID
+	Files  uint8
+}
+
+var storedBytes = int64(binary.Size(stored{}))
+
+// ledger finds the messages of earlier runs by their identity in Slack. Event IDs would not do,
+// because they change with an edit, a renamed user or a file that could not be copied. It is a file
+// of stored records, ordered by CreatedAt.
+type ledger struct {
+	file  *os.File
+	count int64
+}
+
+func sourceHash(conversationAndTS string) [16]byte {
+	sum := sha256.Sum256([]byte(conversationAndTS))
+	return [16]byte(sum[:])
+}
+
+// Recall records the messages that earlier runs imported, in a temporary file that the caller owns.
+// scan must pass the JSON of the community's events, oldest first. Recall fails if the workspace was
+// imported with another seed, because everything would then be imported twice.
+func (im *Import) Recall(file *os.File, scan func(visit func(raw []byte) error) error) error {
+	ours := map[nostr.PubKey]bool{}
+	for id := range im.Export.authors {
+		ours[im.Key(id)] = true
+	}
+	im.ledger = ledger{file: file}
+	w := bufio.NewWriter(file)
+	var foreign *nostr.Event
+	if err := scan(func(raw []byte) error {
+		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		if err != nil || ev.Kind != nostr.KindChat {
+			return err
+		}
+		team, source, _ := strings.Cut(sourceOf(ev), "/")
+		if !ours[ev.PubKey] { // anyone can write the tag
+			if team == im.Export.Team {
+				foreign = ev
+			}
+			return nil
+		}
+		im.ledger.count++
+		return binary.Write(w, binary.BigEndian,
+			stored{ev.CreatedAt, sourceHash(source), ev.ID, uint8(ev.Tags.Count("imeta"))})
+	}); err != nil {
+		return err
+	}
+	if foreign != nil && im.ledger.count == 0 {
+		return fmt.Errorf("%w, as event %s shows", ErrOtherSeed, foreign.ID)
+	}
+	return w.Flush()
+}
+
+// sourceOf returns the TEAM/CONVERSATION/TS of an imported message, or "".
+func sourceOf(ev *nostr.Event) string {
+	for tag := range ev.Tags.All(originTag) {
+		if len(tag) > 2 && tag[1] == sourceName {
+			return tag[2]
+		}
+	}
+	return ""
+}
+
+func (l ledger) read(i int64) (s stored, err error) {
+	b := make([]byte, storedBytes)
+	if _, err := l.file.ReadAt(b, i*storedBytes); err != nil {
+		return s, fmt.Errorf("read the list of imported messages: %w", err)
+	}
+	_, err = binary.Decode(b, binary.BigEndian, &s)
+	return s, err
+}
+
+// find returns a message's record, or the zero value.
+func (l ledger) find(c *conversation, ts timestamp) (stored, error) {
+	if l.count == 0 {
+		return stored{}, nil
+	}
+	low := int64(0)
+	for high := l.count; low < high; {
+		middle := (low + high) / 2
+		s, err := l.read(middle)
+		switch {
+		case err != nil:
+			return stored{}, err
+		case s.CreatedAt < ts.unix():
+			low = middle + 1
+		default:
+			high = middle
+		}
+	}
+	source := sourceHash(c.id + "/" + ts.String())
+	for i := low; i < l.count; i++ {
+		s, err := l.read(i)
+		if err != nil || s.CreatedAt != ts.unix() {
+			return stored{}, err
+		}
+		if s.Source == source {
+			return s, nil
+		}
+	}
+	return stored{}, nil
+}

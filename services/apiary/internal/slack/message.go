@@ -1,0 +1,125 @@
+package slack
+
+import (
+	"archive/zip"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+)
+
+// timestamp is a message's ts, in microseconds since the Unix epoch. It identifies the message within
+// its conversation.
+type timestamp int64
+
+const microsPerSecond = 1_000_000
+
+// parseTimestamp parses seconds and six decimals. A float would lose the last digits.
+func parseTimestamp(text string) (timestamp, bool) {
+	whole, fraction, _ := strings.Cut(text, ".")
+	secs, err := strconv.ParseUint(whole, 10, 32)
+	micros, fractionErr := strconv.ParseUint(fraction, 10, 32)
+	if err != nil || fractionErr != nil || len(fraction) != 6 || secs == 0 {
+		return 0, false
+	}
+	return timestamp(secs*microsPerSecond + micros), true
+}
+
+func (t timestamp) unix() int64 { return int64(t / microsPerSecond) }
+
+func (t timestamp) String() string { return fmt.Sprintf("%d.%06d", t.unix(), int64(t%microsPerSecond)) }
+
+// Reasons for the report.
+const (
+	reasonNotice   = "a notice from Slack, such as a join or a topic change"
+	reasonHidden   = "deleted in Slack, or an earlier version of an edited message"
+	reasonEmpty    = "it has no text and no files"
+	reasonUnlisted = "the export does not say who could read it"
+)
+
+// contentSubtypes are the subtypes of messages that people and bots write.
+var contentSubtypes = []string{
+	"", "bot_message", "thread_broadcast", "reply_broadcast", "me_message", "slackbot_response",
+	"file_share", "file_comment", "file_mention", "document_mention", "assistant_app_thread",
+}
+
+type message struct {
+	jsonvalue.Value
+
+	ts timestamp
+	// thread is the ts of the thread's first message, or 0 outside threads.
+	thread timestamp
+	author Author
+	// skipped, unless empty, is the reason not to import the message.
+	skipped string
+}
+
+func (m *message) isReply() bool { return m.thread != 0 && m.thread != m.ts }
+
+// eachMessage calls visit for each entry of a day file.
+func (x *Export) eachMessage(ctx context.Context, day *zip.File, visit func(*message) error) error {
+	return eachItem(day, func(v jsonvalue.Value) error {
+		m, err := x.parseMessage(v)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		return visit(m)
+	})
+}
+
+func (x *Export) parseMessage(v jsonvalue.Value) (*message, error) {
+	ts, ok := parseTimestamp(v.Text("ts"))
+	if !ok {
+		return nil, errors.New("a message has no valid ts")
+	}
+	m := &message{Value: v, ts: ts, author: x.authorOf(v)}
+	if thread, ok := parseTimestamp(v.Text("thread_ts")); ok && thread <= ts {
+		m.thread = thread
+	}
+	subtype := v.Text("subtype")
+	switch {
+	case v.Is("hidden"), subtype == "tombstone", subtype == "message_changed", subtype == "message_deleted":
+		m.skipped = reasonHidden
+	case !slices.Contains(contentSubtypes, subtype) && m.thread != ts: // people also reply to notices
+		m.skipped = reasonNotice
+	}
+	return m, nil
+}
+
+func (x *Export) authorOf(v jsonvalue.Value) Author {
+	user := cmp.Or(v.Text("user"), v.Text("comment.user"))
+	bot := v.Text("bot_id")
+	alias := cleanName(v.Text("username"))
+	switch {
+	case validID.MatchString(user) && (alias == "" || v.Text("subtype") != "bot_message"):
+		return Author{
+			ID: user, handle: v.Text("user_profile.name"), bot: bot != "",
+			name: cmp.Or(v.Text("user_profile.real_name"), v.Text("user_profile.display_name"), v.Text("bot_profile.name")),
+		}
+	case validID.MatchString(bot):
+		// One webhook often posts under several names.
+		name := cmp.Or(alias, v.Text("bot_profile.name"), x.botNames[bot], "Bot")
+		return Author{ID: bot + ":" + alias, bot: true, name: name}
+	case alias != "":
+		return Author{ID: ":" + alias, bot: true, name: alias}
+	}
+	return Author{ID: slackbot}
+}
+
+// accessToken matches Slack's tokens. The one in a file URL opens every file of the workspace.
+var accessToken = regexp.MustCompile(`xox[a-z][-.][\w.%-]{8,}`)
+
+// sanitize removes what must not be stored: access tokens, NUL and invalid UTF-8.
+func sanitize(text string) string {
+	text = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\x00", "")
+	if !strings.Contains(text, "xox") {
+		return text
+	}
+	return accessToken.ReplaceAllString(text, "REDACTED")
+}

@@ -1,0 +1,219 @@
+package slack
+
+import (
+	"archive/zip"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/jsonvalue"
+	"github.com/apiary-relay/apiary/pkg/markdown"
+	"github.com/apiary-relay/apiary/pkg/mrkdwn"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+const (
+	// maxTextBytes holds Slack's 40,000 characters, and is below the relay's default limit.
+	maxTextBytes = 200_000
+	// maxReferences limits the tags for a message's mentions and channel links.
+	maxReferences = 100
+	// maxEarlyReplies limits the replies that wait for a first message later in their day file.
+	maxEarlyReplies = 200
+	// maxEmojiBytes is the relay's limit for a reaction.
+	maxEmojiBytes = 64
+
+	missingText = "_This message was deleted, or is not in the export._"
+)
+
+// timeline converts one conversation.
+type timeline struct {
+	*output
+	*conversation
+
+	h string
+	// ids holds the event IDs of the messages that start a thread or are pinned.
+	ids map[timestamp]nostr.ID
+}
+
+func (t *timeline) write(ctx context.Context) error {
+	for _, day := range t.Export.archive.days[t.folder] {
+		if err := t.writeDay(ctx, day); err != nil {
+			return err
+		}
+	}
+	return t.writeState()
+}
+
+func (t *timeline) writeDay(ctx context.Context, day *zip.File) error {
+	var early []*message
+	seen := map[timestamp]bool{}
+	if err := t.Export.eachMessage(ctx, day, func(m *message) error {
+		t.progress()
+		if m.skipped != "" {
+			t.Skip("messages", t.id+"/"+m.ts.String(), m.skipped)
+			return nil
+		}
+		if seen[m.ts] { // a reply that was also sent to the channel can be listed twice
+			return nil
+		}
+		seen[m.ts] = true
+		if _, ok := t.ids[m.thread]; m.isReply() && !ok && len(early) < maxEarlyReplies {
+			early = append(early, m)
+			return nil
+		}
+		return t.writeMessage(m)
+	}); err != nil {
+		return err
+	}
+	for _, m := range early {
+		if err := t.writeMessage(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeMessage writes a message, unless an earlier run did, and then its edit and reactions.
+func (t *timeline) writeMessage(m *message) error {
+	known, err := t.ledger.find(t.conversation, m.ts)
+	if err != nil {
+		return err
+	}
+	ev, err := t.compose(m)
+	if err != nil {
+		return err
+	}
+	edit := *ev
+	id := known.ID
+	switch {
+	case !id.IsZero():
+		t.counts.Known++
+	case ev.Content == "" && m.thread != m.ts:
+		t.Skip("messages", t.id+"/"+m.ts.String(), reasonEmpty)
+		return nil
+	default:
+		if err := t.writeNew(m, ev); err != nil {
+			return err
+		}
+		id = ev.ID
+		known.Files = uint8(ev.Tags.Count("imeta"))
+	}
+	if m.thread == m.ts || slices.Contains(t.pins, m.ts) {
+		t.ids[m.ts] = id
+	}
+	// The export has only the latest text. An edit also adds the files that an earlier run lacked.
+	editedAt, edited := parseTimestamp(m.Text("edited.ts"))
+	added := edit.Tags.Count("imeta") - int(known.Files)
+	if added > 0 || edited && added == 0 {
+		edit.Kind = nostr.KindMessageEdit
+		edit.CreatedAt = max(editedAt, m.ts).unix() + int64(added)
+		edit.Tags = append(slices.Clip(edit.Tags), nostr.Tag{"e", id.String()})
+		if err := t.emit(t.signer(m.author.ID), &edit); err != nil {
+			return err
+		}
+	}
+	return t.writeReactions(m, id)
+}
+
+// compose returns a message without its place in a thread.
+func (t *timeline) compose(m *message) (*nostr.Event, error) {
+	ev := &nostr.Event{
+		Kind: nostr.KindChat, CreatedAt: m.ts.unix(), Tags: nostr.Tags{{"h", t.h}, t.origin(t.id, m.ts.String())},
+	}
+	refer := func(tag ...string) {
+		isSame := func(other nostr.Tag) bool { return slices.Equal(other, tag) }
+		if len(ev.Tags) < maxReferences && !slices.ContainsFunc(ev.Tags, isSame) {
+			ev.Tags = append(ev.Tags, tag)
+		}
+	}
+	convert := mrkdwn.Converter{
+		User: func(id, label string) string {
+			name := t.Export.userName(id, label)
+			if name != "" {
+				refer("p", t.Key(id).String())
+			}
+			return name
+		},
+		Channel: func(id, label string) string {
+			if c := t.Export.byID[id]; c != nil && c.visibility == public {
+				refer("channel", t.channelID(c), c.name)
+			}
+			return t.Export.channelName(id, label)
+		},
+	}
+	text := strings.TrimSpace(convert.Message(m.Value))
+	if m.Text("subtype") == "me_message" {
+		text = markdown.Wrap("*", text)
+	}
+	var lines []string
+	for _, f := range m.files() {
+		line, tag, err := t.attach(f)
+		if err != nil {
+			return nil, err
+		}
+		lines = append(lines, line)
+		if tag != nil {
+			ev.Tags = append(ev.Tags, tag)
+		}
+	}
+	text = markdown.Truncate(sanitize(text), maxTextBytes)
+	ev.Content = markdown.Join("\n\n", text, strings.Join(lines, "\n"))
+	return ev, nil
+}
+
+func (t *timeline) writeNew(m *message, ev *nostr.Event) error {
+	if m.isReply() {
+		root, err := t.rootOf(m)
+		if err != nil {
+			return err
+		}
+		ev.Tags = append(ev.Tags, nostr.Tag{"e", root.String(), "", "reply"})
+		if m.Text("subtype") == "thread_broadcast" {
+			ev.Tags = append(ev.Tags, nostr.Tag{"broadcast", "1"})
+		}
+	}
+	t.counts.New++
+	return t.emit(t.signer(m.author.ID), ev)
+}
+
+// rootOf returns the ID of the first message of a reply's thread. If that is missing, it writes a
+// stand-in, without which the replies could not be reached from the channel.
+func (t *timeline) rootOf(m *message) (nostr.ID, error) {
+	if id, ok := t.ids[m.thread]; ok {
+		return id, nil
+	}
+	known, err := t.ledger.find(t.conversation, m.thread)
+	if err != nil {
+		return nostr.ID{}, err
+	}
+	if !known.ID.IsZero() {
+		t.ids[m.thread] = known.ID
+		return known.ID, nil
+	}
+	// The suffix lets a later export add the real message.
+	ev := &nostr.Event{Kind: nostr.KindChat, CreatedAt: m.thread.unix(), Content: missingText, Tags: nostr.Tags{
+		{"h", t.h}, t.origin(t.id, m.thread.String(), "missing"),
+	}}
+	err = t.emit(t.signer(slackbot), ev)
+	t.ids[m.thread] = ev.ID
+	return ev.ID, err
+}
+
+// writeReactions dates reactions like their message, because the export has no time for them.
+func (t *timeline) writeReactions(m *message, target nostr.ID) error {
+	for _, r := range m.List("reactions") {
+		emoji := markdown.Truncate(sanitize(mrkdwn.Emoji(":"+r.Text("name")+":")), maxEmojiBytes)
+		for _, user := range jsonvalue.Each(r.List("users"), jsonvalue.Value.Scalar) {
+			if t.Export.authors[user] == nil {
+				continue
+			}
+			ev := &nostr.Event{Kind: nostr.KindReaction, CreatedAt: m.ts.unix(), Content: emoji, Tags: nostr.Tags{
+				{"h", t.h}, {"e", target.String()}, t.origin(t.id, m.ts.String()),
+			}}
+			if err := t.emit(t.signer(user), ev); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
