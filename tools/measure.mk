@@ -60,6 +60,9 @@ bench/git: postgres #: Git hosting against git http-backend (COMMITS)
 bench/import: postgres build #: Import a million events with two kills, then verify an export
 	@bin/bench import $(ARGS)
 
+bench/slack: postgres build #: Import a Slack export of 500,000 messages with one kill
+	@bin/bench slack $(ARGS)
+
 bench/backup: postgres #: Back up a busy community, restore it and compare the two (EVENTS)
 	@go run ./tools/pgtmp -- go test -tags integration -count=1 -timeout 30m -v ./services/apiary/cmd/apiary \
 		-run '^TestBackup' -backup-events $(or $(EVENTS),200000) | $(result_last)

@@ -7,6 +7,7 @@
 //	bench audit    appending to and verifying the audit log
 //	bench search   full-text and graph queries on a large community
 //	bench import   importing and exporting history, with two interruptions
+//	bench slack    importing a Slack export, with one interruption
 //	bench hostile  the effect of attacks on well-behaved clients
 //
 // Each prints a table and then a final line with "RESULT" and the measurements as JSON.
@@ -30,7 +31,7 @@ import (
 	"github.com/apiary-relay/apiary/tools/bench/internal/search"
 )
 
-const usage = "usage: bench compare|standby|fanout|hostile|search|media|audit|import [flags]"
+const usage = "usage: bench compare|standby|fanout|hostile|search|media|audit|import|slack [flags]"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -78,6 +79,8 @@ func command(ctx context.Context, args []string) error {
 		return runAudit(ctx, args, os.Stdout)
 	case "import":
 		return importer.Run(ctx, args, os.Stdout)
+	case "slack":
+		return importer.RunSlack(ctx, args, os.Stdout)
 	case "attack": // internal: subprocess of bench hostile
 		if len(args) == 1 {
 			return runAttack(ctx, args[0], os.Stdout)
