@@ -33,7 +33,16 @@ require (
 	pgregory.net/rapid v1.3.0
 )
 
-require github.com/lanrat/extsort v1.5.0
+require (
+	github.com/elimity-com/scim v0.0.0-20260728105928-2641426a1539
+	github.com/lanrat/extsort v1.5.0
+	github.com/scim2/filter-parser/v2 v2.3.1
+)
+
+require (
+	github.com/q-uint/parser v0.3.1 // indirect
+	github.com/q-uint/xsd-datetime v1.0.0 // indirect
+)
 
 require (
 	filippo.io/age v1.3.2

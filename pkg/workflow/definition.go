@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 )
 
 const (
@@ -205,7 +206,7 @@ func (s *Step) Render(scope Scope) (Args, error) {
 var errRecipient = errors.New("the recipient must be a hex public key or an npub")
 
 // Approver specifies which users may decide an approval: "any", "role:owner", "role:admin",
-// "role:member" or a hex public key.
+// "role:member", "group:" and a handle, or a hex public key.
 type Approver string
 
 var approverRoles = map[Approver][]string{
@@ -217,20 +218,34 @@ var approverRoles = map[Approver][]string{
 
 func parseApprover(text string) (Approver, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
-	if approverRoles[Approver(text)] != nil {
+	if Approver(text).Roles() != nil {
 		return Approver(text), nil
 	}
 	key, err := nip19.ParsePubKey(text)
 	if err != nil {
-		return "", errors.New("the approver must be any, role:owner, role:admin, role:member or a public key")
+		return "", errors.New("the approver must be any, role:owner, role:admin, role:member, group:HANDLE or a public key")
 	}
 	return Approver(key.String()), nil
 }
 
 // Roles returns the channel roles that may decide, or nil if a is a key.
-func (a Approver) Roles() []string { return approverRoles[a] }
+func (a Approver) Roles() []string {
+	if a.Group() != "" {
+		return approverRoles["role:member"]
+	}
+	return approverRoles[a]
+}
 
-// Allows reports whether a user with the given key and channel role may decide.
+// Group returns the handle of the group that the user must also belong to, or "".
+func (a Approver) Group() string {
+	if handle, ok := strings.CutPrefix(string(a), "group:"); ok && usergroup.ValidHandle(handle) {
+		return handle
+	}
+	return ""
+}
+
+// Allows reports whether a user with the given key and channel role may decide. The caller must
+// check Group.
 func (a Approver) Allows(key nostr.PubKey, role string) bool {
 	return string(a) == key.String() || slices.Contains(a.Roles(), role)
 }

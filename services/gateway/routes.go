@@ -64,6 +64,23 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		return httpproxy.New(api.AccessLog.Transport(backend, authFailed), log).ServeHTTP
 	}
 
+	ingest := proxy(deps.Ingest, http.StatusUnauthorized)
+	r.Handle("GET /api/groups", api.RequireMember(0, ingest))
+	r.Handle("POST /api/groups", api.RequireMember(4<<10, ingest))
+	r.Handle("GET /api/groups/{handle}", api.RequireMember(0, ingest))
+	r.Handle("POST /api/groups/{handle}", api.RequireMember(16<<10, ingest))
+	r.Handle("DELETE /api/groups/{handle}", api.RequireMember(0, ingest))
+	r.Handle("PUT /api/groups/{handle}/channels/{channel}", api.RequireMember(0, ingest))
+	r.Handle("DELETE /api/groups/{handle}/channels/{channel}", api.RequireMember(0, ingest))
+
+	scim := api.AllowToken(api.RequireMember(1<<20, ingest), apitoken.SCIM)
+	r.Handle("GET /scim/v2/{path...}", scim)
+	r.Handle("POST /scim/v2/{path...}", scim)
+	r.Handle("PUT /scim/v2/{path...}", scim)
+	r.Handle("PATCH /scim/v2/{path...}", scim)
+	r.Handle("DELETE /scim/v2/{path...}", scim)
+	r.Handle("GET /api/scim", api.RequireMember(0, ingest))
+
 	if deps.Audit != nil {
 		audit := proxy(deps.Audit, http.StatusUnauthorized)
 		r.Handle("GET /audit/entries", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))

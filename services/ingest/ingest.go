@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net/http"
 	"sync"
 	"time"
 
@@ -25,6 +26,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
@@ -92,6 +94,7 @@ type Service struct {
 	channels    *channel.Store
 	members     *membership.Store
 	identities  *identity.Store
+	groups      *groups.Store
 	moderation  *moderation.Store
 	people      *people.Store
 	keyring     *people.Keyring
@@ -107,12 +110,14 @@ type Service struct {
 	presence    *presence.Service
 	publisher   *commit.Publisher
 	register    func(grpc.ServiceRegistrar)
+	handler     http.Handler
 	group       *lifecycle.Group
 
 	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
 	draining  <-chan struct{}     // closed when draining begins
 	vanished  trigger             // a vanish request needs background cleanup
 	deleted   trigger             // a community deletion was requested
+	regrouped trigger             // channels wait for changes of their groups
 	replicaID string              // identifies this process in purge leases
 
 	mu      sync.Mutex
@@ -147,6 +152,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		draining:   deps.Draining,
 		vanished:   make(trigger, 1),
 		deleted:    make(trigger, 1),
+		regrouped:  make(trigger, 1),
 		replicaID:  rand.Text(),
 	}
 	key, err := cfg.relayKey()
@@ -170,6 +176,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog,
 	})
 	s.buildQueues(deps)
+	s.handler = s.buildHandler()
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})

@@ -24,6 +24,7 @@ const (
 	channelPage  = 100
 	reminderPage = 100
 	vanishPage   = 16 // users
+	groupPage    = 16 // communities
 )
 
 const (
@@ -68,6 +69,7 @@ func (s *Service) jobs() []job {
 			whileFull(channelPage, s.channels.SignMemberLists),
 			whileFull(channelPage, s.members.SignMemberLists),
 		)},
+		{name: "groups", interval: 30 * time.Second, wake: s.regrouped.fired, step: untilEmpty(groupPage, s.groups.Sweep)},
 		{name: "repository-state", interval: 2 * time.Second, step: whileFull(channelPage, s.repos.PublishOutdated)},
 		{name: "channels", interval: 10 * time.Second, step: sequence(
 			whileFull(channelPage, s.huddles.Sweep),

@@ -67,6 +67,8 @@ type metrics struct {
 	expired     metric.Int64Counter
 	reminders   metric.Int64Counter
 	readMarks   metric.Int64Counter
+	regrouped   metric.Int64Counter
+	scim        metric.Int64Counter
 	purged      metric.Int64Counter
 	oldEvents   metric.Int64Counter
 	oldFiles    metric.Int64Counter
@@ -110,6 +112,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		expired:     counter("expired_events", "Events deleted because they expired (NIP-40)."),
 		reminders:   counter("reminders", "Due reminders that were published (NIP-ER)."),
 		readMarks:   counter("read_marks", "Read positions that moved."),
+		regrouped:   counter("group_memberships", "Channel memberships that groups added or removed, by change."),
+		scim:        counter("scim_operations", "SCIM operations on users and groups, by reason."),
 		purged:      counter("purged_rows", "Rows purged from deleted communities."),
 		oldEvents:   counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:    counter("retention_files", "Files deleted by retention policies."),
@@ -205,4 +209,13 @@ func (x *metrics) recordCommit(ctx context.Context, events int, took time.Durati
 	}
 	x.commit.Record(ctx, took.Seconds(), x.outcomes[outcome])
 	x.batch.Record(ctx, int64(events))
+}
+
+func (x *metrics) recordGroupSync(ctx context.Context, added, removed int) {
+	x.regrouped.Add(ctx, int64(added), metric.WithAttributes(attribute.String("change", "added")))
+	x.regrouped.Add(ctx, int64(removed), metric.WithAttributes(attribute.String("change", "removed")))
+}
+
+func (x *metrics) recordSCIM(ctx context.Context, reason fault.Reason) {
+	x.scim.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", fault.Label(reason))))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -44,6 +45,10 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
+	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.fire, Observe: s.metrics.recordGroupSync}
+	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p people.Person) error {
+		return s.groups.FollowProvider(ctx, tx, p.PubKey)
+	})
 	s.huddles = &huddle.Server{DB: s.store}
 	s.identities = identity.New(s.store, commands)
 	s.moderation = moderation.New(s.store)
@@ -57,6 +62,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.identities.Register(commands)
 	moderation.Register(commands)
 	s.people.Register(commands)
+	groups.Register(commands)
 	reads.Register(commands)
 	s.repos.Register(commands)
 	workflows.Register(commands)

@@ -15,6 +15,7 @@ import (
 var matrixRows = slices.Concat(
 	huddleRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
+	groupRows,
 )
 
 // matrixExemptions lists the entry points that have no row, by reason.
@@ -27,6 +28,11 @@ var matrixExemptions = map[string][]string{
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 		"GET /api/join-policy/terms", "GET /api/join-policy/privacy",
 	},
+	"only an owner can use it, which TestSCIM checks": {
+		"GET /scim/v2/{path...}", "POST /scim/v2/{path...}", "PUT /scim/v2/{path...}", "PATCH /scim/v2/{path...}",
+		"DELETE /scim/v2/{path...}", "GET /api/scim",
+	},
+
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
 	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},

@@ -35,12 +35,13 @@ const (
 	FilesWrite    = "files:write"
 	AuditRead     = "audit:read"
 	WorkflowsRead = "workflows:read"
+	SCIM          = "scim"
 )
 
 var (
 	// channelScopes are the scopes whose routes enforce Grant.Channels.
 	channelScopes = []string{MessagesRead, MessagesWrite, ReposRead, ReposWrite}
-	allScopes     = slices.Concat(channelScopes, []string{FilesRead, FilesWrite, AuditRead, WorkflowsRead})
+	allScopes     = slices.Concat(channelScopes, []string{FilesRead, FilesWrite, AuditRead, WorkflowsRead, SCIM})
 )
 
 // Grant is the part of its issuer's permissions that a token may use. A nil Grant stands for a

@@ -1027,6 +1027,7 @@ CREATE TABLE ingest.banned_pubkeys (
     decided_by bytea NOT NULL,
     decided_at timestamp with time zone DEFAULT now() NOT NULL,
     expires_at timestamp with time zone,
+    former_groups jsonb DEFAULT '[]'::jsonb NOT NULL,
     former_role text DEFAULT ''::text NOT NULL,
     former_channels jsonb DEFAULT '[]'::jsonb NOT NULL,
     CONSTRAINT banned_pubkeys_former_role_check CHECK ((former_role = ANY (ARRAY[''::text, 'member'::text, 'guest'::text]))),
@@ -1064,6 +1065,7 @@ CREATE TABLE ingest.channel_members (
     added_at timestamp with time zone DEFAULT now() NOT NULL,
     hidden_at timestamp with time zone,
     added_by bytea,
+    from_group boolean DEFAULT false NOT NULL,
     CONSTRAINT channel_members_added_by_check CHECK ((octet_length(added_by) = 32)),
     CONSTRAINT channel_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT channel_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text, 'bot'::text])))
@@ -1310,6 +1312,50 @@ CREATE TABLE ingest.event_tags (
     kind integer NOT NULL
 );
 
+CREATE TABLE ingest.group_channels (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    created_by bytea NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    CONSTRAINT group_channels_created_by_check CHECK ((octet_length(created_by) = 32))
+);
+
+CREATE TABLE ingest.group_grants (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    pubkey bytea NOT NULL
+);
+
+CREATE TABLE ingest.group_members (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    pubkey bytea NOT NULL,
+    added_by bytea,
+    added_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    CONSTRAINT group_members_added_by_check CHECK ((octet_length(added_by) = 32))
+);
+
+CREATE TABLE ingest.group_syncs (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    queued_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+);
+
+CREATE TABLE ingest.groups (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    name text NOT NULL,
+    source text NOT NULL,
+    claim text DEFAULT ''::text NOT NULL,
+    created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    scim_id uuid,
+    external_id text DEFAULT ''::text NOT NULL,
+    CONSTRAINT groups_check CHECK (((claim <> ''::text) = (source = 'claim'::text))),
+    CONSTRAINT groups_handle_check CHECK ((handle ~ '^[a-z0-9][a-z0-9_-]{0,47}$'::text)),
+    CONSTRAINT groups_source_check CHECK ((source = ANY (ARRAY['manual'::text, 'claim'::text, 'scim'::text])))
+);
+
 CREATE TABLE ingest.http_tokens (
     community_id bigint NOT NULL,
     event_id bytea NOT NULL,
@@ -1450,6 +1496,8 @@ CREATE TABLE ingest.people (
     signed_in_at timestamp with time zone,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
     updated_at timestamp with time zone DEFAULT now() NOT NULL,
+    scim_id uuid,
+    scim_attributes jsonb DEFAULT '{}'::jsonb NOT NULL,
     CONSTRAINT people_check CHECK (((subject IS NULL) = (issuer IS NULL))),
     CONSTRAINT people_check1 CHECK (((escrowed_key IS NULL) OR (pubkey IS NOT NULL))),
     CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
@@ -1532,6 +1580,12 @@ CREATE TABLE ingest.revoked_agents (
     pubkey bytea NOT NULL,
     CONSTRAINT revoked_agents_owner_check CHECK ((octet_length(owner) = 32)),
     CONSTRAINT revoked_agents_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE TABLE ingest.scim_members (
+    community_id bigint NOT NULL,
+    handle text NOT NULL COLLATE pg_catalog."C",
+    person uuid NOT NULL
 );
 
 CREATE TABLE ingest.tombstones (
@@ -1797,6 +1851,13 @@ CREATE TABLE workflow.definitions (
     created_at timestamp with time zone DEFAULT now() NOT NULL,
     suspended boolean DEFAULT false NOT NULL
 );
+
+CREATE VIEW workflow.group_members AS
+ SELECT group_members.community_id,
+    group_members.handle,
+    group_members.pubkey,
+    group_members.added_at
+   FROM ingest.group_members;
 
 CREATE VIEW workflow.live_definitions AS
  SELECT d.key,
@@ -2101,6 +2162,21 @@ ALTER TABLE ONLY ingest.deleted_channels
 ALTER TABLE ONLY ingest.events
     ADD CONSTRAINT events_pkey PRIMARY KEY (community_id, seq);
 
+ALTER TABLE ONLY ingest.group_channels
+    ADD CONSTRAINT group_channels_pkey PRIMARY KEY (community_id, channel_id, handle);
+
+ALTER TABLE ONLY ingest.group_grants
+    ADD CONSTRAINT group_grants_pkey PRIMARY KEY (community_id, channel_id, pubkey);
+
+ALTER TABLE ONLY ingest.group_members
+    ADD CONSTRAINT group_members_pkey PRIMARY KEY (community_id, handle, pubkey);
+
+ALTER TABLE ONLY ingest.group_syncs
+    ADD CONSTRAINT group_syncs_pkey PRIMARY KEY (community_id, channel_id);
+
+ALTER TABLE ONLY ingest.groups
+    ADD CONSTRAINT groups_pkey PRIMARY KEY (community_id, handle);
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
 
@@ -2157,6 +2233,9 @@ ALTER TABLE ONLY ingest.report_decisions
 
 ALTER TABLE ONLY ingest.revoked_agents
     ADD CONSTRAINT revoked_agents_pkey PRIMARY KEY (community_id, owner, pubkey);
+
+ALTER TABLE ONLY ingest.scim_members
+    ADD CONSTRAINT scim_members_pkey PRIMARY KEY (community_id, handle, person);
 
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_pkey PRIMARY KEY (community_id, pubkey);
@@ -2320,6 +2399,12 @@ CREATE INDEX events_kind ON ingest.events USING btree (community_id, kind, ord) 
 
 CREATE INDEX events_time ON ingest.events USING btree (community_id, ord) WHERE (ord IS NOT NULL);
 
+CREATE INDEX group_channels_handle ON ingest.group_channels USING btree (handle, community_id);
+
+CREATE INDEX group_grants_pubkey ON ingest.group_grants USING btree (pubkey, community_id);
+
+CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, community_id);
+
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
 CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
@@ -2333,6 +2418,8 @@ CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id
 CREATE UNIQUE INDEX people_pubkey ON ingest.people USING btree (pubkey, community_id);
 
 CREATE INDEX people_renewal ON ingest.people USING btree (renew_at) WHERE (renew_at IS NOT NULL);
+
+CREATE UNIQUE INDEX people_scim_id ON ingest.people USING btree (community_id, scim_id) WHERE (user_name IS NOT NULL);
 
 CREATE INDEX people_sid ON ingest.people USING btree (sid) WHERE (sid IS NOT NULL);
 
@@ -2355,6 +2442,8 @@ CREATE INDEX replies_expiring ON ingest.replies USING btree (community_id, root_
 CREATE INDEX replies_newest ON ingest.replies USING btree (community_id, root_id, created_at DESC, id) WHERE (root_id IS NOT NULL);
 
 CREATE INDEX replies_root ON ingest.replies USING btree (community_id, root_id, created_at, id) WHERE (root_id IS NOT NULL);
+
+CREATE INDEX scim_members_person ON ingest.scim_members USING btree (person, community_id);
 
 CREATE INDEX timeouts_expiry ON ingest.timeouts USING btree (expires_at);
 
@@ -2503,6 +2592,30 @@ ALTER TABLE ONLY ingest.decided_reports
 ALTER TABLE ONLY ingest.deleted_channels
     ADD CONSTRAINT deleted_channels_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.group_channels
+    ADD CONSTRAINT group_channels_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_channels
+    ADD CONSTRAINT group_channels_community_id_handle_fkey FOREIGN KEY (community_id, handle) REFERENCES ingest.groups(community_id, handle) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_grants
+    ADD CONSTRAINT group_grants_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_grants
+    ADD CONSTRAINT group_grants_community_id_pubkey_fkey FOREIGN KEY (community_id, pubkey) REFERENCES ingest.community_members(community_id, pubkey) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_members
+    ADD CONSTRAINT group_members_community_id_handle_fkey FOREIGN KEY (community_id, handle) REFERENCES ingest.groups(community_id, handle) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_members
+    ADD CONSTRAINT group_members_community_id_pubkey_fkey FOREIGN KEY (community_id, pubkey) REFERENCES ingest.community_members(community_id, pubkey) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.group_syncs
+    ADD CONSTRAINT group_syncs_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.groups
+    ADD CONSTRAINT groups_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -2538,6 +2651,12 @@ ALTER TABLE ONLY ingest.report_decisions
 
 ALTER TABLE ONLY ingest.revoked_agents
     ADD CONSTRAINT revoked_agents_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.scim_members
+    ADD CONSTRAINT scim_members_community_id_handle_fkey FOREIGN KEY (community_id, handle) REFERENCES ingest.groups(community_id, handle) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.scim_members
+    ADD CONSTRAINT scim_members_community_id_person_fkey FOREIGN KEY (community_id, person) REFERENCES ingest.people(community_id, id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -2833,6 +2952,17 @@ GRANT SELECT ON TABLE ingest.events TO apiary_search;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.event_tags TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.event_tags TO apiary_search;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_channels TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_grants TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_members TO apiary_ingest;
+GRANT SELECT ON TABLE ingest.group_members TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_syncs TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
@@ -2871,6 +3001,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.report_decisions TO apiary_ing
 GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE ON TABLE ingest.scim_members TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
 
@@ -2931,6 +3063,8 @@ GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
 GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.group_members TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_ingest;

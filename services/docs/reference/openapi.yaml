@@ -12,6 +12,8 @@ tags:
   - {name: Tokens, externalDocs: {url: http-api.md}}
   - {name: Moderation, externalDocs: {url: http-api.md}}
   - {name: Invites, externalDocs: {url: http-api.md}}
+  - {name: Groups, externalDocs: {url: ../how-to/groups.md}}
+  - {name: SCIM, externalDocs: {url: ../how-to/scim.md}}
   - {name: Audit, externalDocs: {url: audit.md}}
   - {name: Workflows, externalDocs: {url: workflows.md}}
   - {name: Webhooks, externalDocs: {url: ../how-to/webhooks.md}}
@@ -609,6 +611,124 @@ paths:
       responses:
         "200": {description: The message is stored., content: {text/plain: {schema: {const: ok}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/groups:
+    get:
+      tags: [Groups]
+      summary: List groups, or those that are linked to a channel
+      parameters: [{name: channel, in: query, schema: {type: string}}]
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/GroupList"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      tags: [Groups]
+      summary: Create a group
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [handle]
+              properties: {handle: {type: string}, name: {type: string}, claim: {type: string}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/groups/{handle}":
+    parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Groups]
+      summary: Get a group with its members and channels
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      tags: [Groups]
+      summary: Rename a group or change up to 100 members
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name: {type: string}
+                add: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
+                remove: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Groups]
+      summary: Delete a group
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/groups/{handle}/channels/{channel}":
+    parameters:
+      - {name: handle, in: path, required: true, schema: {type: string}}
+      - {name: channel, in: path, required: true, schema: {type: string}}
+    put:
+      tags: [Groups]
+      summary: Link a group to a channel
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Groups]
+      summary: Unlink a group from a channel
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/scim:
+    get:
+      tags: [SCIM]
+      summary: Count the provisioned users and groups
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  url: {type: string}
+                  users: {type: integer}
+                  groups: {type: integer}
+                  matched: {type: integer, description: Users who have signed in.}
+                  unmatched: {type: integer, description: People who have signed in but match no user.}
+        default: {$ref: "#/components/responses/Error"}
+  "/scim/v2/{path}":
+    parameters: [{name: path, in: path, required: true, description: "Such as Users/ID.", schema: {type: string}}]
+    get:
+      tags: [SCIM]
+      summary: Read users, groups or the service's description
+      security: [{nip98: []}, {apiToken: [scim]}]
+      responses:
+        "200": {description: See RFC 7644., content: {application/scim+json: {}}}
+    post:
+      tags: [SCIM]
+      summary: Create a user or group, or search
+      security: [{nip98: []}, {apiToken: [scim]}]
+      responses:
+        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
+    put:
+      tags: [SCIM]
+      summary: Replace a user or group
+      security: [{nip98: []}, {apiToken: [scim]}]
+      responses:
+        "200": {description: See RFC 7644., content: {application/scim+json: {}}}
+    patch:
+      tags: [SCIM]
+      summary: Change a user or group
+      security: [{nip98: []}, {apiToken: [scim]}]
+      responses:
+        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
+    delete:
+      tags: [SCIM]
+      summary: Delete a user or group
+      security: [{nip98: []}, {apiToken: [scim]}]
+      responses:
+        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
   /api/webhooks:
     post:
       tags: [Webhooks]
@@ -1235,6 +1355,20 @@ components:
       type: object
       required: [error]
       properties: {error: {type: string}, message: {type: string}, code: {type: string}}
+    Group:
+      type: object
+      properties:
+        handle: {type: string, pattern: "^[a-z0-9][a-z0-9_-]{0,47}$"}
+        name: {type: string}
+        source: {enum: [manual, claim, scim]}
+        claim: {type: string}
+        member_count: {type: integer}
+        joined: {type: boolean, description: Whether the caller is a member.}
+        members: {type: array, items: {$ref: "#/components/schemas/Hex32"}, description: Omitted in lists.}
+        channels: {type: array, items: {type: string}, description: Omitted in lists.}
+    GroupList:
+      type: object
+      properties: {groups: {type: array, items: {$ref: "#/components/schemas/Group"}}}
     Webhook:
       type: object
       properties:

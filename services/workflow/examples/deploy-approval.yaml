@@ -6,6 +6,7 @@ steps:
   - id: gate
     action: request_approval
     from: role:admin
+    prevent_self_approval: true
     message: "Deploy {{trigger.service}} {{trigger.version}} to production?"
     timeout: 3d
   - id: deploy

@@ -75,6 +75,7 @@ var tables = slices.Concat(
 		{name: "ingest.people", key: communityID, omit: []string{"refresh_token", "renew_at", "sid"}},
 		{name: "ingest.leases", key: communityID, omit: []string{"until"}},
 	},
+	inSchema("ingest", "groups", "group_members", "group_channels", "group_grants", "group_syncs", "scim_members"),
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions", "webhooks"),

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/groupcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
@@ -36,6 +37,7 @@ type Commands struct {
 	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
 	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
 	Webhook   webhookcmd.Commands  `cmd:"" help:"Manage the URLs at which other systems post to a channel."`
+	Group     groupcmd.Commands    `cmd:"" help:"Manage groups of people, for mentions, channel membership and approvals."`
 	Git       gitcmd.Commands      `cmd:"" help:"Manage hosted Git repositories."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`

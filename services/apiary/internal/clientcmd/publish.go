@@ -95,7 +95,13 @@ func (f *eventFlags) event(env command.Env) (*nostr.Event, error) {
 }
 
 type mentionFlag struct {
-	Mention []command.User `help:"Name or public key of a user to notify. Repeatable." env:"-" placeholder:"USER"`
+	Mention      []command.User `help:"Name or public key of a user to notify. Repeatable." env:"-" placeholder:"USER"`
+	MentionGroup []string       `help:"Handle of a group to notify. Repeatable." env:"-" placeholder:"HANDLE"`
+}
+
+// tag adds the mentions to an unsigned event, and returns the event.
+func (f mentionFlag) tag(event *nostr.Event) *nostr.Event {
+	return sdk.MentionGroups(sdk.Mention(event, command.UserKeys(f.Mention)...), f.MentionGroup...)
 }
 
 type attachFlag struct {
@@ -122,7 +128,7 @@ func (c *publishCmd) Run(ctx context.Context, env command.Env) error {
 		sdk.Attach(event, d, filepath.Base(file))
 	}
 	return c.send(ctx, env, func(ctx context.Context, relay *sdk.Client) (sdk.Receipt, error) {
-		return relay.Publish(ctx, sdk.Mention(event, command.UserKeys(c.Mention)...))
+		return relay.Publish(ctx, c.tag(event))
 	})
 }
 
@@ -195,7 +201,7 @@ func (c *replyCmd) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return c.onTarget(ctx, env, func(ctx context.Context, relay *sdk.Client, target *nostr.Event) (sdk.Receipt, error) {
-		return relay.Publish(ctx, sdk.Mention(sdk.Reply(target, text), command.UserKeys(c.Mention)...))
+		return relay.Publish(ctx, c.tag(sdk.Reply(target, text)))
 	})
 }
 

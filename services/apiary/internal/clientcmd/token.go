@@ -21,7 +21,7 @@ type tokenCreateCmd struct {
 	command.RequestFlags `embed:""`
 
 	Name    string            `arg:"" help:"Purpose of the token."`
-	Scope   []string          `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read or workflows:read." required:"" env:"-"`
+	Scope   []string          `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read, workflows:read or scim." required:"" env:"-"`
 	Channel []command.Channel `help:"Channels to limit the token to." sep:"none" env:"-"`
 	Expires command.Duration  `help:"Lifetime of the token, at most 365d." default:"30d" env:"-"`
 }

@@ -50,6 +50,14 @@ const (
 	EventBanned  Action = "event.banned" // also deletes the event
 	EventAllowed Action = "event.allowed"
 
+	GroupCreated       Action = "group.created"
+	GroupRenamed       Action = "group.renamed"
+	GroupDeleted       Action = "group.deleted"
+	GroupLinked        Action = "group.linked" // to a channel
+	GroupUnlinked      Action = "group.unlinked"
+	GroupMemberAdded   Action = "group_member.added"
+	GroupMemberRemoved Action = "group_member.removed"
+
 	HistoryExpired  Action = "history.expired" // one retention sweep
 	HistoryExported Action = "history.exported"
 	HistoryImported Action = "history.imported" // one batch of events
@@ -86,9 +94,11 @@ const (
 	NetworkBlocked   Action = "network.blocked"
 	NetworkUnblocked Action = "network.unblocked"
 
-	PersonSignedIn    Action = "person.signed_in"
-	PersonDeactivated Action = "person.deactivated"
-	PersonReactivated Action = "person.reactivated"
+	PersonSignedIn      Action = "person.signed_in"
+	PersonDeactivated   Action = "person.deactivated"
+	PersonProvisioned   Action = "person.provisioned" // through SCIM, or given another external ID
+	PersonDeprovisioned Action = "person.deprovisioned"
+	PersonReactivated   Action = "person.reactivated"
 
 	ProviderSaved   Action = "provider.saved"
 	ProviderRemoved Action = "provider.removed"

@@ -16,6 +16,7 @@ type notice struct {
 	Actor        string   `json:"actor,omitempty"`
 	Target       string   `json:"target,omitempty"`
 	Replacement  string   `json:"replacement,omitempty"`
+	Group        string   `json:"group,omitempty"`
 	Topic        *string  `json:"topic,omitempty"`
 	Purpose      *string  `json:"purpose,omitempty"`
 	Visibility   string   `json:"visibility,omitempty"`

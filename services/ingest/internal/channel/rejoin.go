@@ -18,7 +18,7 @@ const (
 SELECT c.id, CASE m.role WHEN 'owner' THEN 'admin' ELSE m.role END, c.visibility = 'private'
 FROM ingest.channel_members m
 JOIN ingest.channels c ON c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
-WHERE m.community_id = $1 AND m.pubkey = $2`
+WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`
 
 	// Adds user $2 to channels $3. For each, it bumps the ACL version and schedules a new member list.
 	// Indexes: channels_pkey, channel_members_pkey.
@@ -48,7 +48,7 @@ type Former struct {
 }
 
 // Memberships returns the memberships that RemoveFromAll would end. An owner is listed as an admin,
-// because the channel passes to a successor.
+// because the channel passes to a successor. It omits those that a group gave, which return with it.
 func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, error) {
 	rows, _ := tx.Conn.Query(ctx, sqlMemberships, tx.Community, key[:]) // rows reports the error
 	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Former])

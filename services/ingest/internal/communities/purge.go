@@ -62,6 +62,8 @@ var purgeStatements = []string{
 	purgeTable("attachments"), purgeTable("channel_files"),
 	purgeTable("huddle_peers"), purgeTable("huddles"),
 	purgeTable("key_notices"), purgeTable("verified_emails"),
+	purgeTable("group_syncs"), purgeTable("group_grants"), purgeTable("group_channels"), purgeTable("group_members"),
+	purgeTable("scim_members"), purgeTable("groups"),
 	purgeTable("channel_invites"), purgeTable("channel_members"), purgeTable("channels"), purgeTable("deleted_channels"),
 	purgeTable("banned_pubkeys"), purgeTable("banned_events"), purgeTable("decided_reports"),
 	purgeTable("report_decisions"),

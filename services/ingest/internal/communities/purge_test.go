@@ -59,8 +59,15 @@ func (c column) value(f *storetest.Fixture, community int64, n int) any {
 		require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
 			`SELECT id::text FROM ingest.huddles WHERE community_id = $1 LIMIT 1`, community).Scan(&id))
 		return id
+	case "person":
+		var id string
+		require.NoError(f.T, f.Admin.QueryRow(f.T.Context(),
+			`SELECT id::text FROM ingest.people WHERE community_id = $1 LIMIT 1`, community).Scan(&id))
+		return id
 	case "role":
 		return "member"
+	case "source":
+		return "manual"
 	case "status":
 		return "resolved"
 	case "network":
@@ -169,9 +176,10 @@ func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 		require.NoError(t, fillTable(f, "ingest.channels", community, rows))
 		require.NoError(t, fillTable(f, "ingest.events", community, rows))
 		require.NoError(t, fillTable(f, "ingest.huddles", community, rows))
+		require.NoError(t, fillTable(f, "ingest.groups", community, rows))
 		for _, table := range communityTables(f) {
 			switch table {
-			case "ingest.channels", "ingest.events", "ingest.huddles":
+			case "ingest.channels", "ingest.events", "ingest.huddles", "ingest.groups":
 			case "ingest.community_hosts": // already has a row
 			case "ingest.identity_providers":
 				require.NoError(t, fillTable(f, table, community, 1))

@@ -74,6 +74,7 @@ type transaction struct {
 	records     []*busv1.AuditRecord
 	revocations []txn.Revocation
 	rosters     []*busv1.HuddleRoster
+	committed   []func()
 	published   Published // set after the commit
 }
 

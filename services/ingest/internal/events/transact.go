@@ -119,6 +119,7 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 		return err
 	}
 	t.rosters = append(t.rosters, tx.Effects.Rosters...)
+	t.committed = append(t.committed, tx.Effects.Committed...)
 	t.records = append(t.records, tx.Effects.Audit...)
 	t.revocations = append(t.revocations, tx.Effects.Revocations...)
 	for _, ev := range tx.Effects.Erased {
@@ -135,6 +136,9 @@ func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent 
 
 // announce passes on the rosters, log batches and revocations. It must be called only after the commit.
 func (t *transaction) announce(ctx context.Context) {
+	for _, fn := range t.committed {
+		fn()
+	}
 	if t.cfg.OnRoster != nil {
 		for _, roster := range t.rosters {
 			t.cfg.OnRoster(ctx, roster)

@@ -29,7 +29,8 @@ RETURNING xmax = 0`
 
 	// Index: banned_pubkeys_pkey.
 	sqlForgetFormerAccess = `
-UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]' WHERE community_id = $1 AND pubkey = $2`
+UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]', former_groups = '[]'
+WHERE community_id = $1 AND pubkey = $2`
 
 	// Index: api_tokens_issuer.
 	sqlDeleteTokens = `DELETE FROM ingest.api_tokens WHERE community_id = $1 AND issuer = ANY ($2::bytea[])`

@@ -32,10 +32,11 @@ WITH ban AS (
     ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = greatest(t.expires_at, excluded.expires_at)
 )
 INSERT INTO ingest.banned_pubkeys
-    (community_id, pubkey, reason, decided_by, decided_at, expires_at, former_role, former_channels)
-SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_channels FROM ban
+    (community_id, pubkey, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups)
+SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_channels, former_groups FROM ban
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
-    former_role = excluded.former_role, former_channels = excluded.former_channels`
+    former_role = excluded.former_role, former_channels = excluded.former_channels,
+    former_groups = excluded.former_groups`
 )
 
 // AnnouncementProtected rejects banning the announcement of a replaced key.

@@ -36,7 +36,7 @@ SET reason = excluded.reason, decided_by = excluded.decided_by, decided_at = exc
 	// Index: banned_pubkeys_pkey.
 	sqlUnbanPubKey = `
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2
-RETURNING pubkey, former_role, former_channels`
+RETURNING pubkey, former_role, former_channels, former_groups`
 
 	// Replaces an existing timeout. Index: timeouts_pkey.
 	sqlTimeOut = `
@@ -56,7 +56,7 @@ GROUP BY community_id ORDER BY min(expires_at) LIMIT $1`
 	sqlDeleteExpiredBans = `
 DELETE FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = ANY (ARRAY(
     SELECT pubkey FROM ingest.banned_pubkeys WHERE community_id = $1 AND expires_at <= now() LIMIT 100))
-RETURNING pubkey, former_role, former_channels`
+RETURNING pubkey, former_role, former_channels, former_groups`
 
 	// Indexes: timeouts_expiry, timeouts_pkey.
 	sqlPruneTimeouts = `

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -20,12 +21,12 @@ import (
 var (
 	// Index: banned_pubkeys_pkey.
 	sqlFormerAccess = `
-SELECT former_role, former_channels FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
+SELECT former_role, former_channels, former_groups FROM ingest.banned_pubkeys WHERE community_id = $1 AND pubkey = $2`
 
 	// Skips agents, whose access must not outlast a change in their owner's.
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
 	sqlKeepFormerAccess = `
-UPDATE ingest.banned_pubkeys SET former_role = $3, former_channels = $4
+UPDATE ingest.banned_pubkeys SET former_role = $3, former_channels = $4, former_groups = $5
 WHERE community_id = $1 AND pubkey = $2 AND ` + access.OwnerOf("$1", "$2") + ` IS NULL`
 )
 
@@ -34,6 +35,7 @@ type liftedBan struct {
 	PubKey   []byte
 	Role     policy.Role
 	Channels []channel.Former
+	Groups   []groups.Former
 }
 
 // suspend is like ban, but records the target's memberships so that the end of the ban restores
@@ -41,7 +43,9 @@ type liftedBan struct {
 func suspend(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	var formerRole policy.Role
 	var formerChannels []channel.Former
-	err := tx.Conn.QueryRow(ctx, sqlFormerAccess, tx.Community, s.Target[:]).Scan(&formerRole, &formerChannels)
+	var formerGroups []groups.Former
+	err := tx.Conn.QueryRow(ctx, sqlFormerAccess, tx.Community, s.Target[:]).
+		Scan(&formerRole, &formerChannels, &formerGroups)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("read earlier ban: %w", err)
 	}
@@ -56,11 +60,15 @@ func suspend(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if err != nil {
 		return err
 	}
+	inGroups, err := groups.Memberships(ctx, tx, s.Target)
+	if err != nil {
+		return err
+	}
 	if err := ban(ctx, tx, s); err != nil {
 		return err
 	}
-	return tx.Exec(ctx, "record memberships", sqlKeepFormerAccess,
-		tx.Community, s.Target[:], cmp.Or(role, formerRole), append(channels, formerChannels...))
+	return tx.Exec(ctx, "record memberships", sqlKeepFormerAccess, tx.Community, s.Target[:],
+		cmp.Or(role, formerRole), append(channels, formerChannels...), append(inGroups, formerGroups...))
 }
 
 // liftBans runs a statement that deletes bans and returns them as liftedBan rows. It restores their
@@ -93,6 +101,9 @@ func (b liftedBan) restore(ctx context.Context, tx *txn.Tx) error {
 		if _, err := membership.Upsert(ctx, tx, key, b.Role); err != nil {
 			return err
 		}
+	}
+	if err := groups.Rejoin(ctx, tx, key, b.Groups); err != nil {
+		return err
 	}
 	return channel.Rejoin(ctx, tx, key, b.Channels)
 }

@@ -97,6 +97,8 @@ type Effects struct {
 	Access      AccessChange
 	// Rosters holds the huddle rosters to announce after the commit.
 	Rosters []*busv1.HuddleRoster
+	// Committed holds functions to call after the commit. They must not block.
+	Committed []func()
 }
 
 // AccessChange records where a Tx may have taken away a right to read or write.

@@ -21,14 +21,18 @@ const maxNoteBytes = 4096
 
 var (
 	// Locks an approval that user $3 can see. An exclusion extends to the user's owner, agents
-	// and replacement key.
-	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey, archived_identities_pkey.
+	// and replacement key. Only those who were in a group before the request count as its members, or a
+	// moderator could join it in order to decide.
+	// Indexes: approvals_pkey, runs_pkey, definitions_pkey, agents_pkey, archived_identities_pkey, group_members_pkey.
 	sqlLockApproval = `
 SELECT a.run_id, d.h, a.approver, role,
     CASE WHEN a.status = 'pending' AND a.expires_at <= now() THEN 'expired' ELSE a.status END,
     EXISTS (SELECT FROM unnest(a.excluded) AS x (key)
         WHERE coalesce(` + access.OwnerOf("$1", "x.key") + `, ` + access.CurrentKey("$1", "x.key") + `)
-            = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded
+            = coalesce(` + access.OwnerOf("$1", "$3") + `, $3)) AS is_excluded,
+    EXISTS (SELECT FROM ingest.group_members g
+        WHERE g.community_id = $1 AND g.handle = substring(a.approver, '^group:(.*)')
+            AND g.pubkey = $3 AND g.added_at < a.created_at OFFSET 0) AS in_group
 FROM workflow.approvals a
 JOIN workflow.runs r ON r.id = a.run_id
 JOIN workflow.live_definitions d ON d.key = r.definition
@@ -77,15 +81,16 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 		role     string
 		status   workflow.Status
 		excluded bool
+		inGroup  bool
 	)
 	err := tx.Conn.QueryRow(ctx, sqlLockApproval, tx.Community, d.ref[:], tx.Actor[:]).
-		Scan(&d.run, &d.channel, &approver, &role, &status, &excluded)
+		Scan(&d.run, &d.channel, &approver, &role, &status, &excluded, &inGroup)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return policy.Invalid("approval not found"), nil
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
-	case !approver.Allows(tx.Actor, role):
+	case !approver.Allows(tx.Actor, role), approver.Group() != "" && !inGroup:
 		return policy.Restricted("not the designated approver for this request"), nil
 	case status != workflow.Pending:
 		return policy.Invalid("approval already " + string(status)), nil

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -26,6 +27,10 @@ const (
 	// are taken from the newest maxRecentScan events that name the user or that the user wrote.
 	maxRecent     = "500"
 	maxRecentScan = "2000"
+	// maxGroups is the number of the user's groups whose mentions are considered, most recently joined
+	// first. Each contributes its newest maxGroupScan.
+	maxGroups    = "100"
+	maxGroupScan = "200"
 )
 
 var (
@@ -93,7 +98,8 @@ func unreadIn(relation string, source scan, counts string) string {
 // or mention in it. Imported messages are not in it. Marking a message unread lifts those limits.
 //
 // Index: channels_h_key, channel_members_pubkey, channels_pkey, event_tags_key, events_pkey,
-// events_author, replies_pkey, replies_newest, read_positions_rewound, and those of the scans.
+// events_author, replies_pkey, replies_newest, read_positions_rewound, group_members_pubkey, and those
+// of the scans.
 var sqlUnread = statement(`,
 scope AS MATERIALIZED (
     SELECT ARRAY(SELECT ch.id FROM unnest($4::text[]) AS q (h) CROSS JOIN LATERAL (
@@ -125,6 +131,20 @@ involved AS MATERIALIZED (
             ) AS e WHERE e.community_id = @community AND ` + isMessage + ` OFFSET 0
         ) AS k` + lookup("e.seq = k.seq") + `
         WHERE ` + userKey(eventlog.AttributionTag) + ` <> ALL (e.tag_keys) LIMIT ` + maxRecent + `)
+        UNION ALL
+        (SELECT e.* FROM (
+            SELECT e.seq FROM (
+                SELECT ingest.index_key(@community, '` + usergroup.Tag + `', convert_to(g.handle, 'UTF8')) AS key,
+                    floor(date_part('epoch', g.added_at))::bigint AS since
+                FROM ingest.group_members g WHERE g.pubkey = ` + user + ` AND g.community_id = @community
+                ORDER BY g.added_at DESC LIMIT ` + maxGroups + `
+            ) AS g
+            CROSS JOIN LATERAL (
+                SELECT k.community_id, k.seq, k.kind, k.ord FROM ingest.event_tags k
+                WHERE k.key = g.key AND k.ord >= ` + firstOrd("g.since") + `
+                ORDER BY k.ord DESC LIMIT ` + maxGroupScan + `
+            ) AS e WHERE e.community_id = @community AND ` + isMessage + ` ORDER BY e.ord DESC LIMIT ` + maxRecent + `
+        ) AS k` + lookup("e.seq = k.seq") + `)
         UNION ALL
         (SELECT e.* FROM (
             SELECT * FROM ingest.events e

@@ -14,9 +14,13 @@ import (
 )
 
 const (
+	// Unless it is empty, $5 is a group that the members must also belong to.
 	sqlMembersWithRole = `
-SELECT encode(pubkey, 'hex') FROM workflow.channel_members
-WHERE community_id = $1 AND channel_id = $2 AND role = ANY ($3) ORDER BY added_at LIMIT $4`
+SELECT encode(m.pubkey, 'hex') FROM workflow.channel_members m
+WHERE m.community_id = $1 AND m.channel_id = $2 AND m.role = ANY ($3)
+    AND ($5::text = '' OR EXISTS (SELECT FROM workflow.group_members g
+        WHERE g.community_id = $1 AND g.handle = $5 AND g.pubkey = m.pubkey OFFSET 0))
+ORDER BY m.added_at LIMIT $4`
 
 	// A conflict means that the transition is stale and will be rolled back.
 	sqlInsertApproval = `
@@ -41,11 +45,15 @@ WHERE a.ref = decode($1, 'hex') AND r.status = 'waiting_approval'`
 func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args) error {
 	approvers := []string{string(args.From)}
 	if roles := args.From.Roles(); roles != nil {
-		rows, _ := e.db.Query(ctx, sqlMembersWithRole, r.community, r.channelID, roles, maxNotified)
+		rows, _ := e.db.Query(ctx, sqlMembersWithRole, r.community, r.channelID, roles, maxNotified, args.From.Group())
 		var err error
 		if approvers, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {
 			return fmt.Errorf("list approvers: %w", err)
 		}
+	}
+	if len(approvers) == 0 && args.From.Group() != "" {
+		r.failStep(errNoApprover)
+		return nil
 	}
 	token := r.stepKey()
 	r.approval = &workflow.Approval{Token: token, Ref: workflow.ApprovalRef(token).String(), Approver: args.From}

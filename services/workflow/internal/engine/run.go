@@ -73,6 +73,7 @@ var (
 	errDeleted     = &failure{Code: "workflow_deleted", Message: "the workflow was deleted"}
 	errDenied      = &failure{Code: "approval_denied", Message: "the approval was denied"}
 	errExpired     = &failure{Code: "approval_expired", Message: "the approval expired"}
+	errNoApprover  = &failure{Code: "no_approver", Message: "no member of the group is a member of the channel"}
 	errSuspended   = &failure{Code: "workflow_disabled", Message: "a channel admin disabled the workflow"}
 	errNoWebhooks  = &failure{Code: "webhooks_disabled", Message: workflow.WebhooksDisabled}
 	errStepTimeout = &failure{Code: "step_timeout", Message: "the step exceeded timeout_secs"}

@@ -1,0 +1,112 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+var (
+	// Indexes: those of the access rules.
+	sqlMayLink = `
+SELECT ` + access.Admitted("$1", "$2") + ` AND NOT ` + access.Guest("$1", "$2") + `
+    AND ` + access.TimedOutUntil("$1", "$2") + ` IS NULL`
+
+	// Counts the other links of channel $2 and of group $3. Indexes: group_channels_pkey, group_channels_handle.
+	sqlCountLinks = `
+SELECT (SELECT count(*) FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle <> $3),
+    (SELECT count(*) FROM ingest.group_channels WHERE handle = $3 AND community_id = $1 AND channel_id <> $2)`
+
+	// Index: group_channels_pkey.
+	sqlLink = `
+INSERT INTO ingest.group_channels (community_id, channel_id, handle, created_by) VALUES ($1, $2, $3, $4)
+ON CONFLICT DO NOTHING`
+
+	// Index: group_channels_pkey.
+	sqlUnlink = `DELETE FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3`
+
+	// Index: group_syncs_pkey.
+	sqlQueueChannel = `INSERT INTO ingest.group_syncs (community_id, channel_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+)
+
+var (
+	errNoChannel    = fault.New(fault.NotFound, "channel not found")
+	errMayNotLink   = fault.New(fault.Restricted, "guests and timed-out users cannot change a channel's groups")
+	errNotManager   = fault.New(fault.Restricted, "only a channel's owners and admins can change its groups")
+	errArchived     = fault.New(fault.Invalid, "the channel is archived")
+	errTooManyLinks = fault.New(fault.Restricted, fmt.Sprintf(
+		"too many links (maximum %d groups per channel and %d channels per group)",
+		usergroup.MaxPerChannel, usergroup.MaxChannels))
+)
+
+// Link adds a group's present and future members to a channel that the caller manages.
+func (s *Store) Link(ctx context.Context, c Caller, handle, h string) error {
+	return s.manage(ctx, c, handle, h, func(tx *txn.Tx, ch *channel.Channel) error {
+		var ofChannel, ofGroup int
+		switch err := tx.Conn.QueryRow(ctx, sqlCountLinks, tx.Community, ch.ID, handle).Scan(&ofChannel, &ofGroup); {
+		case err != nil:
+			return fmt.Errorf("count links: %w", err)
+		case ch.Archived:
+			return errArchived
+		case ofChannel >= usergroup.MaxPerChannel, ofGroup >= usergroup.MaxChannels:
+			return errTooManyLinks
+		}
+		tag, err := tx.Conn.Exec(ctx, sqlLink, tx.Community, ch.ID, handle, tx.Actor[:])
+		if err == nil && tag.RowsAffected() > 0 {
+			tx.Audit(audit.GroupLinked, object(handle).In(h))
+		}
+		return err
+	})
+}
+
+// Unlink undoes Link, and removes the members who were in the channel only through the group.
+func (s *Store) Unlink(ctx context.Context, c Caller, handle, h string) error {
+	return s.manage(ctx, c, handle, h, func(tx *txn.Tx, ch *channel.Channel) error {
+		tag, err := tx.Conn.Exec(ctx, sqlUnlink, tx.Community, ch.ID, handle)
+		if err == nil && tag.RowsAffected() > 0 {
+			tx.Audit(audit.GroupUnlinked, object(handle).In(h))
+		}
+		return err
+	})
+}
+
+// manage runs fn under the community lock if the group exists and the caller manages channel h, and
+// then updates the channel.
+func (s *Store) manage(
+	ctx context.Context, c Caller, handle, h string, fn func(*txn.Tx, *channel.Channel) error,
+) error {
+	_, err := s.DB.ModifyActive(ctx, c.Community, c.Key, func(tx *txn.Tx) error {
+		var allowed bool
+		if err := tx.Conn.QueryRow(ctx, sqlMayLink, tx.Community, tx.Actor[:]).Scan(&allowed); err != nil {
+			return fmt.Errorf("check caller: %w", err)
+		}
+		ch, err := channel.Load(ctx, tx, h, tx.Actor)
+		switch {
+		case err != nil:
+			return err
+		case !allowed:
+			return errMayNotLink
+		case ch.Hidden():
+			return errNoChannel
+		case ch.Type == channel.Direct, !ch.ActingRole().Manages():
+			return errNotManager
+		}
+		if _, err := sourceOf(ctx, tx.Reader, handle); err != nil {
+			return err
+		}
+		if err := fn(tx, ch); err != nil {
+			return err
+		}
+		return tx.Exec(ctx, "queue channel", sqlQueueChannel, tx.Community, ch.ID)
+	})
+	if err != nil {
+		return err
+	}
+	return s.Settle(ctx, c.Community)
+}

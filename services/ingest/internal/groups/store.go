@@ -1,0 +1,205 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+var (
+	// Returns the groups that user $2 can see: all of them, or a guest's own. Unless they are empty, $3
+	// selects one group and $4 the groups that are linked to a channel.
+	// Indexes: groups_pkey, group_members_pkey, channels_h_key, group_channels_pkey.
+	sqlList = `
+SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END,
+    CASE WHEN viewer.guest THEN 0
+        ELSE (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle) END,
+    own.joined
+FROM ingest.groups g
+CROSS JOIN (SELECT ` + access.Guest("$1", "$2") + ` AS guest) AS viewer
+CROSS JOIN LATERAL (
+    SELECT EXISTS (SELECT FROM ingest.group_members m
+        WHERE m.community_id = $1 AND m.handle = g.handle AND m.pubkey = $2 OFFSET 0) AS joined) AS own
+WHERE g.community_id = $1 AND $3::text IN ('', g.handle) AND ` + access.Admitted("$1", "$2") + `
+    AND (own.joined OR NOT viewer.guest)
+    AND ($4::text = '' OR EXISTS (SELECT FROM ingest.channels ch
+        JOIN ingest.group_channels l ON l.community_id = $1 AND l.channel_id = ch.id AND l.handle = g.handle
+        WHERE ch.community_id = $1 AND ch.h = $4 AND ` + access.SeesChannel("$1", "ch", "$2") + ` OFFSET 0))
+ORDER BY g.handle`
+
+	// Index: group_members_pkey.
+	sqlMembers = `
+SELECT pubkey FROM ingest.group_members WHERE community_id = $1 AND handle = $2 ORDER BY added_at, pubkey`
+
+	// Returns the linked channels that user $3 can see. Indexes: group_channels_handle, channels_pkey.
+	sqlLinkedChannels = `
+SELECT ARRAY(SELECT ch.h FROM ingest.group_channels l
+    JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = l.channel_id
+    WHERE l.handle = $2 AND l.community_id = $1 AND ` + access.SeesChannel("$1", "ch", "$3") + ` ORDER BY ch.h)`
+
+	// Returns one of users $2 who is an agent or not a member. Indexes: community_members_pkey, agents_pkey.
+	sqlIneligible = `
+SELECT q.pubkey FROM unnest($2::bytea[]) AS q (pubkey)
+WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "q.pubkey") + ` IS NOT NULL LIMIT 1`
+)
+
+var (
+	errNotModerator = fault.New(fault.Restricted, "only the community's owners and admins can change groups")
+	errNotOwner     = fault.New(fault.Restricted, "only an owner can create or delete the identity provider's groups")
+	errManaged      = fault.New(fault.Invalid, "the identity provider manages this group; change it there")
+	errGuest        = fault.New(fault.Restricted, "guests cannot see the members of a group")
+)
+
+// Store serves users' requests about groups, and updates linked channels. Errors that a user can
+// cause are of type *fault.Error. It is safe for concurrent use.
+type Store struct {
+	DB *events.Store
+	// Wake makes the background job call Sweep soon. Required.
+	Wake func()
+	// Observe receives the numbers of channel memberships that a transaction added and removed. Required.
+	Observe func(ctx context.Context, added, removed int)
+}
+
+// Caller is the user who makes a request.
+type Caller struct {
+	Community int64
+	Key       nostr.PubKey
+}
+
+// List returns the groups that the caller can see. If channel is not empty, it returns only those
+// that are linked to that channel.
+func (s *Store) List(ctx context.Context, c Caller, channel string) (list usergroup.List, err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) (err error) {
+		list.Groups, err = listGroups(ctx, r, "", channel)
+		return err
+	})
+	return list, err
+}
+
+func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]usergroup.Group, error) {
+	rows, _ := r.Conn.Query(ctx, sqlList, r.Community, r.Actor[:], handle, channel) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[usergroup.Group])
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	return list, nil
+}
+
+// Get returns a group with its members and channels. It refuses guests.
+func (s *Store) Get(ctx context.Context, c Caller, handle string) (d usergroup.Details, err error) {
+	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) error {
+		if role, err := r.Role(ctx, r.Actor); err != nil || role == policy.RoleGuest {
+			return cmp.Or[error](err, errGuest)
+		}
+		list, err := listGroups(ctx, r, handle, "")
+		if err != nil || len(list) == 0 {
+			return cmp.Or[error](err, errNotFound)
+		}
+		d.Group = list[0]
+		if d.Members, err = queryKeys(ctx, r, sqlMembers, r.Community, handle); err != nil {
+			return fmt.Errorf("list group members: %w", err)
+		}
+		return r.Conn.QueryRow(ctx, sqlLinkedChannels, r.Community, handle, r.Actor[:]).Scan(&d.Channels)
+	})
+	return d, err
+}
+
+// Create creates a group for a moderator.
+func (s *Store) Create(ctx context.Context, c Caller, req usergroup.Request) error {
+	if err := req.Validate(); err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	g := usergroup.Group{
+		Handle: req.Handle, Name: cmp.Or(req.Name, req.Handle), Source: usergroup.Manual, Claim: req.Claim,
+	}
+	if req.Claim != "" {
+		g.Source = usergroup.Claim
+	}
+	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+		if err := authorizeSource(ctx, tx, g.Source); err != nil {
+			return err
+		}
+		if err := Insert(ctx, tx, g); err != nil || g.Source != usergroup.Claim {
+			return err
+		}
+		return addClaimants(ctx, tx, g.Handle, g.Claim)
+	})
+}
+
+// authorizeSource leaves the provider's groups to owners. An admin could otherwise publish any
+// group's members, or replace a group of approvers with one that they edit.
+func authorizeSource(ctx context.Context, tx *txn.Tx, source usergroup.Source) error {
+	role, err := tx.Role(ctx, tx.Actor)
+	if err == nil && source != usergroup.Manual && role != policy.RoleOwner {
+		return errNotOwner
+	}
+	return err
+}
+
+// Update renames a group or changes its members for a moderator. It applies all of u or nothing.
+func (s *Store) Update(ctx context.Context, c Caller, handle string, u usergroup.Update) error {
+	if err := u.Validate(); err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+		switch source, err := sourceOf(ctx, tx.Reader, handle); {
+		case err != nil:
+			return err
+		case source == usergroup.SCIM, source == usergroup.Claim && len(u.Add)+len(u.Remove) > 0:
+			return errManaged
+		}
+		switch keys, err := queryKeys(ctx, tx.Reader, sqlIneligible, tx.Community, keyBytes(u.Add)); {
+		case err != nil:
+			return fmt.Errorf("check new group members: %w", err)
+		case len(keys) > 0:
+			return fault.New(fault.Invalid, keys[0].String()+" is an agent or is not a member of the community")
+		}
+		if u.Name != "" {
+			if err := Rename(ctx, tx, handle, u.Name); err != nil {
+				return err
+			}
+		}
+		if err := addBy(ctx, tx, handle, keyBytes(u.Add), tx.Actor[:]); err != nil {
+			return err
+		}
+		return Remove(ctx, tx, handle, keyBytes(u.Remove))
+	})
+}
+
+// Delete deletes a group for a moderator.
+func (s *Store) Delete(ctx context.Context, c Caller, handle string) error {
+	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+		source, err := sourceOf(ctx, tx.Reader, handle)
+		if err != nil {
+			return err
+		}
+		if err := authorizeSource(ctx, tx, source); err != nil {
+			return err
+		}
+		return Drop(ctx, tx, handle)
+	})
+}
+
+// moderate runs fn under the community lock if the caller is a moderator, and then updates the
+// channels.
+func (s *Store) moderate(ctx context.Context, c Caller, fn func(*txn.Tx) error) error {
+	switch _, err := membership.AsModerator(ctx, s.DB, c.Community, c.Key, fn); {
+	case errors.Is(err, membership.ErrNotModerator):
+		return errNotModerator
+	case err != nil:
+		return err
+	}
+	return s.Settle(ctx, c.Community)
+}

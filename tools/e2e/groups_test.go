@@ -1,0 +1,399 @@
+package e2e_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+// groupFixture is a closed community with the empty group "design" and the private channel
+// "studio". Lead owns the channel, Admin moderates the community from outside it, and Ann and Ben are
+// members of the community.
+type groupFixture struct {
+	*testing.T
+	c           *e2e.Cluster
+	host        string
+	admin, lead *sdk.Client
+	socket      *e2e.Client // Lead's
+}
+
+const (
+	design = "design"
+	studio = "studio"
+)
+
+func TestGroups(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a cluster; run make test-all")
+	}
+	t.Parallel()
+	c := e2e.New(t, e2e.Gateways(2), e2e.Ingests(2))
+	for name, test := range map[string]func(*groupFixture){
+		"a link follows the group":                 testGroupLink,
+		"only what the group gave is removed":      testGroupKeepsOtherMemberships,
+		"someone who leaves is not added again":    testGroupRespectsLeaving,
+		"agents leave and the last owner stays":    testGroupAgentsAndOwners,
+		"an admin cannot enter a channel silently": testGroupEscalation,
+		"a ban only suspends groups":               testGroupBan,
+		"a replacement key inherits groups":        testGroupReplacement,
+		"guests see only their own groups":         testGroupGuests,
+		"invalid changes are refused":              testGroupRejections,
+		"a large group is applied in pages":        testLargeGroup,
+		"mentions are unread for members":          testGroupMentions,
+		"approvals need group and channel":         testGroupApprovals,
+	} {
+		t.Run(name, func(t *testing.T) { test(newGroupFixture(t, c)) })
+	}
+}
+
+func newGroupFixture(t *testing.T, c *e2e.Cluster) *groupFixture {
+	t.Helper()
+	f := &groupFixture{T: t, c: c, host: c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))}
+	c.SetRole(t, f.host, user(t, "admin"), "admin")
+	for _, name := range []string{"lead", "ann", "ben"} {
+		c.PutMember(t, f.host, user(t, name))
+	}
+	f.admin = f.client("admin")
+	f.lead = f.client("lead")
+	f.socket = f.dial("lead")
+	f.inStudio(f.socket, nostr.KindCreateGroup, nostrtest.Tag("name", "Studio"), nostrtest.Tag("private"))
+	f.create(design)
+	return f
+}
+
+func (f *groupFixture) key(name string) nostr.PubKey { return nostrtest.PubKey(user(f.T, name)) }
+
+func (f *groupFixture) p(name string) nostrtest.Option { return pTag(user(f.T, name)) }
+
+func (f *groupFixture) keys(names ...string) (keys []nostr.PubKey) {
+	for _, name := range names {
+		keys = append(keys, f.key(name))
+	}
+	return keys
+}
+
+func (f *groupFixture) client(name string) *sdk.Client {
+	relay := sdk.New(sdk.Config{
+		URL: "ws://" + f.host, Addr: strings.TrimPrefix(f.c.Gateway(1), "ws://"), Key: nostrtest.Key(user(f.T, name)),
+	})
+	f.Cleanup(relay.Close)
+	return relay
+}
+
+func (f *groupFixture) dial(name string) *e2e.Client {
+	return e2e.DialHost(f.T, f.c.Gateway(0), f.host, user(f.T, name))
+}
+
+func (f *groupFixture) inStudio(from *e2e.Client, k nostr.Kind, opts ...nostrtest.Option) *nostr.Event {
+	f.Helper()
+	return from.MustPublish(append(opts, nostrtest.Kind(k), nostrtest.Channel(studio), unique())...)
+}
+
+func (f *groupFixture) create(handle string) {
+	f.Helper()
+	_, err := f.admin.CreateGroup(f.Context(), usergroup.Request{Handle: handle})
+	require.NoError(f, err)
+}
+
+func (f *groupFixture) add(handle string, names ...string) {
+	f.Helper()
+	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, usergroup.Update{Add: f.keys(names...)}))
+}
+
+func (f *groupFixture) remove(handle string, names ...string) {
+	f.Helper()
+	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, usergroup.Update{Remove: f.keys(names...)}))
+}
+
+func (f *groupFixture) link(handle string) {
+	f.Helper()
+	require.NoError(f, f.lead.LinkGroup(f.Context(), handle, studio))
+}
+
+func (f *groupFixture) database() *pgx.Conn {
+	conn, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
+	require.NoError(f, err)
+	f.Cleanup(func() { conn.Close(f.Context()) })
+	return conn
+}
+
+// count runs a query in which $1 is the community's host.
+func (f *groupFixture) count(db *pgx.Conn, table, condition string) (n int) {
+	require.NoError(f, db.QueryRow(f.Context(), `SELECT count(*) FROM ingest.`+table+`
+WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1) AND `+condition, f.host).Scan(&n))
+	return n
+}
+
+// requireMembers waits for the signed member list that the first of names can read. A loaded machine
+// may leave part of a change to the background job.
+func (f *groupFixture) requireMembers(names ...string) {
+	f.Helper()
+	var want []string
+	for _, key := range f.keys(names...) {
+		want = append(want, key.String())
+	}
+	slices.Sort(want)
+	f.dial(names[0]).QueryUntil(func(lists []*nostr.Event) bool {
+		var got []string
+		for _, list := range lists {
+			for tag := range list.Tags.All("p") {
+				got = append(got, tag.Value())
+			}
+		}
+		slices.Sort(got)
+		return slices.Equal(want, got)
+	}, ofKinds(nostr.KindGroupMembers))
+}
+
+func studioChat() nostr.Filter {
+	filter := inChannel(studio)
+	filter.Kinds = []nostr.Kind{nostr.KindChat}
+	return filter
+}
+
+func testGroupLink(f *groupFixture) {
+	f.add(design, "ann")
+	f.link(design)
+	f.requireMembers("lead", "ann")
+	f.add(design, "ben")
+	f.requireMembers("lead", "ann", "ben")
+	linked, err := f.lead.Groups(f.Context(), studio)
+	require.NoError(f, err)
+	require.Equal(f, []usergroup.Group{{Handle: design, Name: design, Source: usergroup.Manual, MemberCount: 2}}, linked)
+
+	filter := studioChat()
+	filter.Limit = new(0)
+	live := f.dial("ann").Subscribe(filter)
+	f.remove(design, "ann")
+	f.inStudio(f.socket, nostr.KindChat)
+	require.Equal(f, wire.LabelClosed, live.NextFrame().Label, "the subscription must close before the next message")
+	f.requireMembers("lead", "ben")
+
+	// Readmission to the community does not restore a group.
+	f.c.RemoveMember(f.T, f.host, user(f.T, "ben"))
+	f.c.PutMember(f.T, f.host, user(f.T, "ben"))
+	f.add(design, "ann")
+	f.requireMembers("lead", "ann")
+	require.NoError(f, f.admin.DeleteGroup(f.Context(), design))
+	f.requireMembers("lead")
+	awaitAudit(f.T, f.c, f.host, user(f.T, "owner"), "group.deleted")
+}
+
+func testGroupKeepsOtherMemberships(f *groupFixture) {
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
+	f.create("brand")
+	f.add(design, "ann", "ben")
+	f.add("brand", "ben")
+	f.link(design)
+	f.link("brand")
+	require.NoError(f, f.lead.UnlinkGroup(f.Context(), design, studio))
+	f.requireMembers("lead", "ann", "ben")
+	f.remove("brand", "ben")
+	f.requireMembers("lead", "ann")
+}
+
+func testGroupRespectsLeaving(f *groupFixture) {
+	f.add(design, "ann")
+	f.link(design)
+	f.inStudio(f.dial("ann"), nostr.KindLeaveRequest)
+	f.add(design, "ben")
+	f.requireMembers("lead", "ben")
+
+	// Her next membership is not the group's.
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
+	f.remove(design, "ann", "ben")
+	f.requireMembers("lead", "ann")
+}
+
+func testGroupAgentsAndOwners(f *groupFixture) {
+	f.add(design, "ann", "ben")
+	f.link(design)
+	e2e.DialAgent(f.T, f.c.Gateway(0), f.host, user(f.T, "agent"), user(f.T, "ann"))
+	f.inStudio(f.dial("ann"), nostr.KindPutUser, f.p("agent"))
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"), nostrtest.Tag("role", "owner"))
+	f.inStudio(f.socket, nostr.KindLeaveRequest)
+	f.requireMembers("ben", "ann", "agent")
+	f.remove(design, "ann", "ben")
+	f.requireMembers("ben")
+}
+
+func testGroupEscalation(f *groupFixture) {
+	require.ErrorIs(f, f.admin.LinkGroup(f.Context(), design, studio), sdk.ErrNotFound)
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"))
+	require.ErrorIs(f, f.client("ben").LinkGroup(f.Context(), design, studio), sdk.ErrDenied)
+	f.link(design)
+	details, err := f.admin.Group(f.Context(), design)
+	require.NoError(f, err)
+	require.Empty(f, details.Channels)
+	linked, err := f.admin.Groups(f.Context(), studio)
+	require.NoError(f, err)
+	require.Empty(f, linked)
+
+	// Adding oneself opens nothing, and adding an accomplice is announced.
+	f.add(design, "admin", "ann")
+	f.requireMembers("lead", "ben", "ann")
+	messages := f.socket.Query(studioChat())
+	require.Len(f, messages, 1)
+	require.Equal(f, nostrtest.PubKey(e2e.RelayKey), messages[0].PubKey)
+	require.Regexp(f, `^nostr:npub1\w+ joined through the group @design, added by nostr:npub1\w+\.$`, messages[0].Content)
+	notices := f.socket.Query(inChannel(studio))
+	require.True(f, slices.ContainsFunc(notices, func(ev *nostr.Event) bool {
+		return ev.Content == `{"type":"member_joined","actor":"`+f.key("admin").String()+`","target":"`+
+			f.key("ann").String()+`","group":"design"}`
+	}))
+
+	// Nobody would notice an addition to an archived channel.
+	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
+	f.add(design, "owner")
+	f.remove(design, "ann")
+	f.requireMembers("lead", "ben")
+}
+
+func testGroupBan(f *groupFixture) {
+	f.add(design, "ann", "ben")
+	f.link(design)
+	admin := f.dial("admin")
+	admin.MustPublish(nostrtest.Kind(nostr.KindBan), f.p("ann"))
+	f.requireMembers("lead", "ben")
+	admin.MustPublish(nostrtest.Kind(nostr.KindUnban), f.p("ann"))
+	f.remove(design, "ben")
+	f.requireMembers("lead", "ann")
+	f.remove(design, "ann")
+	f.requireMembers("lead")
+}
+
+func testGroupReplacement(f *groupFixture) {
+	f.add(design, "ann")
+	f.link(design)
+	f.dial("admin").MustPublish(nostrtest.Kind(nostr.KindIdentityArchiveRequest), nostrtest.Tag("-"), f.p("ann"),
+		nostrtest.Tag("replaced-by", f.key("new").String()), nostrtest.Tag("transfer"))
+	f.add(design, "ben")
+	f.requireMembers("lead", "new", "ben")
+	f.remove(design, "new")
+	f.requireMembers("lead", "ben")
+}
+
+func testGroupGuests(f *groupFixture) {
+	f.c.SetRole(f.T, f.host, user(f.T, "guest"), "guest")
+	f.create("board")
+	f.add(design, "guest", "ann")
+	guest := f.client("guest")
+	list, err := guest.Groups(f.Context(), "")
+	require.NoError(f, err)
+	require.Equal(f, []usergroup.Group{{Handle: design, Name: design, Source: usergroup.Manual, Joined: true}}, list)
+	for _, handle := range []string{design, "board", "missing"} {
+		_, err = guest.Group(f.Context(), handle)
+		require.ErrorIs(f, err, sdk.ErrDenied)
+	}
+}
+
+func testGroupRejections(f *groupFixture) {
+	for _, req := range []usergroup.Request{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
+		_, err := f.admin.CreateGroup(f.Context(), req)
+		require.ErrorIs(f, err, sdk.ErrInvalid)
+	}
+	_, err := f.admin.CreateGroup(f.Context(), usergroup.Request{Handle: design})
+	require.ErrorContains(f, err, "already exists")
+	staff := usergroup.Request{Handle: "staff", Claim: "/staff"}
+	_, err = f.admin.CreateGroup(f.Context(), staff)
+	require.ErrorIs(f, err, sdk.ErrDenied)
+	_, err = f.client("owner").CreateGroup(f.Context(), staff)
+	require.NoError(f, err)
+	require.ErrorIs(f, f.admin.DeleteGroup(f.Context(), "staff"), sdk.ErrDenied)
+	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), "staff", usergroup.Update{Add: f.keys("ann")}), "provider")
+
+	err = f.admin.UpdateGroup(f.Context(), design, usergroup.Update{Name: "New", Add: f.keys("ann", "stranger")})
+	require.ErrorIs(f, err, sdk.ErrInvalid)
+	details, err := f.lead.Group(f.Context(), design)
+	require.NoError(f, err)
+	require.Equal(f, design, details.Name)
+	require.Empty(f, details.Members)
+}
+
+func testLargeGroup(f *groupFixture) {
+	const size = 160
+	db := f.database()
+	_, err := db.Exec(f.Context(), `
+WITH members AS (
+    INSERT INTO ingest.community_members (community_id, pubkey, role)
+    SELECT community_id, sha256(n::text::bytea), 'member' FROM ingest.community_hosts, generate_series(1, $2) AS n
+    WHERE host = $1 RETURNING community_id, pubkey)
+INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community_id, $3, pubkey FROM members`,
+		f.host, size, design)
+	require.NoError(f, err)
+	await := func(n int) {
+		require.Eventually(f, func() bool {
+			return f.count(db, "channel_members", "from_group") == n && f.count(db, "group_syncs", "true") == 0
+		}, time.Minute, 20*time.Millisecond, strconv.Itoa(n))
+	}
+	f.link(design)
+	await(size)
+	require.Len(f, f.socket.Query(studioChat()), 4, "each page of 50 is announced once")
+	require.NoError(f, f.lead.UnlinkGroup(f.Context(), design, studio))
+	await(0)
+	require.Zero(f, f.count(db, "group_grants", "true"))
+}
+
+func testGroupMentions(f *groupFixture) {
+	mention := nostrtest.Tag(usergroup.Tag, design)
+	mentionsOf := func(name string) (ids []nostr.ID) {
+		summary, err := f.client(name).Unread(f.Context())
+		require.NoError(f, err)
+		for _, u := range slices.Concat(summary.Channels, summary.Threads) {
+			ids = append(ids, u.MentionIDs...)
+		}
+		return ids
+	}
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("owner"))
+	f.add(design, "ann", "ben")
+	f.inStudio(f.socket, nostr.KindChat, mention, aged(time.Minute)) // before they joined the group
+	soon := nostrtest.CreatedAt(time.Now().Unix() + 5)
+	root := f.inStudio(f.socket, nostr.KindChat, mention, soon)
+	reply := f.inStudio(f.socket, nostr.KindChat, mention, soon, replyTo(root))
+	require.Equal(f, []nostr.ID{root.ID, reply.ID}, mentionsOf("ann"))
+	require.Empty(f, mentionsOf("ben"), "he cannot read the channel")
+	require.Empty(f, mentionsOf("owner"), "she is not in the group")
+}
+
+func testGroupApprovals(f *groupFixture) {
+	f.c.PutMember(f.T, f.host, user(f.T, "visitor"))
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("admin"))
+	f.inStudio(f.socket, nostr.KindPutUser, f.p("visitor"), nostrtest.Tag("role", "guest"))
+	w := &workflowFixture{
+		channelFixture: &channelFixture{T: f.T, c: f.c, id: studio, owner: f.socket},
+		workflow:       uuid.NewString(), live: f.socket.Subscribe(inChannel(studio)),
+	}
+	w.accepted(w.save(f.socket, gatedWorkflow("group:design", "approved")))
+	w.accepted(w.send(f.socket, nostr.KindTriggerWorkflow, w.workflow))
+	require.Contains(f, w.await(nostr.KindWorkflowFailed).Content, "no_approver")
+
+	f.add(design, "ann", "ben", "visitor")
+	w.accepted(w.send(f.socket, nostr.KindTriggerWorkflow, w.workflow))
+	request := w.await(nostr.KindApprovalRequested)
+	for _, name := range []string{"ann", "ben", "visitor", "admin"} {
+		asked := slices.ContainsFunc(request.Tags, func(t nostr.Tag) bool { return t.Value() == f.key(name).String() })
+		require.Equal(f, name == "ann", asked, name)
+	}
+	grant := func(name string) e2e.Verdict { return w.send(f.dial(name), nostr.KindGrantApproval, request.DTag()) }
+	f.add(design, "admin")
+	w.rejected("not the designated approver", grant("admin"))
+	w.rejected("not the designated approver", grant("lead"))
+	w.rejected("not the designated approver", grant("visitor"))
+	w.rejected("approval not found", grant("ben"))
+	w.accepted(grant("ann"))
+}
