@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -90,7 +91,7 @@ func isSlackURL(text string) bool {
 // recordPath names the file that holds the imeta tag of a stored file. A file is stored once for each
 // author who shares it, because an author can attach only what they can read.
 func (im *Import) recordPath(f file) string {
-	return filepath.Join(im.Dir, fmt.Sprintf("%x", im.Seed.derive("file", f.id+"/"+f.author)[:16]))
+	return filepath.Join(im.Dir, hex.EncodeToString(im.Seed.derive("file", f.id+"/"+f.author)[:16]))
 }
 
 // attach returns the line that stands for f in a message, and its imeta tag (NIP-92) if it is stored.
@@ -152,7 +153,7 @@ func (im *Import) CopyFiles(ctx context.Context, copier Copier) error {
 	group.SetLimit(copyWorkers)
 	err := im.eachUncopied(ctx, copier.Progress, func(f file, ts timestamp) {
 		upload := Upload{ID: f.id, Uploader: im.Key(f.author), Time: ts.unix()}
-		group.Go(func() error { return c.copy(ctx, f, embedded[f.id], upload) })
+		group.Go(func() error { return c.copyFile(ctx, f, embedded[f.id], upload) })
 	})
 	return cmp.Or(group.Wait(), err)
 }
@@ -211,7 +212,7 @@ func (a *archive) embeddedFiles() map[string]*zip.File {
 	return byID
 }
 
-func (c *copying) copy(ctx context.Context, f file, embedded *zip.File, upload Upload) error {
+func (c *copying) copyFile(ctx context.Context, f file, embedded *zip.File, upload Upload) error {
 	content, err := os.CreateTemp(c.Dir, "download-")
 	if err != nil {
 		return err

@@ -34,8 +34,8 @@ const (
 
 // zipOf returns an export with the given names and contents, besides any standard lists that they
 // do not replace.
-func zipOf(t testing.TB, pairs ...string) []byte {
-	t.Helper()
+func zipOf(tb testing.TB, pairs ...string) []byte {
+	tb.Helper()
 	lists := map[string]string{"users.json": users, "channels.json": channels, "groups.json": groups}
 	for _, name := range slices.Sorted(maps.Keys(lists)) {
 		if !slices.Contains(pairs, name) {
@@ -52,14 +52,14 @@ func zipOf(t testing.TB, pairs ...string) []byte {
 		if pair[0] == "bomb" {
 			header.UncompressedSize64 = 1 << 40
 			_, err := z.CreateRaw(header)
-			require.NoError(t, err)
+			require.NoError(tb, err)
 			continue
 		}
 		w, err := z.CreateHeader(header)
-		require.NoError(t, err)
+		require.NoError(tb, err)
 		_, _ = io.WriteString(w, pair[1])
 	}
-	require.NoError(t, z.Close())
+	require.NoError(tb, z.Close())
 	return b.Bytes()
 }
 

@@ -263,5 +263,9 @@ func (r *run) load(ctx context.Context) error {
 	messages.Imported = counts.New
 	messages.Unchanged = counts.Known
 	source := historycmd.Source{Keys: []nostr.PubKey{r.SourceKey()}}
-	return r.to.Load(ctx, source, io.NewSectionReader(events, 0, size), size)
+	err = r.to.Load(ctx, source, io.NewSectionReader(events, 0, size), size)
+	if rejected := r.to.Report.Of("events").Skipped; rejected > 0 {
+		r.to.Report.Notef("The relay rejected %d events. The row for messages counts them as imported.", rejected)
+	}
+	return err
 }
