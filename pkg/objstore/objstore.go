@@ -77,7 +77,7 @@ func New(cfg Config, dir string) (Store, error) {
 	if cfg.Bucket == "" {
 		return Dir(dir), nil
 	}
-	return newS3(cfg)
+	return NewS3(cfg)
 }
 
 func checkKey(key string) error {

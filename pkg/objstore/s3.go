@@ -30,7 +30,8 @@ type S3 struct {
 	bucket string
 }
 
-func newS3(cfg Config) (*S3, error) {
+// NewS3 returns the bucket that cfg names. It performs no I/O.
+func NewS3(cfg Config) (*S3, error) {
 	endpoint, err := cfg.endpoint()
 	if err != nil {
 		return nil, err
@@ -92,6 +93,33 @@ func (s *S3) Put(ctx context.Context, key string, r io.Reader, size int64) error
 	}
 	_, err := s.client.PutObject(ctx, s.bucket, key, r, size, minio.PutObjectOptions{DisableMultipart: true})
 	return s.wrap("write", key, err)
+}
+
+// streamPartSize allows streams of 625 GiB, because an upload has at most 10,000 parts.
+const streamPartSize = 64 << 20
+
+// Stream stores what fill writes, up to 625 GiB, unless fill fails. It buffers 64 MiB. If the process
+// is killed, the uploaded parts remain until a lifecycle rule of the bucket deletes them.
+func (s *S3) Stream(ctx context.Context, key string, fill func(io.Writer) error) error {
+	if err := checkKey(key); err != nil {
+		return err
+	}
+	r, w := io.Pipe()
+	uploaded := make(chan error, 1)
+	go func() {
+		_, err := s.client.PutObject(ctx, s.bucket, key, r, -1, minio.PutObjectOptions{PartSize: streamPartSize})
+		err = s.wrap("write", key, err)
+		r.CloseWithError(err)
+		uploaded <- err
+	}()
+	if err := fill(w); err != nil {
+		// The client would take an error that is io.EOF or io.ErrUnexpectedEOF for the end of the stream.
+		w.CloseWithError(context.Canceled)
+		<-uploaded
+		return err
+	}
+	_ = w.Close() // cannot fail
+	return <-uploaded
 }
 
 // Open implements Store.

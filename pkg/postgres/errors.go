@@ -62,6 +62,12 @@ func IsTimeout(err error) bool {
 	return c == codeQueryCanceled || c == codeLockNotAvailable || errors.Is(err, context.DeadlineExceeded)
 }
 
+// IsFenced reports whether a write failed because its community is moving to another cell (ADR 96).
+// IsTimeout also reports true for such an error.
+func IsFenced(err error) bool {
+	return code(err) == codeLockNotAvailable && ConstraintName(err) == "fence"
+}
+
 // IsUnavailable reports whether the server was unreachable, dropped the connection, or ran out of
 // resources. The caller may retry, but the operation may already have taken effect.
 func IsUnavailable(err error) bool {

@@ -20,6 +20,8 @@ const ejectionTimeout = 2 * time.Second
 func (s *Service) announce(ctx context.Context, r txn.Revocation) error {
 	revocation := &busv1.Revocation{AclVersion: r.ACLVersion}
 	switch {
+	case r.Reconnect:
+		revocation.Target = &busv1.Revocation_Reconnect{Reconnect: true}
 	case r.All:
 		revocation.Target = &busv1.Revocation_Community{Community: true}
 	case r.PubKey != nil:

@@ -22,12 +22,13 @@ func defaults(t *testing.T) map[string]string {
 }
 
 // Only flags with a dot are checked, because the others can belong to any program.
-// Alertmanager's flags have dots too.
+// Alertmanager's flags have dots too, as do some that are not settings.
 func TestSettings_CitedFlagsExist(t *testing.T) {
 	t.Parallel()
 	values := defaults(t)
 	const alertmanagerFlags = "config.file storage.path web.listen-address cluster.listen-address alertmanager.url"
-	for flag := range strings.FieldsSeq(alertmanagerFlags) {
+	const commandFlags = " archive.s3.bucket to.data to.media.s3.bucket"
+	for flag := range strings.FieldsSeq(alertmanagerFlags + commandFlags) {
 		values[flag] = ""
 	}
 	for _, name := range markdownFiles(t) {

@@ -238,6 +238,30 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION commitlog.fence() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+    community CONSTANT bigint := coalesce(NEW.community_id, OLD.community_id);
+BEGIN
+    -- The lookup is a statement of its own, because it needs a snapshot from after the lock.
+    IF pg_try_advisory_xact_lock_shared(hashtext('commitlog.fence'), hashint8(community)) THEN
+        PERFORM FROM commitlog.departures d WHERE d.community_id = community AND (d.state = 'sealed'
+            OR d.state = 'moved' AND TG_TABLE_SCHEMA <> 'commitlog'
+                AND d.changed_at > clock_timestamp() - interval '15 seconds');
+        IF NOT FOUND THEN
+            RETURN NULL;
+        END IF;
+    END IF;
+    RAISE lock_not_available USING MESSAGE = 'the community is moving to another cell', CONSTRAINT = 'fence';
+END
+$$;
+
+CREATE FUNCTION commitlog."freeze"(community bigint) RETURNS void
+    LANGUAGE sql
+    AS $$ SELECT pg_advisory_xact_lock(hashtext('commitlog.fence'), hashint8(community)) $$;
+
 CREATE TABLE public.apiary_migrations (
     id integer NOT NULL,
     version_id bigint NOT NULL,
@@ -826,6 +850,12 @@ CREATE TABLE audit.recent_keys (
     created_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
+CREATE TABLE commitlog.arrivals (
+    community_id bigint NOT NULL,
+    uuid uuid NOT NULL,
+    arrived boolean DEFAULT false NOT NULL
+);
+
 CREATE TABLE commitlog.audit_records (
     community_id bigint NOT NULL,
     id bigint NOT NULL,
@@ -872,6 +902,14 @@ ALTER TABLE commitlog.dead_letters ALTER COLUMN id ADD GENERATED ALWAYS AS IDENT
     NO MINVALUE
     NO MAXVALUE
     CACHE 1
+);
+
+CREATE TABLE commitlog.departures (
+    community_id bigint NOT NULL,
+    target_id bigint NOT NULL,
+    state text DEFAULT 'copying'::text NOT NULL,
+    changed_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT departures_state_check CHECK ((state = ANY (ARRAY['copying'::text, 'sealed'::text, 'moved'::text])))
 );
 
 CREATE TABLE commitlog.entries (
@@ -2057,6 +2095,9 @@ ALTER TABLE ONLY audit.logs
 ALTER TABLE ONLY audit.recent_keys
     ADD CONSTRAINT recent_keys_pkey PRIMARY KEY (community_id, key);
 
+ALTER TABLE ONLY commitlog.arrivals
+    ADD CONSTRAINT arrivals_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY commitlog.audit_records
     ADD CONSTRAINT audit_records_pkey PRIMARY KEY (community_id, id);
 
@@ -2068,6 +2109,9 @@ ALTER TABLE ONLY commitlog.cursors
 
 ALTER TABLE ONLY commitlog.dead_letters
     ADD CONSTRAINT dead_letters_pkey PRIMARY KEY (consumer, community_id, id);
+
+ALTER TABLE ONLY commitlog.departures
+    ADD CONSTRAINT departures_pkey PRIMARY KEY (community_id);
 
 ALTER TABLE ONLY commitlog.entries
     ADD CONSTRAINT entries_pkey PRIMARY KEY (community_id, seq);
@@ -2335,6 +2379,8 @@ CREATE INDEX checkpoints_time ON audit.checkpoints USING btree (community_id, cr
 
 CREATE INDEX recent_keys_time ON audit.recent_keys USING btree (created_at);
 
+CREATE UNIQUE INDEX arrivals_unfinished ON commitlog.arrivals USING btree (uuid) WHERE (NOT arrived);
+
 CREATE INDEX purges_community ON commitlog.purges USING btree (community_id) WHERE (pubkey IS NULL);
 
 CREATE INDEX agents_owner ON ingest.agents USING btree (owner) INCLUDE (community_id);
@@ -2504,7 +2550,21 @@ CREATE INDEX webhook_threads_expiry ON workflow.webhook_threads USING btree (exp
 
 CREATE INDEX webhooks_channel ON workflow.webhooks USING btree (community_id, channel_id);
 
+CREATE TRIGGER fence AFTER INSERT ON commitlog.audit_records FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON commitlog.cursors FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON commitlog.heads FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
 CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
+
+CREATE TRIGGER fence AFTER INSERT ON ingest.http_tokens FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON ingest.leases FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER UPDATE ON ingest.people FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR UPDATE ON ingest.read_positions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
 
@@ -2520,6 +2580,24 @@ CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.packs FOR EACH ROW WHEN (
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE ON media.uploads FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.upload_changed();
 
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.blobs FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.blocked FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.key_usage FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.packs FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.repositories FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.uploads FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.definitions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.runs FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.webhooks FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
 ALTER TABLE ONLY audit.checkpoints
     ADD CONSTRAINT checkpoints_community_id_fkey FOREIGN KEY (community_id) REFERENCES audit.logs(community_id);
 
@@ -2534,6 +2612,9 @@ ALTER TABLE ONLY commitlog.cursors
 
 ALTER TABLE ONLY commitlog.dead_letters
     ADD CONSTRAINT dead_letters_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
+
+ALTER TABLE ONLY commitlog.departures
+    ADD CONSTRAINT departures_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY commitlog.gaps
     ADD CONSTRAINT gaps_consumer_fkey FOREIGN KEY (consumer) REFERENCES commitlog.consumers(name) ON DELETE CASCADE;
@@ -2750,6 +2831,10 @@ GRANT ALL ON FUNCTION commitlog.append_audit(community bigint, records bytea) TO
 
 REVOKE ALL ON FUNCTION commitlog.create_log() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION commitlog.fence() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION commitlog."freeze"(community bigint) FROM PUBLIC;
+
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_ingest;
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_search;
 GRANT SELECT ON TABLE public.apiary_migrations TO apiary_audit;
@@ -2850,6 +2935,8 @@ GRANT INSERT ON TABLE commitlog.audit_records TO apiary_audit;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.cursors TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.dead_letters TO apiary_ingest;
+
+GRANT SELECT ON TABLE commitlog.departures TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE commitlog.entries TO apiary_ingest;
 GRANT SELECT ON TABLE commitlog.entries TO apiary_search;

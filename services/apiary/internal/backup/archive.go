@@ -1,5 +1,6 @@
-// Package backup copies communities between a relay and an encrypted archive. It connects to
-// Postgres as the owner, because no service's role can read all schemas in one snapshot.
+// Package backup copies communities between a relay and an encrypted archive, or from one relay to
+// another. It connects to Postgres as the owner, because no service's role can read all schemas in
+// one snapshot.
 //
 // An archive is a tar file, compressed with Zstandard and encrypted with age. Its entries are:
 //
@@ -161,11 +162,21 @@ func (w *writer) addJSON(name string, value any) error {
 	return w.add(name, int64(len(data)), bytes.NewReader(data))
 }
 
-// rowWriter splits the rows of one table into entries.
+// rows returns a writer that adds the rows of one table as entries of the directory dir.
+func (w *writer) rows(dir string) *rowWriter {
+	return &rowWriter{write: func(chunk *bytes.Buffer) error {
+		d := w.digests[dir]
+		name := fmt.Sprintf("%s/%012d", dir, d.Rows)
+		_, _ = d.Write(chunk.Bytes())
+		w.digests[dir] = d
+		return w.add(name, int64(chunk.Len()), chunk)
+	}}
+}
+
+// rowWriter collects whole rows into chunks of about chunkSize.
 type rowWriter struct {
-	archive *writer
-	dir     string
-	buf     bytes.Buffer
+	write func(chunk *bytes.Buffer) error
+	buf   bytes.Buffer
 }
 
 func (w *rowWriter) Write(row []byte) (int, error) {
@@ -180,11 +191,8 @@ func (w *rowWriter) flush() error {
 	if w.buf.Len() == 0 {
 		return nil
 	}
-	d := w.archive.digests[w.dir]
-	name := fmt.Sprintf("%s/%012d", w.dir, d.Rows)
-	_, _ = d.Write(w.buf.Bytes())
-	w.archive.digests[w.dir] = d
-	return w.archive.add(name, int64(w.buf.Len()), &w.buf)
+	defer w.buf.Reset()
+	return w.write(&w.buf)
 }
 
 // Archive is an archive that is being read. Pass it once to either Check or Relay.Restore.
@@ -194,6 +202,7 @@ type Archive struct {
 	stream  io.Reader
 	tar     *tar.Reader
 	digests map[string]digest // of the rows read so far
+	beside  bool              // see Beside
 }
 
 // Open decrypts an archive and reads its manifest. It returns ErrTooOld if the rows cannot be loaded.

@@ -23,15 +23,18 @@ SELECT now(), (SELECT json_object_agg(encode(pubkey, 'hex'), state) FROM ingest.
         WHERE $1 AND (c.id IS NULL OR c.deleting_at IS NOT NULL)),
     (SELECT json_object_agg(name, pg_sequence_last_value(name)) FROM unnest($2::text[]) name)`
 
-	// Returns the fields of Community.
+	// The hostnames of the community c, the primary one first.
+	sqlHosts = `ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host)`
+
+	// Returns the fields of Community. One that has moved belongs in the backups of its new cell.
 	sqlCommunities = `
-SELECT c.id, c.uuid::text,
-    ARRAY(SELECT host FROM ingest.community_hosts WHERE community_id = c.id ORDER BY is_primary DESC, host),
+SELECT c.id, c.uuid::text, ` + sqlHosts + `,
     (SELECT count(*) FROM ingest.events WHERE community_id = c.id),
     (SELECT count(*) FROM media.blobs WHERE community_id = c.id),
     (SELECT count(*) FROM media.repositories WHERE community_id = c.id)
 FROM ingest.communities c
-WHERE c.deleting_at IS NULL AND ($1 = '' OR c.id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1))
+WHERE c.deleting_at IS NULL AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = c.id AND state = 'moved')
+    AND ($1 = '' OR c.id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1))
 ORDER BY c.id`
 )
 
@@ -76,10 +79,17 @@ func (r *Relay) Confirm(ctx context.Context, m *Manifest) {
 	}
 }
 
-func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err error) {
-	err = tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RelayKeys, &m.RetiredHosts, &m.Sequences)
+func (m *Manifest) describeRelay(ctx context.Context, tx pgx.Tx) error {
+	err := tx.QueryRow(ctx, sqlRelay, m.Full, sequences).Scan(&m.Time, &m.RelayKeys, &m.RetiredHosts, &m.Sequences)
 	if err != nil {
 		return fmt.Errorf("read relay state: %w", err)
+	}
+	return nil
+}
+
+func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err error) {
+	if err := m.describeRelay(ctx, tx); err != nil {
+		return err
 	}
 	rows, _ := tx.Query(ctx, sqlCommunities, host) // CollectRows reports the error
 	if m.Communities, err = pgx.CollectRows(rows, pgx.RowToStructByPos[Community]); err != nil {
@@ -99,7 +109,7 @@ func (m *Manifest) describe(ctx context.Context, tx pgx.Tx, host string) (err er
 func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
 	return postgres.InTx(ctx, r.DB, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		for _, c := range m.Communities {
-			if err := commitlog.AppendAudit(ctx, tx, auditRecord(c, "backup.started", m.Time)); err != nil {
+			if err := commitlog.AppendAudit(ctx, tx, auditRecord(c, actionStarted, m.Time)); err != nil {
 				return err
 			}
 		}
@@ -109,7 +119,7 @@ func (r *Relay) recordBackup(ctx context.Context, m *Manifest) error {
 
 func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Manifest, c Community) error {
 	for _, t := range tables {
-		rows := &rowWriter{archive: w, dir: path.Join(c.UUID, rowsDir, t.name)}
+		rows := w.rows(path.Join(c.UUID, rowsDir, t.name))
 		if err := t.dump(ctx, tx, c, m.Columns[t.name], rows); err != nil {
 			return err
 		}
@@ -117,11 +127,13 @@ func (r *Relay) writeCommunity(ctx context.Context, tx pgx.Tx, w *writer, m *Man
 			return err
 		}
 	}
-	return r.readObjects(ctx, tx, c, func(key string, size int64, content io.Reader) error {
+	return eachObject(ctx, tx, c, func(key string, hash []byte) error {
 		name, ok := strings.CutPrefix(key, c.objectPrefix())
 		if !ok {
 			return fmt.Errorf("object %s is outside of %s", key, c.objectPrefix())
 		}
-		return w.add(path.Join(c.UUID, objectsDir, name), size, content)
+		return r.readObject(ctx, key, hash, func(size int64, content io.Reader) error {
+			return w.add(path.Join(c.UUID, objectsDir, name), size, content)
+		})
 	})
 }

@@ -38,7 +38,7 @@ var excluded = map[string]string{
 	"coordinates running replicas": "workflow.river_leader workflow.river_notification workflow.river_queue",
 	"refers to deleted data":       "ingest.community_deletions media.garbage",
 	"cannot be processed":          "commitlog.dead_letters",
-	"describes this database":      "ingest.backup_state",
+	"describes this database":      "ingest.backup_state commitlog.arrivals commitlog.departures",
 	"only serves retries":          "audit.recent_keys",
 	"expires within minutes":       "ingest.operator_tokens ingest.huddle_peers",
 }

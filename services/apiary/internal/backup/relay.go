@@ -1,41 +1,26 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
-const (
-	// Makes the text of a row independent of the server's settings. Without row_security, a role that
-	// would see only some rows gets an error.
-	sqlSetUp = `
+// Makes the text of a row independent of the server's settings. Without row_security, a role that
+// would see only some rows gets an error.
+const sqlSetUp = `
 SET LOCAL statement_timeout = 0; SET LOCAL lock_timeout = 0; SET LOCAL idle_in_transaction_session_timeout = 0;
 SET LOCAL timezone = 'UTC'; SET LOCAL datestyle = 'ISO'; SET LOCAL bytea_output = 'hex';
 SET LOCAL extra_float_digits = 3; SET LOCAL client_encoding = 'UTF8'; SET LOCAL row_security = off;
 SET LOCAL jit = off; SELECT ingest.begin_backup()`
-
-	// Thumbnails have no recorded hash.
-	sqlObjects = `
-SELECT object_key, sha256 FROM media.blobs WHERE community_id = $1
-UNION ALL SELECT object_key || '.` + blossom.ThumbnailExt + `', NULL FROM media.blobs
-    WHERE community_id = $1 AND blurhash <> ''
-UNION ALL SELECT object_key, sha256 FROM media.packs WHERE community_id = $1`
-)
 
 // Relay is the storage of a relay, which may be running.
 type Relay struct {
@@ -81,37 +66,12 @@ func (r *Relay) damaged(err error) error {
 	return nil
 }
 
-// readObjects passes each of a community's objects to read, which must consume it, and checks it
-// against the hash in the database.
-func (r *Relay) readObjects(
-	ctx context.Context, tx pgx.Tx, c Community, read func(key string, size int64, content io.Reader) error,
-) error {
-	var key string
-	var want []byte
-	rows, _ := tx.Query(ctx, sqlObjects, c.ID) // ForEachRow reports the error
-	_, err := pgx.ForEachRow(rows, []any{&key, &want}, func() error {
-		object, err := r.Objects.Open(ctx, key)
-		if errors.Is(err, fs.ErrNotExist) {
-			return r.damaged(fmt.Errorf("object %s is missing (check --data and --media.s3.bucket)", key))
-		} else if err != nil {
-			return err
-		}
-		defer object.Close()
-		size, err := object.Seek(0, io.SeekEnd)
-		if err == nil {
-			_, err = object.Seek(0, io.SeekStart)
-		}
-		hash := sha256.New()
-		if err == nil {
-			err = read(key, size, io.TeeReader(object, hash))
-		}
-		if err == nil && want != nil && !bytes.Equal(want, hash.Sum(nil)) {
-			err = r.damaged(fmt.Errorf("object %s does not match its hash", key))
-		}
-		return err
-	})
-	return err
-}
+// The audit actions of this package.
+const (
+	actionStarted  = "backup.started"
+	actionRestored = "backup.restored"
+	actionMoved    = "community.moved"
+)
 
 func auditRecord(c Community, action string, snapshot time.Time) *busv1.AuditRecord {
 	return &busv1.AuditRecord{

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -12,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -51,7 +52,10 @@ SELECT EXISTS (SELECT FROM commitlog.heads h WHERE community_id = $1 AND seq BET
 
 	sqlIndexTags = `
 INSERT INTO ingest.event_tags (key, ord, community_id, seq, kind)
-SELECT unnest(tag_keys), ord, community_id, seq, kind FROM ingest.events WHERE community_id = $1`
+SELECT unnest(tag_keys), ord, community_id, seq, kind FROM ingest.events
+WHERE community_id = $1 AND seq BETWEEN $2 AND $3`
+
+	sqlAnalyze = `ANALYZE ingest.events, ingest.event_tags`
 
 	// The original may have assigned the next numbers already, so none of its positions may apply.
 	sqlStartHistory = `
@@ -107,13 +111,23 @@ func (m *Manifest) Select(host string) error {
 	return nil
 }
 
-// restore is the state of one call to Restore.
+// Beside makes Restore add copies that can exist beside the originals, if they have other hostnames.
+// A copy gets a new UUID and a new audit log. It has nothing that would act on the outside world in
+// the original's name, such as workflows.
+func (a *Archive) Beside() {
+	a.beside = true
+	a.Full = false
+	a.RetiredHosts = nil
+}
+
+// restore is the state of one call to Restore, or of the target of a Move.
 type restore struct {
 	*Relay
 
 	archive *Archive
 	tx      pgx.Tx
-	targets map[string]Community // by UUID
+	targets map[string]Community // by the UUID in the archive
+	added   []string             // see sqlAddConsumers
 }
 
 // Restore adds the communities in the archive's manifest to the relay, in one transaction. It fails
@@ -139,7 +153,7 @@ func (r *Relay) Restore(ctx context.Context, a *Archive) error {
 		return err
 	}
 	// Queries should not have to wait for autovacuum to get good plans.
-	if _, err := r.DB.Exec(ctx, `ANALYZE ingest.events, ingest.event_tags`); err != nil {
+	if _, err := r.DB.Exec(ctx, sqlAnalyze); err != nil {
 		r.Warnf("update planner statistics: %v", err)
 	}
 	return nil
@@ -156,25 +170,48 @@ func (s *restore) prepare(ctx context.Context) error {
 			"restore it with the version of apiary that wrote it", s.archive.Schema, schema)
 	}
 	for _, c := range s.archive.Communities {
-		var exists bool
-		var taken *string
-		switch err := s.DB.QueryRow(ctx, sqlConflicts, c.UUID, c.Hosts).Scan(&c.ID, &exists, &taken); {
-		case err != nil:
-			return fmt.Errorf("check for existing communities: %w", err)
-		case exists:
-			return fault.New(fault.Conflict, "the community to restore as "+c.Hosts[0]+
-				" already exists; delete it and wait for the deletion to complete, or restore into another relay")
-		case taken != nil:
-			return fault.New(fault.Conflict,
-				"the host "+*taken+" belongs to another community; delete that one and release the host, or use --as")
+		original := c.UUID
+		if s.archive.beside {
+			c.UUID = uuid.NewString()
 		}
-		s.targets[c.UUID] = c
+		if c.ID, err = s.newID(ctx, c); err != nil {
+			return err
+		}
+		s.targets[original] = c
+	}
+	return nil
+}
+
+// newID returns an ID for a community, unless it conflicts with one that the relay has.
+func (r *Relay) newID(ctx context.Context, c Community) (id int64, err error) {
+	var exists bool
+	var taken *string
+	switch err := r.DB.QueryRow(ctx, sqlConflicts, c.UUID, c.Hosts).Scan(&id, &exists, &taken); {
+	case err != nil:
+		return 0, fmt.Errorf("check for existing communities: %w", err)
+	case exists:
+		return 0, fault.New(fault.Conflict, "the community "+c.Hosts[0]+" already exists; "+
+			"delete it and wait for the deletion to complete, or restore a copy with --beside")
+	case taken != nil:
+		return 0, fault.New(fault.Conflict,
+			"the host "+*taken+" belongs to another community; delete that one and release the host, or restore with --as")
+	}
+	return id, nil
+}
+
+// begin prepares the transaction for loading rows.
+func (s *restore) begin(ctx context.Context) error {
+	if _, err := s.tx.Exec(ctx, sqlSetUpRestore); err != nil {
+		return err
+	}
+	if err := s.tx.QueryRow(ctx, sqlAddConsumers, consumers).Scan(&s.added); err != nil {
+		return fmt.Errorf("register consumers: %w", err)
 	}
 	return nil
 }
 
 func (s *restore) run(ctx context.Context) error {
-	if _, err := s.tx.Exec(ctx, sqlSetUpRestore); err != nil {
+	if err := s.begin(ctx); err != nil {
 		return err
 	}
 	for _, t := range tables {
@@ -193,22 +230,26 @@ func (s *restore) run(ctx context.Context) error {
 			s.Warnf("skipping the relay-wide audit log, because this relay has its own")
 		}
 	}
-	var added []string
-	if err := s.tx.QueryRow(ctx, sqlAddConsumers, consumers).Scan(&added); err != nil {
-		return fmt.Errorf("register consumers: %w", err)
-	}
 	if err := s.archive.walk(func(e entry) error { return s.load(ctx, e) }); err != nil {
 		return err
 	}
-	for _, c := range s.targets {
+	for original, c := range s.targets {
+		c.UUID = original
 		if err := s.verify(ctx, c); err != nil {
 			return fmt.Errorf("verify %s: %w", c.Hosts[0], err)
 		}
+		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
+			return fmt.Errorf("index tags: %w", err)
+		}
+		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
+		if err != nil {
+			return fmt.Errorf("delay retention: %w", err)
+		}
+		if tag.RowsAffected() > 0 {
+			s.Warnf("the retention policy of %s applies again in 24 hours", c.Hosts[0])
+		}
 	}
-	if _, err := s.tx.Exec(ctx, `DELETE FROM commitlog.consumers WHERE name = ANY ($1)`, added); err != nil {
-		return fmt.Errorf("unregister consumers: %w", err)
-	}
-	if err := s.activate(ctx); err != nil {
+	if err := s.activate(ctx, actionRestored); err != nil {
 		return fmt.Errorf("activate communities: %w", err)
 	}
 	return nil
@@ -222,7 +263,12 @@ func (s *restore) load(ctx context.Context, e entry) error {
 	case !selected:
 		return nil
 	case c.ID == relayLog.ID && !strings.HasPrefix(group, "audit") && group != auditRecords: // it has only an audit log
+	case e.dir == rowsDir && i >= 0 && s.archive.beside && tables[i].exclusive():
+		return nil
 	case e.dir == rowsDir && i >= 0 && len(s.archive.Columns[group]) > 0:
+		if group == communitiesTable {
+			e.data = bytes.ReplaceAll(e.data, []byte(e.uuid), []byte(c.UUID))
+		}
 		return tables[i].load(ctx, s.tx, c, s.archive.Columns[group], e.data)
 	case e.dir == objectsDir && fs.ValidPath(e.name):
 		// If this process crashes, the collector resumes and deletes the object.
@@ -245,6 +291,9 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		if len(columns) == 0 { // a table that is newer than the archive has no columns
 			continue
 		}
+		if s.archive.beside && (t.exclusive() || t.name == communitiesTable) {
+			continue
+		}
 		if t.lingers {
 			t.where += " AND xmin = pg_current_xact_id()::xid"
 		}
@@ -257,16 +306,14 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 				t.name, got.Rows, got.Sum, want.Rows, want.Sum)
 		}
 	}
-	var sound bool
-	if err := s.tx.QueryRow(ctx, sqlLogIsSound, c.ID, maxSequence).Scan(&sound); err != nil {
-		return fmt.Errorf("check the log: %w", err)
-	}
-	if !sound && c.ID != relayLog.ID {
-		return corrupt(errors.New("the log's head does not match its entries and cursors"))
-	}
-	if err := s.readObjects(ctx, s.tx, c, func(_ string, _ int64, content io.Reader) error {
-		_, err := io.Copy(io.Discard, content)
+	if err := s.checkLog(ctx, c); err != nil {
 		return err
+	}
+	if err := eachObject(ctx, s.tx, c, func(key string, hash []byte) error {
+		return s.readObject(ctx, key, hash, func(_ int64, content io.Reader) error {
+			_, err := io.Copy(io.Discard, content)
+			return err
+		})
 	}); err != nil {
 		return err
 	}
@@ -276,34 +323,39 @@ func (s *restore) verify(ctx context.Context, c Community) error {
 		return s.damaged(err)
 	}
 	if err == nil && !signed {
-		s.Warnf("the audit chain of %s is intact, but no key in the archive verifies its signature", c.Hosts[0])
+		s.Warnf("the audit chain of %s is intact, but its signature cannot be checked without the audit key", c.Hosts[0])
 	}
 	return err
 }
 
-// activate connects the verified rows to the state that all communities share.
-func (s *restore) activate(ctx context.Context) error {
+func (s *restore) checkLog(ctx context.Context, c Community) error {
+	var sound bool
+	if err := s.tx.QueryRow(ctx, sqlLogIsSound, c.ID, maxSequence).Scan(&sound); err != nil {
+		return fmt.Errorf("check the log: %w", err)
+	}
+	if !sound && c.ID != relayLog.ID {
+		return corrupt(errors.New("the log's head does not match its entries and cursors"))
+	}
+	return nil
+}
+
+// activate connects the verified rows to the state that all communities share, and audits the action.
+func (s *restore) activate(ctx context.Context, action string) error {
 	b := &pgx.Batch{}
+	b.Queue(`DELETE FROM commitlog.consumers WHERE name = ANY ($1)`, s.added)
 	for _, c := range s.targets {
 		if c.ID == relayLog.ID {
 			continue
 		}
-		if err := commitlog.AppendAudit(ctx, s.tx, auditRecord(c, "backup.restored", s.archive.Time)); err != nil {
+		if err := commitlog.QueueAudit(b, auditRecord(c, action, s.archive.Time)); err != nil {
 			return err
 		}
 		b.Queue(`DELETE FROM ingest.community_deletions WHERE uuid = $1`, c.UUID)
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
-		b.Queue(sqlIndexTags, c.ID)
 		b.Queue(sqlStartHistory, c.ID)
 		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
-		b.Queue(sqlDelayRetention, c.ID).Exec(func(tag pgconn.CommandTag) error {
-			if tag.RowsAffected() > 0 {
-				s.Warnf("the retention policy of %s applies again in 24 hours", c.Hosts[0])
-			}
-			return nil
-		})
 	}
 	for _, name := range sequences {
 		b.Queue(sqlAdvanceSequence, name, s.archive.Sequences[name])

@@ -41,7 +41,7 @@ func (f *forgery) encode(t *testing.T) []byte {
 	var buf bytes.Buffer
 	require.NoError(t, writeArchive(&buf, []age.Recipient{identity.Recipient()}, &f.Manifest, func(w *writer) error {
 		for _, row := range f.rows {
-			rows := &rowWriter{archive: w, dir: row[0]}
+			rows := w.rows(row[0])
 			rows.buf.WriteString(row[1])
 			require.NoError(t, rows.flush())
 		}

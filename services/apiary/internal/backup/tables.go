@@ -34,22 +34,25 @@ type table struct {
 	order string
 	// omit lists the columns that take their default values in a restore.
 	omit []string
+	// session lists columns that an archive omits too, because they would be stale. A move copies them.
+	session []string
 	// lingers is set if rows outlive a deleted community, so reading back must ignore older rows.
 	lingers bool
 }
 
 const (
-	communityID  = "community_id"
-	auditRecords = "commitlog.audit_records"
-	ofDefinition = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
-	ofWebhook    = `webhook IN (SELECT id FROM workflow.webhooks WHERE community_id = $1)`
+	communityID      = "community_id"
+	communitiesTable = "ingest.communities"
+	auditRecords     = "commitlog.audit_records"
+	ofDefinition     = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1)`
+	ofWebhook        = `webhook IN (SELECT id FROM workflow.webhooks WHERE community_id = $1)`
 )
 
 // tables lists referenced tables before those that refer to them. TestTables_CoverSchema gives the
 // reason for each table that is left out.
 var tables = slices.Concat(
 	[]table{
-		{name: "ingest.communities", key: "id", omit: []string{"retention_started_at"}},
+		{name: communitiesTable, key: "id", omit: []string{"retention_started_at"}},
 		{name: "media.communities", key: "id"},
 		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
 		{name: "ingest.huddles", key: communityID}, // so that a restore publishes their ends
@@ -72,8 +75,8 @@ var tables = slices.Concat(
 		{name: "ingest.identity_providers", key: communityID},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.
-		{name: "ingest.people", key: communityID, omit: []string{"refresh_token", "renew_at", "sid"}},
-		{name: "ingest.leases", key: communityID, omit: []string{"until"}},
+		{name: "ingest.people", key: communityID, session: []string{"refresh_token", "renew_at", "sid"}},
+		{name: "ingest.leases", key: communityID, session: []string{"until"}},
 	},
 	inSchema("ingest", "groups", "group_members", "group_channels", "group_grants", "group_syncs", "scim_members"),
 	inSchema("audit", "logs", "checkpoints", "blocks"),
@@ -110,11 +113,16 @@ func inSchema(schema string, names ...string) (list []table) {
 	return list
 }
 
+// exclusive reports whether only one copy of a community may have the table's rows.
+func (t table) exclusive() bool {
+	return strings.HasPrefix(t.name, "workflow.") || strings.HasPrefix(t.name, "audit.") || t.name == auditRecords
+}
+
 func (t table) columns(ctx context.Context, tx pgx.Tx) (names []string, err error) {
 	const sql = `
 SELECT array_agg(attname::text ORDER BY attname <> $3, attnum) FROM pg_attribute
 WHERE attrelid = $1::text::regclass AND attnum > 0 AND NOT attisdropped AND attname <> ALL ($2::text[])`
-	err = tx.QueryRow(ctx, sql, t.name, append([]string{t.key}, t.omit...), objectKey).Scan(&names)
+	err = tx.QueryRow(ctx, sql, t.name, slices.Concat([]string{t.key}, t.omit, t.session), objectKey).Scan(&names)
 	return names, err
 }
 
@@ -133,14 +141,24 @@ func (t table) checkColumns(ctx context.Context, tx pgx.Tx, columns []string) er
 	return nil
 }
 
+// of returns the condition that selects a community's rows. It has no parameters, which COPY lacks.
+func (t table) of(c Community) string {
+	return strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(c.ID, 10))
+}
+
+// filter returns the part of t that meets a condition.
+func (t table) filter(condition string) table {
+	t.where = "(" + cmp.Or(t.where, t.key+" = $1") + ") AND " + condition
+	return t
+}
+
 // dump writes a community's rows to w, one per call.
 func (t table) dump(ctx context.Context, tx pgx.Tx, c Community, columns []string, w io.Writer) error {
 	list := quote(columns)
 	if columns[0] == objectKey {
 		list[0] = fmt.Sprintf("substr(%s, %d)", objectKey, len(c.objectPrefix())+1)
 	}
-	// COPY takes no parameters.
-	where := strings.ReplaceAll(cmp.Or(t.where, t.key+" = $1"), "$1", strconv.FormatInt(c.ID, 10))
+	where := t.of(c)
 	if t.order != "" {
 		where += " ORDER BY " + t.order
 	}

@@ -35,6 +35,7 @@ type Backup struct {
 	NoKeys     bool          `help:"Omit the relay's secret keys, which all communities share." env:"-"`
 	Keep       uint          `help:"Number of dated files to keep in the directory. 0 keeps all." env:"-" placeholder:"N"`
 
+	Archives     ArchiveFlags `embed:""`
 	StorageFlags `embed:""`
 }
 
@@ -44,7 +45,11 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return command.WithCode(command.Usage, err)
 	}
-	file, err := c.destination(env)
+	store, err := c.Archives.store()
+	if err != nil {
+		return err
+	}
+	file, err := c.destination(env, store)
 	if err != nil {
 		return err
 	}
@@ -75,13 +80,13 @@ func (c *Backup) Run(ctx context.Context, env command.Env) error {
 			err = write(env.Out)
 			env.Out = env.Err
 		} else {
-			err = command.WriteFile(file, write)
+			err = store.write(ctx, file, write)
 		}
 		if err != nil {
 			return err
 		}
 		relay.Confirm(ctx, m)
-		return errors.Join(report(env, m, "created", file), c.prune(m))
+		return errors.Join(report(env, m, "created", file), c.prune(ctx, store, m))
 	})
 }
 
@@ -96,12 +101,12 @@ func (c *Backup) recipients() ([]age.Recipient, error) {
 	return age.ParseRecipients(strings.NewReader(strings.Join(c.Recipient, "\n")))
 }
 
-func (c *Backup) destination(env command.Env) (string, error) {
-	if info, err := os.Stat(c.File); err == nil && info.IsDir() {
+func (c *Backup) destination(env command.Env, store archiveStore) (string, error) {
+	if store.isDir(c.File) {
 		return filepath.Join(c.File, c.namePrefix()+time.Now().UTC().Format(nameLayout)), nil
 	}
 	if c.Keep > 0 {
-		return "", command.Usagef("--keep requires an existing directory, but %s is not one", c.File)
+		return "", command.Usagef("--keep requires a directory, but %s is not one; in a bucket, end it with a slash", c.File)
 	}
 	if out, ok := env.Out.(*os.File); ok && c.File == "-" && term.IsTerminal(int(out.Fd())) {
 		return "", command.Usagef("standard output is a terminal; redirect it or name a file")
@@ -113,11 +118,11 @@ func (c *Backup) namePrefix() string { return cmp.Or(string(c.Community), "all_c
 
 // removeAbandoned deletes the files of killed backups, which could leave no space for the next one.
 func (c *Backup) removeAbandoned() error {
-	if c.Keep == 0 {
+	if c.Keep == 0 || c.Archives.Bucket != "" {
 		return nil
 	}
-	files, err := os.ReadDir(c.File)
-	for _, f := range files {
+	entries, err := os.ReadDir(c.File)
+	for _, f := range entries {
 		name, _, partial := strings.Cut(f.Name(), command.PartialSuffix)
 		info, statErr := f.Info()
 		if partial && c.isDated(name) && statErr == nil && time.Since(info.ModTime()) > abandonedAge {
@@ -136,14 +141,14 @@ func (c *Backup) isDated(name string) bool {
 
 // prune deletes the oldest dated files. It keeps them if the newest archive is empty, because the
 // database may have been lost.
-func (c *Backup) prune(newest *backup.Manifest) error {
+func (c *Backup) prune(ctx context.Context, store archiveStore, newest *backup.Manifest) error {
 	if c.Keep == 0 || len(newest.Communities) == 0 {
 		return nil
 	}
-	files, err := os.ReadDir(c.File) // sorted by name, and therefore by date
-	files = slices.DeleteFunc(files, func(f os.DirEntry) bool { return !c.isDated(f.Name()) })
-	for ; err == nil && uint(len(files)) > c.Keep; files = files[1:] {
-		err = os.Remove(filepath.Join(c.File, files[0].Name()))
+	names, err := store.list(ctx, c.File) // sorted by name, and therefore by date
+	names = slices.DeleteFunc(names, func(name string) bool { return !c.isDated(name) })
+	for ; err == nil && uint(len(names)) > c.Keep; names = names[1:] {
+		err = store.remove(ctx, filepath.Join(c.File, names[0]))
 	}
 	return err
 }

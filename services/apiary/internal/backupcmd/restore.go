@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"filippo.io/age"
 
@@ -22,27 +23,30 @@ type Restore struct {
 	File       string        `arg:"" help:"Archive to read, or - for standard input."`
 	Community  hostname      `help:"Restore only the community that had this hostname." env:"-" placeholder:"HOST"`
 	As         hostname      `help:"Replace the community's hostnames with this one." env:"-" placeholder:"HOST"`
+	Beside     bool          `help:"Restore a copy that can exist beside the original. It requires --as, and has no workflows, webhooks or audit history." env:"-"`
 	Identity   string        `help:"File with the secret key to decrypt with, from age-keygen." env:"-" placeholder:"FILE"`
 	Passphrase config.Secret `help:"Passphrase to decrypt with, instead of a secret key."`
 	Check      bool          `help:"Verify and list the archive without restoring it. This needs no database." env:"-"`
 	KeysDir    string        `help:"Directory to write the archive's secret keys to. The default is the data directory, unless --postgres.url or --check is set." env:"-" placeholder:"DIR"`
 
+	Archives     ArchiveFlags `embed:""`
 	StorageFlags `embed:""`
 }
 
 // Run implements command.Command.
 func (c *Restore) Run(ctx context.Context, env command.Env) error {
+	if c.Beside && c.As == "" {
+		return command.Usagef("--beside requires --as, because the original keeps its hostname")
+	}
 	in := env.In
 	size := int64(0)
 	if c.File != "-" {
-		f, err := os.Open(c.File)
+		f, n, err := c.openFile(ctx)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			size = info.Size()
-		}
+		size = n
 		in = f
 		defer context.AfterFunc(ctx, func() { _ = f.Close() })() // interrupts --check
 	}
@@ -65,6 +69,23 @@ func (c *Restore) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	return report(env, &archive.Manifest, status, c.File)
+}
+
+// openFile does not choose the newest archive of a directory, which may be from after the loss.
+func (c *Restore) openFile(ctx context.Context) (io.ReadCloser, int64, error) {
+	store, err := c.Archives.store()
+	if err != nil {
+		return nil, 0, err
+	}
+	if !store.isDir(c.File) {
+		return store.open(ctx, c.File)
+	}
+	names, err := store.list(ctx, c.File)
+	if err != nil {
+		return nil, 0, err
+	}
+	return nil, 0, command.Usagef("%s is a directory; name one of its %d files: %s", c.File, len(names),
+		strings.Join(names, ", "))
 }
 
 func (c *Restore) identities() ([]age.Identity, error) {
@@ -99,6 +120,9 @@ func (c *Restore) open(in io.Reader) (*backup.Archive, error) {
 		return nil, command.Usagef("--as requires --community, because the archive has %d communities", n)
 	}
 	archive.Communities[0].Hosts = []string{string(c.As)}
+	if c.Beside {
+		archive.Beside()
+	}
 	return archive, nil
 }
 
@@ -112,7 +136,7 @@ func (c *Restore) restore(ctx context.Context, env command.Env, relay *backup.Re
 		return err
 	}
 	// This comes first, so that the operator can still cancel.
-	if key := own[backup.AuditKey]; key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
+	if key := own[backup.AuditKey]; !c.Beside && key != archive.Keys[backup.AuditKey] && (key != "" || dir == "") {
 		relay.Warnf("unless the relay uses the original audit key, each restored audit log gets a log.resigned entry; " +
 			"extract the keys with --check --keys-dir")
 	}

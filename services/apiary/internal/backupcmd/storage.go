@@ -1,4 +1,5 @@
-// Package backupcmd implements the backup and restore commands.
+// Package backupcmd implements the commands that access the storage directly: backup, restore, objects
+// and community move.
 package backupcmd
 
 import (

@@ -47,6 +47,7 @@ type Commands struct {
 		Retention    retentionCmd        `cmd:"" help:"Show or change how long a community keeps messages and files."`
 		Alias        aliasCmd            `cmd:"" help:"Add or remove a hostname."`
 		Transfer     transferCmd         `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
+		Move         backupcmd.Move      `cmd:"" help:"Move a community to another installation while it is in use."`
 		Archive      archiveCmd          `cmd:"" help:"Take a community offline and keep its data."`
 		Unarchive    unarchiveCmd        `cmd:"" help:"Bring an archived community back online."`
 		Delete       communityDeleteCmd  `cmd:"" help:"Permanently delete an archived community. Its hostnames stay reserved."`
@@ -65,6 +66,7 @@ type Commands struct {
 
 	Backup  backupcmd.Backup    `cmd:"" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
 	Restore backupcmd.Restore   `cmd:"" help:"Verify a backup and add its communities to a relay."`
+	Objects backupcmd.Objects   `cmd:"" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
 	Reindex operator.ReindexCmd `cmd:"" help:"Rebuild a community's search index while it stays online."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`

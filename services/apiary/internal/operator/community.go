@@ -31,6 +31,14 @@ func (d *Directory) Archive(ctx context.Context, host string) error {
 	return d.print(host, "archived", "archived %s at %s", host, since)
 }
 
+// Reconnect asks a community's clients to connect again. It prints nothing.
+func (d *Directory) Reconnect(ctx context.Context, host string) error {
+	if _, err := d.client.ReconnectClients(ctx, &ingestv1.ReconnectClientsRequest{Community: byHost(host)}); err != nil {
+		return explainCommunityError("reconnect the clients of "+host, err)
+	}
+	return nil
+}
+
 // Unarchive brings an archived community back online.
 func (d *Directory) Unarchive(ctx context.Context, host string) error {
 	response, err := d.client.UnarchiveCommunity(ctx, &ingestv1.UnarchiveCommunityRequest{Community: byHost(host)})

@@ -32,6 +32,8 @@ const maxCheckedKeys = 4096
 
 // Client is an open connection: a Nostr session or an audio socket. Its methods must not block.
 type Client interface {
+	hub.Member
+
 	// Community returns the community as it was when the client connected.
 	Community() authz.Community
 	// Addr returns the client's IP address, or the zero Addr if it is unknown.

@@ -82,6 +82,10 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 		r.checkKeys(ctx, community, r.findSessions(community, hasKey), revocation.GetAclVersion())
 	case *busv1.Revocation_Community:
 		r.checkCommunity(ctx, community, r.findSessions(community, func(Client) bool { return true }))
+	case *busv1.Revocation_Reconnect:
+		for _, sess := range r.findSessions(community, func(Client) bool { return true }) {
+			sess.Restart(time.Time{})
+		}
 	case *busv1.Revocation_Network:
 		network, err := netip.ParsePrefix(target.Network)
 		if err != nil {

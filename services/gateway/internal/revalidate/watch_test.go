@@ -68,6 +68,19 @@ func TestRevocation_DisconnectsBannedKey(t *testing.T) {
 	require.Equal(t, websocket.StatusPolicyViolation, code)
 }
 
+func TestRevocation_AsksClientsOfMovedCommunityToReconnect(t *testing.T) {
+	control, option := gatewaytest.NewControl()
+	gw := gatewaytest.New(t, option)
+	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return true } })
+	moved := gw.Login(gatewaytest.OpenHost, "alice")
+	other := gw.Login(gatewaytest.ClosedHost, "alice")
+
+	control.Revoke(t, gatewaytest.OpenCommunity, &busv1.Revocation{Target: &busv1.Revocation_Reconnect{Reconnect: true}})
+	code, _ := moved.WaitClosed()
+	require.Equal(t, websocket.StatusServiceRestart, code)
+	other.ExpectOpen()
+}
+
 // Archiving also closes unauthenticated connections and invalidates the host cache.
 func TestRevocation_DisconnectsArchivedCommunity(t *testing.T) {
 	control, option := gatewaytest.NewControl()

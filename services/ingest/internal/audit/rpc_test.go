@@ -46,6 +46,7 @@ var unaudited = map[string]string{
 	"ListInvites":      "read-only",
 	"ListTokens":       "read-only",
 	"VerifyToken":      "the authenticated request is audited instead",
+	"ReconnectClients": "stateless",
 	"SignOverlays":     "stateless",
 	"MarkRead":         "read positions are private to their user",
 	"ReportSessions":   "presence is ephemeral",

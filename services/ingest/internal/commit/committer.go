@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -141,8 +143,7 @@ func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) 
 			c.OnPurgePending()
 		}
 		deferred = complete(batch, result)
-	// A conflict that outlasts the retries is probably caused by one event, so it splits the batch.
-	case ctx.Err() != nil, txn.IsTransient(err) && (len(batch) == 1 || !errors.Is(err, txn.ErrConflict)):
+	case ctx.Err() != nil, txn.IsTransient(err) && !mayPassInPart(batch, err):
 		c.Log.LogAttrs(ctx, slog.LevelWarn, "failed to commit batch", slog.Int("events", len(batch)), slog.Any("error", err))
 		completeAll(batch, policy.Overloaded)
 	case len(batch) > 1:
@@ -160,6 +161,16 @@ func (c *Committer) flush(ctx context.Context, batch []Item, commit commitFunc) 
 		completeAll(batch, policy.Verdict{Reason: internal.Reason, Message: internal.Message})
 	}
 	return deferred
+}
+
+// mayPassInPart reports whether a transient error is probably caused by only some of the items: by a
+// conflict that outlasted the retries, or by a community that is moving.
+func mayPassInPart(batch []Item, err error) bool {
+	if postgres.IsFenced(err) {
+		first := batch[0].Candidate().Community
+		return slices.ContainsFunc(batch, func(it Item) bool { return it.Candidate().Community != first })
+	}
+	return len(batch) > 1 && errors.Is(err, txn.ErrConflict)
 }
 
 func completeAll(batch []Item, v policy.Verdict) {

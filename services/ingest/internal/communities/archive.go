@@ -19,9 +19,14 @@ const (
 	sqlArchive = `
 UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()) WHERE id = $1 RETURNING archived_at`
 
-	// Index: communities_pkey.
-	sqlUnarchive = `UPDATE ingest.communities SET archived_at = NULL WHERE id = $1`
+	// Indexes: communities_pkey, departures_pkey.
+	sqlUnarchive = `
+UPDATE ingest.communities SET archived_at = NULL
+WHERE id = $1 AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved')`
 )
+
+// ErrMoved means that another cell serves the community, so this copy must stay archived.
+var ErrMoved = errors.New("the community has moved to another cell")
 
 // ArchiveCommunity stops serving a community and returns it with its new ACL version. If owner is
 // not nil, it must own the community. Archiving is idempotent.
@@ -50,14 +55,18 @@ func (s *Store) ArchiveCommunity(
 	return c, version, err
 }
 
-// UnarchiveCommunity undoes ArchiveCommunity.
+// UnarchiveCommunity undoes ArchiveCommunity. It can return ErrMoved.
 func (s *Store) UnarchiveCommunity(ctx context.Context, id int64, owner *nostr.PubKey) (Community, error) {
 	if _, err := s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, owner); err != nil || !tx.CommunityState().Archived {
 			return err
 		}
-		if _, err := tx.Conn.Exec(ctx, sqlUnarchive, id); err != nil {
+		tag, err := tx.Conn.Exec(ctx, sqlUnarchive, id)
+		if err != nil {
 			return fmt.Errorf("unarchive: %w", err)
+		}
+		if tag.RowsAffected() == 0 {
+			return ErrMoved
 		}
 		tx.Audit(audit.CommunityUnarchived, audit.Community())
 		return tx.BumpACL(ctx)

@@ -184,6 +184,8 @@ func rpcError(err error) error {
 		return fault.Wrap(fault.Exists, "owner_conflict: the community has a different owner", err)
 	case errors.Is(err, ErrNotArchived):
 		return fault.Wrap(fault.Exists, "not_archived: archive the community first", err)
+	case errors.Is(err, ErrMoved):
+		return fault.Wrap(fault.Exists, "moved: another cell serves the community; this copy can only be deleted", err)
 	case errors.Is(err, ErrDeletionConflict):
 		return fault.Wrap(fault.Exists,
 			"deletion_conflict: request_id does not match this community's deletion request", err)

@@ -216,6 +216,20 @@ func (s *Server) ArchiveCommunity(
 	}, nil
 }
 
+// ReconnectClients asks a community's clients to connect again.
+func (s *Server) ReconnectClients(
+	ctx context.Context, req *ingestv1.ReconnectClientsRequest,
+) (*ingestv1.ReconnectClientsResponse, error) {
+	id, err := s.find(ctx, req.GetCommunity())
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Announce(ctx, txn.Revocation{Community: id, Reconnect: true}); err != nil {
+		return nil, fault.Wrap(fault.Overloaded, "cannot reach the gateways, because NATS is unavailable", err)
+	}
+	return &ingestv1.ReconnectClientsResponse{}, nil
+}
+
 // UnarchiveCommunity undoes ArchiveCommunity.
 func (s *Server) UnarchiveCommunity(
 	ctx context.Context, req *ingestv1.UnarchiveCommunityRequest,

@@ -171,7 +171,7 @@ func (tx *Tx) Audit(action audit.Action, object audit.Object) {
 func (tx *Tx) Erase(ev *nostr.Event) { tx.Effects.Erased = append(tx.Effects.Erased, ev) }
 
 // Revocation tells gateways which connections to revalidate after a commit. Exactly one of PubKey,
-// Network and All is set.
+// Network, All and Reconnect is set.
 type Revocation struct {
 	Community int64
 	// PubKey selects one user's connections.
@@ -180,6 +180,8 @@ type Revocation struct {
 	Network netip.Prefix
 	// All selects every connection to the community.
 	All bool
+	// Reconnect closes every connection to the community, and invites its client to connect again.
+	Reconnect bool
 	// ACLVersion is the community's ACL version after the commit.
 	ACLVersion uint64
 }

@@ -198,6 +198,7 @@ type Revocation struct {
 	//	*Revocation_Pubkey
 	//	*Revocation_Network
 	//	*Revocation_Community
+	//	*Revocation_Reconnect
 	Target isRevocation_Target `protobuf_oneof:"target"`
 	// acl_version is the community's first ACL version that includes the revocation.
 	AclVersion    uint64 `protobuf:"varint,3,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
@@ -269,6 +270,15 @@ func (x *Revocation) GetCommunity() bool {
 	return false
 }
 
+func (x *Revocation) GetReconnect() bool {
+	if x != nil {
+		if x, ok := x.Target.(*Revocation_Reconnect); ok {
+			return x.Reconnect
+		}
+	}
+	return false
+}
+
 func (x *Revocation) GetAclVersion() uint64 {
 	if x != nil {
 		return x.AclVersion
@@ -296,11 +306,19 @@ type Revocation_Community struct {
 	Community bool `protobuf:"varint,4,opt,name=community,proto3,oneof"`
 }
 
+type Revocation_Reconnect struct {
+	// reconnect is true if another cell now serves the community. Gateways close its connections as
+	// they do for a restart.
+	Reconnect bool `protobuf:"varint,5,opt,name=reconnect,proto3,oneof"`
+}
+
 func (*Revocation_Pubkey) isRevocation_Target() {}
 
 func (*Revocation_Network) isRevocation_Target() {}
 
 func (*Revocation_Community) isRevocation_Target() {}
+
+func (*Revocation_Reconnect) isRevocation_Target() {}
 
 // PresenceRecord is a value in the presence bucket. It records that a user is connected to a
 // gateway.
@@ -370,12 +388,13 @@ const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\rEnvelopeBatch\x128\n" +
 	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"-\n" +
 	"\tCommitted\x12 \n" +
-	"\vcommunities\x18\x01 \x03(\x03R\vcommunities\"\x8d\x01\n" +
+	"\vcommunities\x18\x01 \x03(\x03R\vcommunities\"\xad\x01\n" +
 	"\n" +
 	"Revocation\x12\x18\n" +
 	"\x06pubkey\x18\x01 \x01(\fH\x00R\x06pubkey\x12\x1a\n" +
 	"\anetwork\x18\x02 \x01(\tH\x00R\anetwork\x12\x1e\n" +
-	"\tcommunity\x18\x04 \x01(\bH\x00R\tcommunity\x12\x1f\n" +
+	"\tcommunity\x18\x04 \x01(\bH\x00R\tcommunity\x12\x1e\n" +
+	"\treconnect\x18\x05 \x01(\bH\x00R\treconnect\x12\x1f\n" +
 	"\vacl_version\x18\x03 \x01(\x04R\n" +
 	"aclVersionB\b\n" +
 	"\x06target\"K\n" +
@@ -426,6 +445,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 		(*Revocation_Pubkey)(nil),
 		(*Revocation_Network)(nil),
 		(*Revocation_Community)(nil),
+		(*Revocation_Reconnect)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1006,6 +1006,89 @@ func (x *ArchiveCommunityResponse) GetAnnounced() bool {
 	return false
 }
 
+// ReconnectClientsRequest is the request for ReconnectClients.
+type ReconnectClientsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community identifies the community.
+	Community     *CommunityRef `protobuf:"bytes,1,opt,name=community,proto3" json:"community,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReconnectClientsRequest) Reset() {
+	*x = ReconnectClientsRequest{}
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReconnectClientsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReconnectClientsRequest) ProtoMessage() {}
+
+func (x *ReconnectClientsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReconnectClientsRequest.ProtoReflect.Descriptor instead.
+func (*ReconnectClientsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ReconnectClientsRequest) GetCommunity() *CommunityRef {
+	if x != nil {
+		return x.Community
+	}
+	return nil
+}
+
+// ReconnectClientsResponse is the response for ReconnectClients.
+type ReconnectClientsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReconnectClientsResponse) Reset() {
+	*x = ReconnectClientsResponse{}
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReconnectClientsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReconnectClientsResponse) ProtoMessage() {}
+
+func (x *ReconnectClientsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReconnectClientsResponse.ProtoReflect.Descriptor instead.
+func (*ReconnectClientsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{11}
+}
+
 // UnarchiveCommunityRequest is the request for UnarchiveCommunity.
 type UnarchiveCommunityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1019,7 +1102,7 @@ type UnarchiveCommunityRequest struct {
 
 func (x *UnarchiveCommunityRequest) Reset() {
 	*x = UnarchiveCommunityRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1114,7 @@ func (x *UnarchiveCommunityRequest) String() string {
 func (*UnarchiveCommunityRequest) ProtoMessage() {}
 
 func (x *UnarchiveCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[10]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1127,7 @@ func (x *UnarchiveCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnarchiveCommunityRequest.ProtoReflect.Descriptor instead.
 func (*UnarchiveCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{10}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UnarchiveCommunityRequest) GetCommunity() *CommunityRef {
@@ -1074,7 +1157,7 @@ type UnarchiveCommunityResponse struct {
 
 func (x *UnarchiveCommunityResponse) Reset() {
 	*x = UnarchiveCommunityResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1169,7 @@ func (x *UnarchiveCommunityResponse) String() string {
 func (*UnarchiveCommunityResponse) ProtoMessage() {}
 
 func (x *UnarchiveCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[11]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1182,7 @@ func (x *UnarchiveCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnarchiveCommunityResponse.ProtoReflect.Descriptor instead.
 func (*UnarchiveCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{11}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UnarchiveCommunityResponse) GetUuid() string {
@@ -1131,7 +1214,7 @@ type TransferCommunityRequest struct {
 
 func (x *TransferCommunityRequest) Reset() {
 	*x = TransferCommunityRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1226,7 @@ func (x *TransferCommunityRequest) String() string {
 func (*TransferCommunityRequest) ProtoMessage() {}
 
 func (x *TransferCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[12]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1239,7 @@ func (x *TransferCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferCommunityRequest.ProtoReflect.Descriptor instead.
 func (*TransferCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{12}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TransferCommunityRequest) GetCommunity() *CommunityRef {
@@ -1195,7 +1278,7 @@ type TransferCommunityResponse struct {
 
 func (x *TransferCommunityResponse) Reset() {
 	*x = TransferCommunityResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1290,7 @@ func (x *TransferCommunityResponse) String() string {
 func (*TransferCommunityResponse) ProtoMessage() {}
 
 func (x *TransferCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[13]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1303,7 @@ func (x *TransferCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferCommunityResponse.ProtoReflect.Descriptor instead.
 func (*TransferCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{13}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TransferCommunityResponse) GetUuid() string {
@@ -1259,7 +1342,7 @@ type DeleteCommunityRequest struct {
 
 func (x *DeleteCommunityRequest) Reset() {
 	*x = DeleteCommunityRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1354,7 @@ func (x *DeleteCommunityRequest) String() string {
 func (*DeleteCommunityRequest) ProtoMessage() {}
 
 func (x *DeleteCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[14]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1367,7 @@ func (x *DeleteCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCommunityRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{14}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteCommunityRequest) GetCommunity() *CommunityRef {
@@ -1327,7 +1410,7 @@ type DeleteCommunityResponse struct {
 
 func (x *DeleteCommunityResponse) Reset() {
 	*x = DeleteCommunityResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1422,7 @@ func (x *DeleteCommunityResponse) String() string {
 func (*DeleteCommunityResponse) ProtoMessage() {}
 
 func (x *DeleteCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[15]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1435,7 @@ func (x *DeleteCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCommunityResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{15}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteCommunityResponse) GetUuid() string {
@@ -1403,7 +1486,7 @@ type PutHostRequest struct {
 
 func (x *PutHostRequest) Reset() {
 	*x = PutHostRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1415,7 +1498,7 @@ func (x *PutHostRequest) String() string {
 func (*PutHostRequest) ProtoMessage() {}
 
 func (x *PutHostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[16]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1428,7 +1511,7 @@ func (x *PutHostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHostRequest.ProtoReflect.Descriptor instead.
 func (*PutHostRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{16}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutHostRequest) GetCommunity() *CommunityRef {
@@ -1456,7 +1539,7 @@ type PutHostResponse struct {
 
 func (x *PutHostResponse) Reset() {
 	*x = PutHostResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1551,7 @@ func (x *PutHostResponse) String() string {
 func (*PutHostResponse) ProtoMessage() {}
 
 func (x *PutHostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[17]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1564,7 @@ func (x *PutHostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutHostResponse.ProtoReflect.Descriptor instead.
 func (*PutHostResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{17}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutHostResponse) GetAdded() bool {
@@ -1504,7 +1587,7 @@ type RemoveHostRequest struct {
 
 func (x *RemoveHostRequest) Reset() {
 	*x = RemoveHostRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1599,7 @@ func (x *RemoveHostRequest) String() string {
 func (*RemoveHostRequest) ProtoMessage() {}
 
 func (x *RemoveHostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[18]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1612,7 @@ func (x *RemoveHostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveHostRequest.ProtoReflect.Descriptor instead.
 func (*RemoveHostRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{18}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveHostRequest) GetCommunity() *CommunityRef {
@@ -1555,7 +1638,7 @@ type RemoveHostResponse struct {
 
 func (x *RemoveHostResponse) Reset() {
 	*x = RemoveHostResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[19]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1650,7 @@ func (x *RemoveHostResponse) String() string {
 func (*RemoveHostResponse) ProtoMessage() {}
 
 func (x *RemoveHostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[19]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1663,7 @@ func (x *RemoveHostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveHostResponse.ProtoReflect.Descriptor instead.
 func (*RemoveHostResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{19}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{21}
 }
 
 // ReleaseHostRequest is the request for ReleaseHost.
@@ -1594,7 +1677,7 @@ type ReleaseHostRequest struct {
 
 func (x *ReleaseHostRequest) Reset() {
 	*x = ReleaseHostRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[20]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1689,7 @@ func (x *ReleaseHostRequest) String() string {
 func (*ReleaseHostRequest) ProtoMessage() {}
 
 func (x *ReleaseHostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[20]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1702,7 @@ func (x *ReleaseHostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHostRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHostRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{20}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReleaseHostRequest) GetHost() string {
@@ -1640,7 +1723,7 @@ type ReleaseHostResponse struct {
 
 func (x *ReleaseHostResponse) Reset() {
 	*x = ReleaseHostResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[21]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1735,7 @@ func (x *ReleaseHostResponse) String() string {
 func (*ReleaseHostResponse) ProtoMessage() {}
 
 func (x *ReleaseHostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[21]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1748,7 @@ func (x *ReleaseHostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHostResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseHostResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{21}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseHostResponse) GetReleased() bool {
@@ -1698,7 +1781,7 @@ type UpdateCommunityRequest struct {
 
 func (x *UpdateCommunityRequest) Reset() {
 	*x = UpdateCommunityRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[22]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1793,7 @@ func (x *UpdateCommunityRequest) String() string {
 func (*UpdateCommunityRequest) ProtoMessage() {}
 
 func (x *UpdateCommunityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[22]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1806,7 @@ func (x *UpdateCommunityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCommunityRequest.ProtoReflect.Descriptor instead.
 func (*UpdateCommunityRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{22}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpdateCommunityRequest) GetHost() string {
@@ -1786,7 +1869,7 @@ type UpdateCommunityResponse struct {
 
 func (x *UpdateCommunityResponse) Reset() {
 	*x = UpdateCommunityResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[23]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1798,7 +1881,7 @@ func (x *UpdateCommunityResponse) String() string {
 func (*UpdateCommunityResponse) ProtoMessage() {}
 
 func (x *UpdateCommunityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[23]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1811,7 +1894,7 @@ func (x *UpdateCommunityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCommunityResponse.ProtoReflect.Descriptor instead.
 func (*UpdateCommunityResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{23}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UpdateCommunityResponse) GetAclVersion() uint64 {
@@ -1836,7 +1919,7 @@ type PutMemberRequest struct {
 
 func (x *PutMemberRequest) Reset() {
 	*x = PutMemberRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[24]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1931,7 @@ func (x *PutMemberRequest) String() string {
 func (*PutMemberRequest) ProtoMessage() {}
 
 func (x *PutMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[24]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1944,7 @@ func (x *PutMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMemberRequest.ProtoReflect.Descriptor instead.
 func (*PutMemberRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{24}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PutMemberRequest) GetHost() string {
@@ -1896,7 +1979,7 @@ type PutMemberResponse struct {
 
 func (x *PutMemberResponse) Reset() {
 	*x = PutMemberResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[25]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1908,7 +1991,7 @@ func (x *PutMemberResponse) String() string {
 func (*PutMemberResponse) ProtoMessage() {}
 
 func (x *PutMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[25]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1921,7 +2004,7 @@ func (x *PutMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMemberResponse.ProtoReflect.Descriptor instead.
 func (*PutMemberResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{25}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PutMemberResponse) GetAclVersion() uint64 {
@@ -1942,7 +2025,7 @@ type InviteOwnerRequest struct {
 
 func (x *InviteOwnerRequest) Reset() {
 	*x = InviteOwnerRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2037,7 @@ func (x *InviteOwnerRequest) String() string {
 func (*InviteOwnerRequest) ProtoMessage() {}
 
 func (x *InviteOwnerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[26]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2050,7 @@ func (x *InviteOwnerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteOwnerRequest.ProtoReflect.Descriptor instead.
 func (*InviteOwnerRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{26}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *InviteOwnerRequest) GetHost() string {
@@ -1988,7 +2071,7 @@ type InviteOwnerResponse struct {
 
 func (x *InviteOwnerResponse) Reset() {
 	*x = InviteOwnerResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2083,7 @@ func (x *InviteOwnerResponse) String() string {
 func (*InviteOwnerResponse) ProtoMessage() {}
 
 func (x *InviteOwnerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[27]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2096,7 @@ func (x *InviteOwnerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteOwnerResponse.ProtoReflect.Descriptor instead.
 func (*InviteOwnerResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{27}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *InviteOwnerResponse) GetCode() string {
@@ -2036,7 +2119,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2048,7 +2131,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[28]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2061,7 +2144,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{28}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RemoveMemberRequest) GetHost() string {
@@ -2094,7 +2177,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2189,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[29]
+	mi := &file_apiary_ingest_v1_directory_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2202,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{29}
+	return file_apiary_ingest_v1_directory_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RemoveMemberResponse) GetAclVersion() uint64 {
@@ -2196,7 +2279,10 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x04uuid\x18\x01 \x01(\tR\x04uuid\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12=\n" +
 	"\farchive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\varchiveTime\x12\x1c\n" +
-	"\tannounced\x18\x04 \x01(\bR\tannounced\"o\n" +
+	"\tannounced\x18\x04 \x01(\bR\tannounced\"W\n" +
+	"\x17ReconnectClientsRequest\x12<\n" +
+	"\tcommunity\x18\x01 \x01(\v2\x1e.apiary.ingest.v1.CommunityRefR\tcommunity\"\x1a\n" +
+	"\x18ReconnectClientsResponse\"o\n" +
 	"\x19UnarchiveCommunityRequest\x12<\n" +
 	"\tcommunity\x18\x01 \x01(\v2\x1e.apiary.ingest.v1.CommunityRefR\tcommunity\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\fR\x05owner\"D\n" +
@@ -2292,13 +2378,13 @@ const file_apiary_ingest_v1_directory_proto_rawDesc = "" +
 	"\x1aDELETION_STAGE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18DELETION_STAGE_REQUESTED\x10\x01\x12\x1a\n" +
 	"\x16DELETION_STAGE_PURGING\x10\x02\x12\x1a\n" +
-	"\x16DELETION_STAGE_DELETED\x10\x032\xd0\n" +
-	"\n" +
+	"\x16DELETION_STAGE_DELETED\x10\x032\xbb\v\n" +
 	"\x10DirectoryService\x12f\n" +
 	"\x0fCreateCommunity\x12(.apiary.ingest.v1.CreateCommunityRequest\x1a).apiary.ingest.v1.CreateCommunityResponse\x12N\n" +
 	"\aGetHost\x12 .apiary.ingest.v1.GetHostRequest\x1a!.apiary.ingest.v1.GetHostResponse\x12T\n" +
 	"\tListOwned\x12\".apiary.ingest.v1.ListOwnedRequest\x1a#.apiary.ingest.v1.ListOwnedResponse\x12i\n" +
-	"\x10ArchiveCommunity\x12).apiary.ingest.v1.ArchiveCommunityRequest\x1a*.apiary.ingest.v1.ArchiveCommunityResponse\x12o\n" +
+	"\x10ArchiveCommunity\x12).apiary.ingest.v1.ArchiveCommunityRequest\x1a*.apiary.ingest.v1.ArchiveCommunityResponse\x12i\n" +
+	"\x10ReconnectClients\x12).apiary.ingest.v1.ReconnectClientsRequest\x1a*.apiary.ingest.v1.ReconnectClientsResponse\x12o\n" +
 	"\x12UnarchiveCommunity\x12+.apiary.ingest.v1.UnarchiveCommunityRequest\x1a,.apiary.ingest.v1.UnarchiveCommunityResponse\x12l\n" +
 	"\x11TransferCommunity\x12*.apiary.ingest.v1.TransferCommunityRequest\x1a+.apiary.ingest.v1.TransferCommunityResponse\x12f\n" +
 	"\x0fDeleteCommunity\x12(.apiary.ingest.v1.DeleteCommunityRequest\x1a).apiary.ingest.v1.DeleteCommunityResponse\x12N\n" +
@@ -2324,7 +2410,7 @@ func file_apiary_ingest_v1_directory_proto_rawDescGZIP() []byte {
 }
 
 var file_apiary_ingest_v1_directory_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_apiary_ingest_v1_directory_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(Access)(0),                        // 0: apiary.ingest.v1.Access
 	(UnknownKinds)(0),                  // 1: apiary.ingest.v1.UnknownKinds
@@ -2341,83 +2427,88 @@ var file_apiary_ingest_v1_directory_proto_goTypes = []any{
 	(*OwnedCommunity)(nil),             // 12: apiary.ingest.v1.OwnedCommunity
 	(*ArchiveCommunityRequest)(nil),    // 13: apiary.ingest.v1.ArchiveCommunityRequest
 	(*ArchiveCommunityResponse)(nil),   // 14: apiary.ingest.v1.ArchiveCommunityResponse
-	(*UnarchiveCommunityRequest)(nil),  // 15: apiary.ingest.v1.UnarchiveCommunityRequest
-	(*UnarchiveCommunityResponse)(nil), // 16: apiary.ingest.v1.UnarchiveCommunityResponse
-	(*TransferCommunityRequest)(nil),   // 17: apiary.ingest.v1.TransferCommunityRequest
-	(*TransferCommunityResponse)(nil),  // 18: apiary.ingest.v1.TransferCommunityResponse
-	(*DeleteCommunityRequest)(nil),     // 19: apiary.ingest.v1.DeleteCommunityRequest
-	(*DeleteCommunityResponse)(nil),    // 20: apiary.ingest.v1.DeleteCommunityResponse
-	(*PutHostRequest)(nil),             // 21: apiary.ingest.v1.PutHostRequest
-	(*PutHostResponse)(nil),            // 22: apiary.ingest.v1.PutHostResponse
-	(*RemoveHostRequest)(nil),          // 23: apiary.ingest.v1.RemoveHostRequest
-	(*RemoveHostResponse)(nil),         // 24: apiary.ingest.v1.RemoveHostResponse
-	(*ReleaseHostRequest)(nil),         // 25: apiary.ingest.v1.ReleaseHostRequest
-	(*ReleaseHostResponse)(nil),        // 26: apiary.ingest.v1.ReleaseHostResponse
-	(*UpdateCommunityRequest)(nil),     // 27: apiary.ingest.v1.UpdateCommunityRequest
-	(*UpdateCommunityResponse)(nil),    // 28: apiary.ingest.v1.UpdateCommunityResponse
-	(*PutMemberRequest)(nil),           // 29: apiary.ingest.v1.PutMemberRequest
-	(*PutMemberResponse)(nil),          // 30: apiary.ingest.v1.PutMemberResponse
-	(*InviteOwnerRequest)(nil),         // 31: apiary.ingest.v1.InviteOwnerRequest
-	(*InviteOwnerResponse)(nil),        // 32: apiary.ingest.v1.InviteOwnerResponse
-	(*RemoveMemberRequest)(nil),        // 33: apiary.ingest.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),       // 34: apiary.ingest.v1.RemoveMemberResponse
-	nil,                                // 35: apiary.ingest.v1.GetHostResponse.QuotasEntry
-	nil,                                // 36: apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
-	(*timestamppb.Timestamp)(nil),      // 37: google.protobuf.Timestamp
+	(*ReconnectClientsRequest)(nil),    // 15: apiary.ingest.v1.ReconnectClientsRequest
+	(*ReconnectClientsResponse)(nil),   // 16: apiary.ingest.v1.ReconnectClientsResponse
+	(*UnarchiveCommunityRequest)(nil),  // 17: apiary.ingest.v1.UnarchiveCommunityRequest
+	(*UnarchiveCommunityResponse)(nil), // 18: apiary.ingest.v1.UnarchiveCommunityResponse
+	(*TransferCommunityRequest)(nil),   // 19: apiary.ingest.v1.TransferCommunityRequest
+	(*TransferCommunityResponse)(nil),  // 20: apiary.ingest.v1.TransferCommunityResponse
+	(*DeleteCommunityRequest)(nil),     // 21: apiary.ingest.v1.DeleteCommunityRequest
+	(*DeleteCommunityResponse)(nil),    // 22: apiary.ingest.v1.DeleteCommunityResponse
+	(*PutHostRequest)(nil),             // 23: apiary.ingest.v1.PutHostRequest
+	(*PutHostResponse)(nil),            // 24: apiary.ingest.v1.PutHostResponse
+	(*RemoveHostRequest)(nil),          // 25: apiary.ingest.v1.RemoveHostRequest
+	(*RemoveHostResponse)(nil),         // 26: apiary.ingest.v1.RemoveHostResponse
+	(*ReleaseHostRequest)(nil),         // 27: apiary.ingest.v1.ReleaseHostRequest
+	(*ReleaseHostResponse)(nil),        // 28: apiary.ingest.v1.ReleaseHostResponse
+	(*UpdateCommunityRequest)(nil),     // 29: apiary.ingest.v1.UpdateCommunityRequest
+	(*UpdateCommunityResponse)(nil),    // 30: apiary.ingest.v1.UpdateCommunityResponse
+	(*PutMemberRequest)(nil),           // 31: apiary.ingest.v1.PutMemberRequest
+	(*PutMemberResponse)(nil),          // 32: apiary.ingest.v1.PutMemberResponse
+	(*InviteOwnerRequest)(nil),         // 33: apiary.ingest.v1.InviteOwnerRequest
+	(*InviteOwnerResponse)(nil),        // 34: apiary.ingest.v1.InviteOwnerResponse
+	(*RemoveMemberRequest)(nil),        // 35: apiary.ingest.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),       // 36: apiary.ingest.v1.RemoveMemberResponse
+	nil,                                // 37: apiary.ingest.v1.GetHostResponse.QuotasEntry
+	nil,                                // 38: apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	(*timestamppb.Timestamp)(nil),      // 39: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_directory_proto_depIdxs = []int32{
 	0,  // 0: apiary.ingest.v1.CreateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
 	3,  // 1: apiary.ingest.v1.CreateCommunityRequest.existing:type_name -> apiary.ingest.v1.Existing
-	35, // 2: apiary.ingest.v1.GetHostResponse.quotas:type_name -> apiary.ingest.v1.GetHostResponse.QuotasEntry
+	37, // 2: apiary.ingest.v1.GetHostResponse.quotas:type_name -> apiary.ingest.v1.GetHostResponse.QuotasEntry
 	12, // 3: apiary.ingest.v1.ListOwnedResponse.communities:type_name -> apiary.ingest.v1.OwnedCommunity
-	37, // 4: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
-	37, // 5: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
+	39, // 4: apiary.ingest.v1.OwnedCommunity.create_time:type_name -> google.protobuf.Timestamp
+	39, // 5: apiary.ingest.v1.OwnedCommunity.archive_time:type_name -> google.protobuf.Timestamp
 	7,  // 6: apiary.ingest.v1.ArchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	37, // 7: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
-	7,  // 8: apiary.ingest.v1.UnarchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 9: apiary.ingest.v1.TransferCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 10: apiary.ingest.v1.DeleteCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	4,  // 11: apiary.ingest.v1.DeleteCommunityResponse.stage:type_name -> apiary.ingest.v1.DeletionStage
-	37, // 12: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
-	7,  // 13: apiary.ingest.v1.PutHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	7,  // 14: apiary.ingest.v1.RemoveHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
-	0,  // 15: apiary.ingest.v1.UpdateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
-	1,  // 16: apiary.ingest.v1.UpdateCommunityRequest.unknown_kinds:type_name -> apiary.ingest.v1.UnknownKinds
-	2,  // 17: apiary.ingest.v1.UpdateCommunityRequest.agents:type_name -> apiary.ingest.v1.Agents
-	36, // 18: apiary.ingest.v1.UpdateCommunityRequest.quotas:type_name -> apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
-	5,  // 19: apiary.ingest.v1.DirectoryService.CreateCommunity:input_type -> apiary.ingest.v1.CreateCommunityRequest
-	8,  // 20: apiary.ingest.v1.DirectoryService.GetHost:input_type -> apiary.ingest.v1.GetHostRequest
-	10, // 21: apiary.ingest.v1.DirectoryService.ListOwned:input_type -> apiary.ingest.v1.ListOwnedRequest
-	13, // 22: apiary.ingest.v1.DirectoryService.ArchiveCommunity:input_type -> apiary.ingest.v1.ArchiveCommunityRequest
-	15, // 23: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:input_type -> apiary.ingest.v1.UnarchiveCommunityRequest
-	17, // 24: apiary.ingest.v1.DirectoryService.TransferCommunity:input_type -> apiary.ingest.v1.TransferCommunityRequest
-	19, // 25: apiary.ingest.v1.DirectoryService.DeleteCommunity:input_type -> apiary.ingest.v1.DeleteCommunityRequest
-	21, // 26: apiary.ingest.v1.DirectoryService.PutHost:input_type -> apiary.ingest.v1.PutHostRequest
-	23, // 27: apiary.ingest.v1.DirectoryService.RemoveHost:input_type -> apiary.ingest.v1.RemoveHostRequest
-	25, // 28: apiary.ingest.v1.DirectoryService.ReleaseHost:input_type -> apiary.ingest.v1.ReleaseHostRequest
-	27, // 29: apiary.ingest.v1.DirectoryService.UpdateCommunity:input_type -> apiary.ingest.v1.UpdateCommunityRequest
-	29, // 30: apiary.ingest.v1.DirectoryService.PutMember:input_type -> apiary.ingest.v1.PutMemberRequest
-	31, // 31: apiary.ingest.v1.DirectoryService.InviteOwner:input_type -> apiary.ingest.v1.InviteOwnerRequest
-	33, // 32: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
-	6,  // 33: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
-	9,  // 34: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
-	11, // 35: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
-	14, // 36: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
-	16, // 37: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
-	18, // 38: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
-	20, // 39: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
-	22, // 40: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
-	24, // 41: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
-	26, // 42: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
-	28, // 43: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
-	30, // 44: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
-	32, // 45: apiary.ingest.v1.DirectoryService.InviteOwner:output_type -> apiary.ingest.v1.InviteOwnerResponse
-	34, // 46: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
-	33, // [33:47] is the sub-list for method output_type
-	19, // [19:33] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	39, // 7: apiary.ingest.v1.ArchiveCommunityResponse.archive_time:type_name -> google.protobuf.Timestamp
+	7,  // 8: apiary.ingest.v1.ReconnectClientsRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 9: apiary.ingest.v1.UnarchiveCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 10: apiary.ingest.v1.TransferCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 11: apiary.ingest.v1.DeleteCommunityRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	4,  // 12: apiary.ingest.v1.DeleteCommunityResponse.stage:type_name -> apiary.ingest.v1.DeletionStage
+	39, // 13: apiary.ingest.v1.DeleteCommunityResponse.request_time:type_name -> google.protobuf.Timestamp
+	7,  // 14: apiary.ingest.v1.PutHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	7,  // 15: apiary.ingest.v1.RemoveHostRequest.community:type_name -> apiary.ingest.v1.CommunityRef
+	0,  // 16: apiary.ingest.v1.UpdateCommunityRequest.access:type_name -> apiary.ingest.v1.Access
+	1,  // 17: apiary.ingest.v1.UpdateCommunityRequest.unknown_kinds:type_name -> apiary.ingest.v1.UnknownKinds
+	2,  // 18: apiary.ingest.v1.UpdateCommunityRequest.agents:type_name -> apiary.ingest.v1.Agents
+	38, // 19: apiary.ingest.v1.UpdateCommunityRequest.quotas:type_name -> apiary.ingest.v1.UpdateCommunityRequest.QuotasEntry
+	5,  // 20: apiary.ingest.v1.DirectoryService.CreateCommunity:input_type -> apiary.ingest.v1.CreateCommunityRequest
+	8,  // 21: apiary.ingest.v1.DirectoryService.GetHost:input_type -> apiary.ingest.v1.GetHostRequest
+	10, // 22: apiary.ingest.v1.DirectoryService.ListOwned:input_type -> apiary.ingest.v1.ListOwnedRequest
+	13, // 23: apiary.ingest.v1.DirectoryService.ArchiveCommunity:input_type -> apiary.ingest.v1.ArchiveCommunityRequest
+	15, // 24: apiary.ingest.v1.DirectoryService.ReconnectClients:input_type -> apiary.ingest.v1.ReconnectClientsRequest
+	17, // 25: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:input_type -> apiary.ingest.v1.UnarchiveCommunityRequest
+	19, // 26: apiary.ingest.v1.DirectoryService.TransferCommunity:input_type -> apiary.ingest.v1.TransferCommunityRequest
+	21, // 27: apiary.ingest.v1.DirectoryService.DeleteCommunity:input_type -> apiary.ingest.v1.DeleteCommunityRequest
+	23, // 28: apiary.ingest.v1.DirectoryService.PutHost:input_type -> apiary.ingest.v1.PutHostRequest
+	25, // 29: apiary.ingest.v1.DirectoryService.RemoveHost:input_type -> apiary.ingest.v1.RemoveHostRequest
+	27, // 30: apiary.ingest.v1.DirectoryService.ReleaseHost:input_type -> apiary.ingest.v1.ReleaseHostRequest
+	29, // 31: apiary.ingest.v1.DirectoryService.UpdateCommunity:input_type -> apiary.ingest.v1.UpdateCommunityRequest
+	31, // 32: apiary.ingest.v1.DirectoryService.PutMember:input_type -> apiary.ingest.v1.PutMemberRequest
+	33, // 33: apiary.ingest.v1.DirectoryService.InviteOwner:input_type -> apiary.ingest.v1.InviteOwnerRequest
+	35, // 34: apiary.ingest.v1.DirectoryService.RemoveMember:input_type -> apiary.ingest.v1.RemoveMemberRequest
+	6,  // 35: apiary.ingest.v1.DirectoryService.CreateCommunity:output_type -> apiary.ingest.v1.CreateCommunityResponse
+	9,  // 36: apiary.ingest.v1.DirectoryService.GetHost:output_type -> apiary.ingest.v1.GetHostResponse
+	11, // 37: apiary.ingest.v1.DirectoryService.ListOwned:output_type -> apiary.ingest.v1.ListOwnedResponse
+	14, // 38: apiary.ingest.v1.DirectoryService.ArchiveCommunity:output_type -> apiary.ingest.v1.ArchiveCommunityResponse
+	16, // 39: apiary.ingest.v1.DirectoryService.ReconnectClients:output_type -> apiary.ingest.v1.ReconnectClientsResponse
+	18, // 40: apiary.ingest.v1.DirectoryService.UnarchiveCommunity:output_type -> apiary.ingest.v1.UnarchiveCommunityResponse
+	20, // 41: apiary.ingest.v1.DirectoryService.TransferCommunity:output_type -> apiary.ingest.v1.TransferCommunityResponse
+	22, // 42: apiary.ingest.v1.DirectoryService.DeleteCommunity:output_type -> apiary.ingest.v1.DeleteCommunityResponse
+	24, // 43: apiary.ingest.v1.DirectoryService.PutHost:output_type -> apiary.ingest.v1.PutHostResponse
+	26, // 44: apiary.ingest.v1.DirectoryService.RemoveHost:output_type -> apiary.ingest.v1.RemoveHostResponse
+	28, // 45: apiary.ingest.v1.DirectoryService.ReleaseHost:output_type -> apiary.ingest.v1.ReleaseHostResponse
+	30, // 46: apiary.ingest.v1.DirectoryService.UpdateCommunity:output_type -> apiary.ingest.v1.UpdateCommunityResponse
+	32, // 47: apiary.ingest.v1.DirectoryService.PutMember:output_type -> apiary.ingest.v1.PutMemberResponse
+	34, // 48: apiary.ingest.v1.DirectoryService.InviteOwner:output_type -> apiary.ingest.v1.InviteOwnerResponse
+	36, // 49: apiary.ingest.v1.DirectoryService.RemoveMember:output_type -> apiary.ingest.v1.RemoveMemberResponse
+	35, // [35:50] is the sub-list for method output_type
+	20, // [20:35] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_directory_proto_init() }
@@ -2429,14 +2520,14 @@ func file_apiary_ingest_v1_directory_proto_init() {
 		(*CommunityRef_Host)(nil),
 		(*CommunityRef_Uuid)(nil),
 	}
-	file_apiary_ingest_v1_directory_proto_msgTypes[22].OneofWrappers = []any{}
+	file_apiary_ingest_v1_directory_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_directory_proto_rawDesc), len(file_apiary_ingest_v1_directory_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

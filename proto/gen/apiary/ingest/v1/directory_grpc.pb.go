@@ -23,6 +23,7 @@ const (
 	DirectoryService_GetHost_FullMethodName            = "/apiary.ingest.v1.DirectoryService/GetHost"
 	DirectoryService_ListOwned_FullMethodName          = "/apiary.ingest.v1.DirectoryService/ListOwned"
 	DirectoryService_ArchiveCommunity_FullMethodName   = "/apiary.ingest.v1.DirectoryService/ArchiveCommunity"
+	DirectoryService_ReconnectClients_FullMethodName   = "/apiary.ingest.v1.DirectoryService/ReconnectClients"
 	DirectoryService_UnarchiveCommunity_FullMethodName = "/apiary.ingest.v1.DirectoryService/UnarchiveCommunity"
 	DirectoryService_TransferCommunity_FullMethodName  = "/apiary.ingest.v1.DirectoryService/TransferCommunity"
 	DirectoryService_DeleteCommunity_FullMethodName    = "/apiary.ingest.v1.DirectoryService/DeleteCommunity"
@@ -53,6 +54,9 @@ type DirectoryServiceClient interface {
 	ListOwned(ctx context.Context, in *ListOwnedRequest, opts ...grpc.CallOption) (*ListOwnedResponse, error)
 	// ArchiveCommunity stops serving a community and closes its connections. Its data is kept.
 	ArchiveCommunity(ctx context.Context, in *ArchiveCommunityRequest, opts ...grpc.CallOption) (*ArchiveCommunityResponse, error)
+	// ReconnectClients asks a community's clients to connect again, so that they follow a new route. It is
+	// best effort, and changes no state.
+	ReconnectClients(ctx context.Context, in *ReconnectClientsRequest, opts ...grpc.CallOption) (*ReconnectClientsResponse, error)
 	// UnarchiveCommunity undoes ArchiveCommunity.
 	UnarchiveCommunity(ctx context.Context, in *UnarchiveCommunityRequest, opts ...grpc.CallOption) (*UnarchiveCommunityResponse, error)
 	// TransferCommunity changes a community's owner. The previous owner becomes a member. It returns
@@ -126,6 +130,16 @@ func (c *directoryServiceClient) ArchiveCommunity(ctx context.Context, in *Archi
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ArchiveCommunityResponse)
 	err := c.cc.Invoke(ctx, DirectoryService_ArchiveCommunity_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *directoryServiceClient) ReconnectClients(ctx context.Context, in *ReconnectClientsRequest, opts ...grpc.CallOption) (*ReconnectClientsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReconnectClientsResponse)
+	err := c.cc.Invoke(ctx, DirectoryService_ReconnectClients_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -250,6 +264,9 @@ type DirectoryServiceServer interface {
 	ListOwned(context.Context, *ListOwnedRequest) (*ListOwnedResponse, error)
 	// ArchiveCommunity stops serving a community and closes its connections. Its data is kept.
 	ArchiveCommunity(context.Context, *ArchiveCommunityRequest) (*ArchiveCommunityResponse, error)
+	// ReconnectClients asks a community's clients to connect again, so that they follow a new route. It is
+	// best effort, and changes no state.
+	ReconnectClients(context.Context, *ReconnectClientsRequest) (*ReconnectClientsResponse, error)
 	// UnarchiveCommunity undoes ArchiveCommunity.
 	UnarchiveCommunity(context.Context, *UnarchiveCommunityRequest) (*UnarchiveCommunityResponse, error)
 	// TransferCommunity changes a community's owner. The previous owner becomes a member. It returns
@@ -300,6 +317,9 @@ func (UnimplementedDirectoryServiceServer) ListOwned(context.Context, *ListOwned
 }
 func (UnimplementedDirectoryServiceServer) ArchiveCommunity(context.Context, *ArchiveCommunityRequest) (*ArchiveCommunityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ArchiveCommunity not implemented")
+}
+func (UnimplementedDirectoryServiceServer) ReconnectClients(context.Context, *ReconnectClientsRequest) (*ReconnectClientsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReconnectClients not implemented")
 }
 func (UnimplementedDirectoryServiceServer) UnarchiveCommunity(context.Context, *UnarchiveCommunityRequest) (*UnarchiveCommunityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UnarchiveCommunity not implemented")
@@ -420,6 +440,24 @@ func _DirectoryService_ArchiveCommunity_Handler(srv interface{}, ctx context.Con
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DirectoryServiceServer).ArchiveCommunity(ctx, req.(*ArchiveCommunityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DirectoryService_ReconnectClients_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReconnectClientsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DirectoryServiceServer).ReconnectClients(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DirectoryService_ReconnectClients_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DirectoryServiceServer).ReconnectClients(ctx, req.(*ReconnectClientsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -626,6 +664,10 @@ var DirectoryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ArchiveCommunity",
 			Handler:    _DirectoryService_ArchiveCommunity_Handler,
+		},
+		{
+			MethodName: "ReconnectClients",
+			Handler:    _DirectoryService_ReconnectClients_Handler,
 		},
 		{
 			MethodName: "UnarchiveCommunity",

@@ -1,0 +1,226 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+)
+
+func newMove(source, target testRelay, at map[Stage]func()) *Move {
+	m := &Move{Source: source.Relay, Target: target.Relay, Host: "one.example", Reroute: context.Context.Err}
+	m.OnStage = func(s Stage) {
+		if do := at[s]; do != nil {
+			do()
+		}
+	}
+	return m
+}
+
+// interrupt runs a move until it reaches a stage.
+func interrupt(t *testing.T, source, target testRelay, stage Stage) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	require.Error(t, newMove(source, target, map[Stage]func(){stage: cancel}).Run(ctx))
+}
+
+// writable reports whether the relay has one.example and would let ingest write to it.
+func (r testRelay) writable() bool {
+	r.t.Helper()
+	tag, err := r.DB.Exec(r.t.Context(), `
+UPDATE commitlog.heads SET version = version WHERE community_id = (SELECT c.id FROM ingest.communities c
+    JOIN ingest.community_hosts h ON h.community_id = c.id WHERE host = 'one.example' AND archived_at IS NULL)`)
+	if postgres.IsFenced(err) {
+		return false
+	}
+	require.NoError(r.t, err)
+	return tag.RowsAffected() == 1
+}
+
+// digests summarizes the rows of one.example in every table that a move leaves as it is.
+func (r testRelay) digests() map[string]digest {
+	r.t.Helper()
+	ctx := r.t.Context()
+	c := Community{ID: int64(r.number(`community_id FROM ingest.community_hosts WHERE host = 'one.example'`))}
+	all := map[string]digest{}
+	require.NoError(r.t, r.inTx(ctx, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		for _, t := range tables {
+			if t.name == auditRecords || t.name == "commitlog.cursors" {
+				continue
+			}
+			t.session = nil
+			columns, err := t.columns(ctx, tx)
+			require.NoError(r.t, err)
+			var d digest
+			require.NoError(r.t, t.dump(ctx, tx, c, columns, &d))
+			all[t.name] = d
+		}
+		return nil
+	}))
+	return all
+}
+
+func (r testRelay) mismatches() (list []Mismatch) {
+	r.t.Helper()
+	_, err := r.CompareObjects(r.t.Context(), func(m Mismatch) error {
+		list = append(list, m)
+		return nil
+	})
+	require.NoError(r.t, err)
+	return list
+}
+
+func (r testRelay) put(key, content string) {
+	r.t.Helper()
+	require.NoError(r.t, r.Objects.Put(r.t.Context(), key, strings.NewReader(content), int64(len(content))))
+}
+
+func TestMove_CopiesWhatChangesMeanwhile(t *testing.T) {
+	source := newSource(t)
+	target := newRelay(t, pgtest.Empty(t))
+	source.exec(`
+INSERT INTO ingest.community_members SELECT 1, sha256(n::text::bytea), 'member' FROM generate_series(1, 3) n;
+INSERT INTO ingest.channels (community_id, h, created_by) VALUES (1, 'reused', sha256('')), (1, 'kept', sha256(''));
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
+SELECT 1, id, sha256('1'), 'owner' FROM ingest.channels;
+INSERT INTO ingest.leases VALUES (1, sha256('1'), 'infinity');
+INSERT INTO audit.logs VALUES (1, sha256(''))`)
+	var want map[string]digest
+	require.NoError(t, newMove(source, target, map[Stage]func(){
+		Verifying: func() {
+			source.put("blobs/1/b/file", "new")
+			source.exec(`
+UPDATE ingest.communities SET name = 'renamed' WHERE id = 1;
+INSERT INTO ingest.community_hosts VALUES ('alias.example', 1, false);
+DELETE FROM ingest.community_members WHERE pubkey = sha256('2');
+INSERT INTO ingest.community_members VALUES (1, sha256('4'), 'guest');
+UPDATE ingest.community_members SET role = 'admin' WHERE pubkey = sha256('3');
+DELETE FROM ingest.channels WHERE h = 'reused';
+INSERT INTO ingest.channels (community_id, h, created_by) VALUES (1, 'reused', sha256('other'));
+UPDATE ingest.channels SET visibility = 'private' WHERE h = 'kept';
+DELETE FROM ingest.events WHERE seq = 3;
+DELETE FROM media.blobs;
+INSERT INTO media.blobs VALUES (1, sha256('new'), 'blobs/1/b/file', 3, 3, '', '')`)
+		},
+		CatchingUp: func() { source.exec(`UPDATE ingest.events SET expires_at = 1 WHERE seq = 4`) },
+		Freezing: func() {
+			require.False(t, source.writable())
+			_, err := source.DB.Exec(t.Context(), `DELETE FROM media.blobs`)
+			require.True(t, postgres.IsFenced(err), err)
+			source.exec(`UPDATE commitlog.heads SET version = 1 WHERE community_id = 2`)
+			want = source.digests()
+		},
+		Arrived: func() { require.Equal(t, want, target.digests()) },
+	}).Run(t.Context()))
+
+	require.True(t, target.writable())
+	require.False(t, source.writable())
+	for query, want := range map[string]int{
+		`count(*) FROM ingest.event_tags`:                              2 * 24,
+		`count(*) FROM ingest.community_hosts`:                         2,
+		`count(*) FROM media.garbage WHERE object_key LIKE '%/a/file'`: 1,
+	} {
+		require.Equal(t, want, target.number(query), query)
+	}
+	require.Empty(t, target.mismatches())
+	require.ErrorContains(t, source.backupTo(&strings.Builder{}, "one.example"), "no community")
+}
+
+func TestMove_NeverLeavesTwoWritableCopies(t *testing.T) {
+	if testing.Short() {
+		t.Skip("copies a community 14 times")
+	}
+	third := newRelay(t, pgtest.Empty(t))
+	for _, stage := range []Stage{Copying, Verifying, CatchingUp, Freezing, Sealed, Arrived, Archiving} {
+		t.Run(string(stage), func(t *testing.T) {
+			source := newSource(t)
+			target := newRelay(t, pgtest.Empty(t))
+			interrupt(t, source, target, stage)
+			tookOver := stage == Arrived || stage == Archiving
+			require.Equal(t, tookOver, target.writable())
+			require.Empty(t, target.mismatches())
+			if tookOver || stage == Sealed {
+				require.False(t, source.writable())
+			}
+			elsewhere := newMove(source, third, nil)
+			require.ErrorContains(t, elsewhere.Run(t.Context()), "another target")
+			require.ErrorContains(t, elsewhere.Abandon(t.Context()), "another target")
+
+			err := newMove(source, target, nil).Abandon(t.Context())
+			if tookOver {
+				require.ErrorContains(t, err, "has taken over")
+			} else {
+				require.NoError(t, err)
+				target.requireEmpty()
+				require.Eventually(t, source.writable, time.Minute, 10*time.Millisecond)
+				interrupt(t, source, target, stage)
+			}
+
+			require.NoError(t, newMove(source, target, nil).Run(t.Context()))
+			require.True(t, target.writable())
+			require.False(t, source.writable())
+			require.Equal(t, 25, target.number(`count(*) FROM ingest.events`))
+			require.Equal(t, 50, target.number(`count(*) FROM ingest.event_tags`))
+			require.Empty(t, target.mismatches())
+		})
+	}
+}
+
+func TestMove_KeepsSourceReadOnlyUntilRerouted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("migrates a second database")
+	}
+	source := newSource(t)
+	move := newMove(source, newRelay(t, pgtest.Empty(t)), nil)
+	move.Reroute = func(context.Context) error { return errors.New("no route") }
+	require.ErrorContains(t, move.Run(t.Context()), "no route")
+	require.False(t, source.writable())
+	require.Zero(t, source.number(`count(archived_at) FROM ingest.communities`))
+}
+
+func TestTables_AreFenced(t *testing.T) {
+	var unfenced []string
+	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
+SELECT array_agg(c.oid::regclass::text) FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
+WHERE c.relkind = 'r' AND c.relnamespace::regnamespace::text IN ('media', 'workflow') AND a.attname = 'community_id'
+    AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = 'fence')`).Scan(&unfenced))
+	require.Empty(t, unfenced, "a move would lose writes to these tables; add the trigger commitlog.fence")
+}
+
+func TestCompareObjects_FindsOrphanedAndMissing(t *testing.T) {
+	r := newSource(t)
+	r.put("blobs/1/uploading", "x")
+	r.put("blobs/1/uploading.thumb.jpg", "x")
+	r.exec(`INSERT INTO media.garbage VALUES ('blobs/1/uploading', now())`)
+	require.Empty(t, r.mismatches())
+
+	r.put("blobs/7/lost", "x")
+	require.NoError(t, r.Objects.Delete(t.Context(), "blobs/1/a/file"))
+	want := []Mismatch{{Key: "blobs/1/a/file", Missing: true, Host: "one.example"}, {Key: "blobs/7/lost"}}
+	require.Equal(t, want, r.mismatches())
+}
+
+func TestRestore_AddsCopyBesideOriginal(t *testing.T) {
+	r := newSource(t)
+	r.exec(`
+INSERT INTO workflow.definitions (key, community_id, id, channel_id, owner, version, trigger_type)
+VALUES (gen_random_uuid(), 1, gen_random_uuid(), 1, '', '', 'schedule')`)
+	data := r.backup("one.example")
+	r.exec(`DELETE FROM ingest.events`)
+	require.NoError(t, r.restore(data, func(a *Archive) {
+		a.Communities[0].Hosts = []string{"copy.example"}
+		a.Beside()
+	}))
+	require.Equal(t, 25, r.number(`count(*) FROM ingest.events JOIN ingest.community_hosts USING (community_id)
+WHERE host = 'copy.example'`))
+	require.Equal(t, 2, r.number(`count(*) FROM media.blobs`))
+	require.Equal(t, 1, r.number(`count(*) FROM workflow.definitions`))
+}
