@@ -254,11 +254,24 @@ backup:
   overdueHours: 36
   # -- Public keys to encrypt to, from age-keygen.
   recipients: []
-  # -- PersistentVolumeClaim to write the archives to.
+  s3:
+    # -- Existing S3 bucket to write the archives to. It should not be the media bucket.
+    bucket: ""
+    # -- Directory of the archives in the bucket. Each release needs its own.
+    prefix: apiary
+    # -- URL of the S3-compatible server. Its port must be in networkPolicy.mediaEgress.
+    endpoint: https://s3.amazonaws.com
+    # -- Region of the bucket. If empty, it is detected.
+    region: ""
+    # -- Secret with the entries access-key and secret-key. If empty, the pod's IAM role is used.
+    existingSecret: ""
+  # -- PersistentVolumeClaim to write the archives to, instead of a bucket.
   existingClaim: ""
+  # -- Continue a backup or restore despite lost files or a broken audit log.
+  allowDamaged: false
   # -- Number of archives to keep. 0 keeps all.
   keep: 7
-  # -- Existing service account, for access to the media bucket through an IAM role.
+  # -- Existing service account with an IAM role for the buckets. With a media bucket, the default is media's.
   serviceAccountName: ""
   # -- Job deadline, in seconds.
   activeDeadlineSeconds: 21600
@@ -267,7 +280,17 @@ backup:
     requests: {cpu: 250m, memory: 128Mi}
     limits: {memory: 512Mi}
 
-# Pod settings for the migration, community and backup Jobs and helm test.
+# A Job that runs apiary restore. Render it with helm template when you need it, and keep these
+# values out of the release.
+restore:
+  # -- File name of the archive, in the bucket or on the volume of the backups.
+  archive: ""
+  # -- Secret with the age key in the entry backup.key.
+  identitySecret: apiary-backup-key
+  # -- Additional arguments, such as --community=team.example.
+  extraArgs: []
+
+# Pod settings for the migration, community, backup and restore Jobs and helm test.
 jobs:
   # -- Additional pod labels.
   podLabels: {}

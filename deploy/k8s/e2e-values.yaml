@@ -8,3 +8,8 @@ fanout:
     targetCPU: 100
     behavior:
       scaleDown: {stabilizationWindowSeconds: 10, policies: [{type: Pods, value: 1, periodSeconds: 5}]}
+backup:
+  enabled: true
+  existingClaim: backups
+  recipients: [age10sxuheyfmfvhftnf6p908haupmsm0g77us0quvrem2yj03894acshwalzg]
+  resources: {requests: {cpu: 25m}}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs, tests, autoscales and upgrades the chart under load, in a temporary namespace of the
-# current kubectl context. See verify.md.
+# Installs, tests, autoscales and upgrades the chart under load, and then recovers from its loss, in a
+# temporary namespace of the current kubectl context. See verify.md.
 #
 # usage: [REGISTRY=HOST] [TAG=dev] [KEEP=1] e2e.sh [HELM FLAGS...]
 set -euo pipefail
@@ -45,6 +45,16 @@ connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
 	grep -q 'subscribers connected' "$work/load.log"
 }
+# finish JOB waits for a Job and prints its log.
+finish() {
+	await k wait --for='jsonpath={.status.conditions[0].status}=True' --timeout=10s "job/$1" >/dev/null 2>&1
+	k logs "job/$1"
+	[ "$(k get job "$1" -o 'jsonpath={.status.succeeded}')" = 1 ] || fail "the Job $1 failed"
+}
+events() {
+	k exec clients -- /service export chat.example /tmp/events.jsonl --ingest apiary-ingest-peers:7401 >/dev/null &&
+		k exec clients -- sort /tmp/events.jsonl >"$1"
+}
 
 step "create namespace $namespace in context $(kubectl config current-context)"
 kubectl create namespace "$namespace"
@@ -53,6 +63,7 @@ trap cleanup EXIT
 kubectl label namespace "$namespace" pod-security.kubernetes.io/{enforce,warn}=restricted
 
 step install
+k apply -f deploy/k8s/e2e-backups.yaml
 helm install "${release[@]}" >/dev/null
 helm test apiary -n "$namespace" --logs | sed -n '/^POD LOGS/,$p'
 
@@ -100,3 +111,23 @@ if pods $services -o 'jsonpath={..restartCount}' | grep -q '[1-9]'; then fail "a
 k exec clients -- sh -c 'kill -USR1 $(cat /tmp/pid)'
 wait "$load" || fail "the clients found a problem"
 cat "$work/load.log"
+
+step "back up"
+events "$work/before.jsonl"
+k create job backup-now --from cronjob/apiary-backup
+finish backup-now | tee "$work/backup.log"
+archive=$(grep -o 'all_communities-[^ ]*' "$work/backup.log")
+
+step "delete the release and its volumes"
+k delete job backup-now --cascade=foreground
+helm uninstall apiary -n "$namespace" --wait >/dev/null
+k delete pvc -l app.kubernetes.io/instance=apiary
+[ "$(k get pvc -o name)" = persistentvolumeclaim/backups ] || fail "a volume of the release remains"
+
+step restore
+helm install "${release[@]}" --set-json 'communities=[]' >/dev/null
+helm template "${release[@]}" --set "restore.archive=$archive" --show-only templates/restore.yaml | k create -f -
+finish apiary-restore
+await events "$work/after.jsonl"
+[ -s "$work/before.jsonl" ] && [ -z "$(comm -23 "$work/before.jsonl" "$work/after.jsonl")" ] || fail "events are missing"
+k exec clients -- /tmp/chaos watch --url ws://chat.example --connect apiary-gateway:80 --subscribers 30 --mixed --seconds 5

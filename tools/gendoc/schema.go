@@ -92,6 +92,7 @@ var overrides = map[string]object{
 	"dashboards.labels":         stringMap, "dashboards.annotations": stringMap,
 
 	"backup.recipients": listOf(typed("string", object{"pattern": "^age1"})), "backup.resources": resources,
+	"restore.extraArgs":            listOf(typed("string", object{})),
 	"backup.activeDeadlineSeconds": count, "backup.overdueHours": count,
 
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,

@@ -35,6 +35,7 @@ for values in "$chart"/ci/*-values.yaml; do
 done
 
 conforms "load generator" deploy/k8s/loadgen-job.yaml
+conforms "cells" "$chart/examples/cells.yaml"
 conforms "NATS policy" "$chart/examples/nats-policy.yaml"
 
 for size in "$chart"/examples/users-*.yaml; do
@@ -42,6 +43,9 @@ for size in "$chart"/examples/users-*.yaml; do
 	conforms "$size" "$work/size.yaml"
 	passed=$((passed + 1))
 done
+
+render -f "$chart/examples/apiary-values.yaml" -f "$chart/examples/cell-a.yaml" >"$work/cell.yaml"
+conforms "cell" "$work/cell.yaml"
 
 # Examples and edge cases that must render valid resources.
 for values in "$chart"/testdata/valid/*.yaml "$chart"/examples/*-values.yaml; do

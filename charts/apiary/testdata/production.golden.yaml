@@ -303,6 +303,7 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: gateway
+        - podSelector: {matchLabels: {apiary/operator: "true"}}
     - ports: [{port: 9090}]
       from:
         - namespaceSelector:
@@ -500,6 +501,14 @@ spec:
               app.kubernetes.io/name: "apiary"
               app.kubernetes.io/instance: "apiary"
               app.kubernetes.io/component: ingest
+    - ports: [{port: 7406}]
+      to:
+        -
+          podSelector:
+            matchLabels:
+              app.kubernetes.io/name: "apiary"
+              app.kubernetes.io/instance: "apiary"
+              app.kubernetes.io/component: media
     - ports: [{port: 7403}]
       to:
         -
