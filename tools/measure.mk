@@ -86,6 +86,9 @@ chaos/ha: postgres build nats-server #: Failovers, a restore and a frozen writer
 chaos/stalls: postgres build nats-server versitygw #: Freeze each dependency and fill the disk (needs root and pgbouncer; ONLY)
 	@unshare --mount bin/chaos stalls --only '$(ONLY)'
 
+chaos/move: postgres build nats-server #: Move a busy community between two clusters, and kill the move at each stage
+	@bin/chaos move $(ARGS)
+
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 

@@ -5,6 +5,7 @@
 //	chaos --ha [--only NAME]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //	chaos alerts
+//	chaos move [--events 200000]
 //	chaos stalls [--only NAME]
 //	chaos workflow [--runs 500] [--burst]
 //	chaos huddle [--seconds 60] [--speakers 5]
@@ -18,6 +19,8 @@
 // Use it during a rolling update or while scaling.
 //
 // "chaos alerts" checks the dashboards and alerts; see package monitoring.
+//
+// "chaos move" moves a busy community between two clusters; see package moveload.
 //
 // "chaos stalls" freezes dependencies and fills the disk; see package stalls.
 //
@@ -70,6 +73,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "huddle":
 		do, err = huddleCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "move":
+		do, err = moveCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "alerts":
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "stalls":

@@ -8,9 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"os"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -20,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/tools/chaos/internal/gitclient"
 )
 
 // user is a member with a channel, a file and a repository. Each operation owns the list of the writes
@@ -31,9 +29,8 @@ type user struct {
 	live    *client.Subscription
 	channel string
 	// file can be downloaded from the start.
-	file blossom.Hash
-	// gitDir is the local repository, and cloneURL is the relay's.
-	gitDir, cloneURL string
+	file       blossom.Hash
+	repository gitclient.Repository
 
 	messages []nostr.ID
 	files    []blossom.Hash
@@ -47,10 +44,8 @@ func newUser(ctx context.Context, address, gitDir string) (*user, error) {
 	}
 	host := strings.Replace(address, "127.0.0.1", "localhost", 1)
 	name := uuid.NewString() // of the channel and the repository
-	u := &user{
-		cfg: client.Config{URL: "ws://" + host, Addr: address, Key: key}, channel: name,
-		gitDir: gitDir, cloneURL: "http://" + host + gitrepo.Path(key.PubKey(), name),
-	}
+	u := &user{cfg: client.Config{URL: "ws://" + host, Addr: address, Key: key}, channel: name}
+	u.repository = gitclient.Repository{Dir: gitDir, URL: "http://" + host + gitrepo.Path(key.PubKey(), name), User: u.cfg}
 	if u.socket, err = client.Connect(ctx, u.cfg); err != nil {
 		return nil, err
 	}
@@ -77,11 +72,7 @@ func (u *user) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	u.file = u.files[0]
-	if err := os.Mkdir(u.gitDir, 0o700); err != nil {
-		return err
-	}
-	_, err = u.git(ctx, "init", "--initial-branch=main")
-	return err
+	return u.repository.Init(ctx)
 }
 
 func (u *user) close() {
@@ -99,7 +90,7 @@ func (u *user) operations() []*operation {
 		{name: "download", do: func(ctx context.Context) error { return u.download(ctx, u.file) }},
 		{name: "push", do: u.push},
 		{name: "list refs", do: func(ctx context.Context) error {
-			_, err := u.git(ctx, "ls-remote", u.cloneURL)
+			_, err := u.repository.Run(ctx, "ls-remote", u.repository.URL)
 			return err
 		}},
 	}
@@ -182,38 +173,11 @@ func (u *user) download(ctx context.Context, hash blossom.Hash) error {
 }
 
 func (u *user) push(ctx context.Context) error {
-	if _, err := u.git(ctx, "commit", "--allow-empty", "--message", rand.Text()); err != nil {
-		return err
+	commit, err := u.repository.Push(ctx)
+	if err == nil {
+		u.commits = append(u.commits, commit)
 	}
-	commit, err := u.git(ctx, "rev-parse", "HEAD")
-	if err != nil {
-		return err
-	}
-	if _, err := u.git(ctx, "push", "--quiet", u.cloneURL, "main"); err != nil {
-		return err
-	}
-	u.commits = append(u.commits, commit)
-	return nil
-}
-
-// git runs git in the local repository and returns its trimmed output.
-func (u *user) git(ctx context.Context, args ...string) (string, error) {
-	token, err := u.cfg.Authorization(http.MethodGet, u.cloneURL, nil)
-	if err != nil {
-		return "", err
-	}
-	options := []string{
-		"-c", "http.extraHeader=Authorization: " + token, "-c", "user.name=T", "-c", "user.email=t@localhost",
-	}
-	cmd := exec.CommandContext(ctx, "git", append(options, args...)...) //nolint:gosec // not user input
-	cmd.Dir = u.gitDir
-	cmd.Env = []string{"GIT_CONFIG_NOSYSTEM=1", "GIT_TERMINAL_PROMPT=0"}
-	cmd.WaitDelay = time.Second // its HTTP helper survives the kill and holds the output open
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", args[0], err, out)
-	}
-	return strings.TrimSpace(string(out)), nil
+	return err
 }
 
 // countMissed returns the number of acknowledged writes that are gone or were not delivered.
@@ -230,15 +194,8 @@ func (u *user) countMissed(ctx context.Context) (missed int, err error) {
 			missed++
 		}
 	}
-	if _, err := u.git(ctx, "clone", "--bare", "--quiet", u.cloneURL, "clone"); err != nil {
-		return missed, err
-	}
-	for _, commit := range u.commits {
-		if _, err := u.git(ctx, "--git-dir=clone", "cat-file", "-e", commit); err != nil {
-			missed++
-		}
-	}
-	return missed + u.countUndelivered(ctx), nil
+	commits, err := u.repository.CountMissing(ctx, u.commits)
+	return missed + commits + u.countUndelivered(ctx), err
 }
 
 // countUndelivered waits until the live subscription has every message, is closed, or ctx is done.
