@@ -20,6 +20,7 @@ steps:
     name: Wait for a review
     action: request_approval
     from: any
+    prevent_self_approval: true
     message: Apply the fix that Scout proposes?
   - id: fix
     name: Apply the fix

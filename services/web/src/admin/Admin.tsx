@@ -4,6 +4,7 @@ import { isManager, useMyRole, usePeople } from "../state/people";
 import { Page } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
 import { AuditLog } from "./AuditLog";
+import { Groups } from "./Groups";
 import { Members } from "./Members";
 import { Moderation } from "./Moderation";
 import { Settings } from "./Settings";
@@ -28,6 +29,7 @@ export default function Admin() {
   return (
     <Switch>
       <Route path="/admin/members" component={Members} />
+      <Route path="/admin/groups" component={Groups} />
       <Route path="/admin/moderation" component={Moderation} />
       <Route path="/admin/audit" component={AuditLog} />
       <Route path="/admin/storage" component={Storage} />

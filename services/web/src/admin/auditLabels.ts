@@ -22,6 +22,10 @@ const actionLabels = new Map(
     "event.banned": "Content removed",
     "event.created": "Posted",
     "event.deleted": "Content deleted",
+    "group.linked": "Group linked to a channel",
+    "group.unlinked": "Group unlinked from a channel",
+    "group_member.added": "Added to a group",
+    "group_member.removed": "Removed from a group",
     "invite.claimed": "Invite accepted",
     "kind.allowed": "Content type allowed",
     "kind.disallowed": "Content type disallowed",
@@ -45,6 +49,7 @@ export const commonActions = [
   "community.updated",
   "event.banned",
   "event.deleted",
+  "group_member.added",
   "invite.claimed",
   "invite.created",
   "invite.revoked",
@@ -83,5 +88,6 @@ const objectLabels = new Map([
 export function objectLabel(type: string, id: string, kind?: string): string {
   if (kind) return kindLabels.get(Number(kind)) ?? "Other record";
   if (type === "host" || type === "network") return id;
+  if (type === "group") return `@${id}`;
   return objectLabels.get(type) ?? humanize(type);
 }

@@ -57,11 +57,16 @@ function Outcome({ event }: { event: Event }) {
 
 export interface Approval {
   approval_ref: string;
-  /** A public key, "any", or "role:" and a channel role. */
+  /** A public key, "any", "role:" and a channel role, or "group:" and a handle. */
   approver_spec: string;
   expires_at: number;
   /** The users who caused the run and so cannot approve it. */
   excluded?: string[];
+}
+
+function describeApprovers(spec: string): string {
+  const [type, name = "member"] = spec.split(":");
+  return type === "group" ? `Any channel member in @${name}` : `Any channel ${name}`;
 }
 
 /** The Approve and Deny buttons. The relay checks whether the user may decide. */
@@ -76,8 +81,8 @@ export function Decision({ channel: id, approval }: { channel: string; approval:
   return (
     <>
       <Text size="xs" c="dimmed">
-        {isHex32(spec) ? <Name pubkey={spec} /> : `Any channel ${spec.split(":")[1] ?? "member"}`} can decide
-        until {formatDateTime(approval.expires_at)}.
+        {isHex32(spec) ? <Name pubkey={spec} /> : describeApprovers(spec)} can decide until{" "}
+        {formatDateTime(approval.expires_at)}.
         {isOwnRequest && " You started this run, so someone else must approve it."}
       </Text>
       <Group gap="xs">

@@ -13,14 +13,16 @@ import {
   StarOff,
   Trash2,
   Users,
+  UsersRound,
   Webhook,
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
 import { setMuted, useMuted } from "../state/mute";
-import { isManager } from "../state/people";
+import { isManager, useIsGuest } from "../state/people";
 import { IconButton, showError } from "../ui/actions";
+import { openChannelGroups } from "./ChannelGroups";
 import { openChannelMembers } from "./ChannelMembers";
 import {
   confirmArchive,
@@ -38,6 +40,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
   const starred = stars.use(channel.id);
   const muted = useMuted(channel.id);
   const manages = isManager(role);
+  const isGuest = useIsGuest();
   const editable = channel.type !== "direct" && !channel.archived;
   return (
     <Menu width={220}>
@@ -73,6 +76,11 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         {editable && role && (
           <Menu.Item leftSection={<Pencil />} onClick={() => openEditChannel(channel, manages)}>
             Edit channel
+          </Menu.Item>
+        )}
+        {channel.type !== "direct" && manages && !isGuest && (
+          <Menu.Item leftSection={<UsersRound />} onClick={() => openChannelGroups(channel)}>
+            Linked groups
           </Menu.Item>
         )}
         {channel.type !== "direct" && manages && (

@@ -7,6 +7,7 @@ import { type Event, Kind, parseObject, tagValue, tagValues, webhookName } from 
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
+import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations } from "../state/messages";
 import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
@@ -34,7 +35,8 @@ interface MessageProps {
 
 const mentionsMe = (event: Event) =>
   tagValues(event, "p").includes(me()) ||
-  (event.pubkey !== me() && tagValues(event, "mention").some((group) => groups.includes(group)));
+  (event.pubkey !== me() &&
+    (tagValues(event, "mention").some((group) => groups.includes(group)) || namesMyGroup(event)));
 
 export const Message = memo(function Message({ event, channel, inThread, continued }: MessageProps) {
   const annotations = useAnnotations(channel.id, event.id);
@@ -43,6 +45,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   const edit = annotations.findLast(({ kind }) => kind === Kind.Edit);
   const summary = annotations.findLast(({ kind }) => kind === Kind.ThreadSummary);
   const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
+  const mentioned = useGroups(() => [event, edit ?? event].some(mentionsMe));
   const webhook = webhookName(event);
   const isApproval = event.kind === Kind.ApprovalRequested;
   const isPost = event.kind === Kind.ForumPost;
@@ -62,7 +65,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
       tabIndex={-1}
       data-continued={grouped}
       data-post={isCard}
-      data-mentioned={!fromRelay && [event, edit ?? event].some(mentionsMe)}
+      data-mentioned={!fromRelay && mentioned}
       data-edit-key={isEditable(event) ? key : undefined}
     >
       <div>
@@ -84,7 +87,8 @@ export const Message = memo(function Message({ event, channel, inThread, continu
                 <Name pubkey={event.pubkey} />
               </UnstyledButton>
             )}
-            {(webhook || fromRelay) && <Status>{webhook ? "Bot" : "Workflow"}</Status>}
+            {webhook && <Status>Bot</Status>}
+            {!webhook && fromRelay && <Status>{tagValue(event, "notice") ? "Notice" : "Workflow"}</Status>}
             <AgentBadge pubkey={event.pubkey} withOwner />
             <ImportBadges message={event} />
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>

@@ -2,6 +2,7 @@ import { decode } from "nostr-tools/nip19";
 import { openProfile } from "../account/profile";
 import { type Event, isHex32, tagsNamed, tagValues } from "../relay/events";
 import { useChannels } from "../state/channels";
+import { mentionedGroups } from "../state/groups";
 import { useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
 import { longestFirst, type Reference } from "../ui/markup";
@@ -33,6 +34,7 @@ export function useTagged(message: Event, edit?: Event): Reference[] {
     ...groups
       .filter((group) => values("mention").includes(group))
       .map((group) => ({ source: `@${group}`, group })),
+    ...events.flatMap(mentionedGroups).map((handle) => ({ source: `@${handle}`, handle })),
     ...people.flatMap((profile) =>
       [qualifiedMention(profile), `@${profile.name}`].map((source) => ({ source, person: profile.pubkey })),
     ),

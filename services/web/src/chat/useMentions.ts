@@ -1,5 +1,6 @@
-import { useMemo } from "react";
+import { useEffect, useMemo } from "react";
 import { type Channel, useAllChannels, useChannels } from "../state/channels";
+import { groupTag, refreshGroups, useGroups } from "../state/groups";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { loadProfiles, type Profile, usePeople, useProfiles } from "../state/people";
 import { findReferences, longestFirst, type Reference } from "../ui/markup";
@@ -18,16 +19,18 @@ export const qualifiedMention = (profile: Profile) => `@${qualifiedName(profile)
 export interface Target extends Reference {
   name: string;
   group?: string;
-  /** Tells people with the same name apart. */
+  /** The handle of a group of people. */
+  handle?: string;
+  /** Tells people with the same name apart, or describes a group of people. */
   hint?: string;
 }
 
-function peopleTargets(people: Profile[]): Target[] {
+function peopleTargets(people: Profile[], reserved: string[]): Target[] {
   const byName = Map.groupBy(people, ({ name }) => nameKey(name));
   return [...byName].flatMap(([key, namesakes]) =>
     namesakes.flatMap((profile): Target[] => {
       const { name, pubkey: person } = profile;
-      if (namesakes.length === 1 && !groups.includes(key)) return [{ name, person, source: `@${name}` }];
+      if (namesakes.length === 1 && !reserved.includes(key)) return [{ name, person, source: `@${name}` }];
       return [
         {
           name,
@@ -57,9 +60,10 @@ function useMembers(channel: Channel, enabled: boolean): string[] {
   }, [enabled, channel, joined, roles]);
 }
 
-function tagOf({ person, channel, group, source }: Partial<Target>): string[][] {
+function tagOf({ person, channel, group, handle, source }: Partial<Target>): string[][] {
   if (person) return [["p", person]];
   if (channel) return [["channel", channel, source?.slice(1) ?? ""]];
+  if (handle) return [[groupTag, handle]];
   return group ? [["mention", group]] : [];
 }
 
@@ -70,12 +74,18 @@ const isBound = (reference: Reference) => tagOf(reference).length > 0;
  * its key. Text that was typed counts only if it is the whole name of exactly one person.
  */
 export function useMentions(channel: Channel, { text, picked }: Draft) {
-  const members = useMembers(channel, /(?<![A-Za-z0-9])@/.test(text));
+  const hasAtSign = /(?<![A-Za-z0-9])@/.test(text);
+  const members = useMembers(channel, hasAtSign);
+  const userGroups = useGroups((state) => state.groups);
+  useEffect(() => {
+    if (hasAtSign) refreshGroups();
+  }, [hasAtSign]);
   const channels = useAllChannels(/(^|[\s(])#(?![\s#])/.test(text)).data ?? [];
   const resolve = (people: Profile[]) => {
     const targets: Target[] = [
       ...(channel.type === "direct" ? [] : groups.map((name) => ({ name, group: name, source: `@${name}` }))),
-      ...peopleTargets(people),
+      ...userGroups.map(({ handle, name }) => ({ name: handle, handle, source: `@${handle}`, hint: name })),
+      ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)]),
       ...channels
         .filter(({ type, archived }) => type !== "direct" && !archived)
         .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),

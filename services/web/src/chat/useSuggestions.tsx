@@ -1,5 +1,5 @@
 import { Group, Text } from "@mantine/core";
-import { Hash, Megaphone } from "lucide-react";
+import { Hash, Megaphone, UsersRound } from "lucide-react";
 import { type KeyboardEvent, type ReactNode, useId, useState } from "react";
 import type { Channel } from "../state/channels";
 import { endsInCode, type Reference } from "../ui/markup";
@@ -25,7 +25,18 @@ const Note = ({ children }: { children: ReactNode }) => (
 );
 
 function TargetView({ target, channel }: { target: Target; channel: Channel }) {
-  const { person, name, source, group, hint } = target;
+  const { person, name, source, group, handle, hint } = target;
+  if (handle) {
+    return (
+      <>
+        <UsersRound />
+        <Text fw={550} truncate>
+          {source}
+        </Text>
+        <Note>{hint === handle ? "Group" : hint}</Note>
+      </>
+    );
+  }
   if (person) {
     const notes = [
       hint,
@@ -59,13 +70,13 @@ function matchTargets(targets: Target[], typed: string, channel: Channel): Sugge
         .split(/[\s_-]/)
         .some((word) => word.startsWith(query)));
   // Groups come last, so that a hasty Enter does not notify everyone.
-  const rank = ({ name, person, group }: Target) => {
+  const rank = ({ name, person, group, handle }: Target) => {
     if (name.toLowerCase() === query) return 0;
-    if (group) return 3;
+    if (group || handle) return 3;
     return person && person in channel.members ? 1 : 2;
   };
   return targets
-    .filter((target) => (target.person || target.channel || target.group) && matches(target))
+    .filter((target) => (target.person || target.channel || target.group || target.handle) && matches(target))
     .sort((a, b) => rank(a) - rank(b) || a.source.localeCompare(b.source))
     .slice(0, maxSuggestions)
     .map((target) => ({

@@ -1,6 +1,7 @@
 import { type Event, Kind, messageKinds, now, oldestFirst, parseObject, tagValue } from "../relay/events";
 import { query } from "../relay/http";
 import { me } from "../relay/session";
+import { groupTag, myGroups, namesMyGroup } from "../state/groups";
 import { fetchOutcomes } from "../state/pages";
 import { names } from "../state/readState";
 import { rowKinds } from "../state/timeline";
@@ -31,8 +32,10 @@ function isPending(request: Event, outcomes: Event[]): boolean {
 /** Loads the user's recent mentions and approval requests, and the messages with the given IDs. */
 export async function fetchItems(ids: string[]): Promise<Items> {
   const forMe = { "#p": [me()], limit: maxRecent };
+  const groups = myGroups();
   const found = await query(
     { ...forMe, kinds: messageKinds },
+    ...(groups.length > 0 ? [{ [`#${groupTag}`]: groups, kinds: messageKinds, limit: maxRecent }] : []),
     { ...forMe, kinds: [Kind.ApprovalRequested] },
     ...(ids.length > 0 ? [{ ids, kinds: rowKinds }] : []),
   );
@@ -45,7 +48,10 @@ export async function fetchItems(ids: string[]): Promise<Items> {
     messages: new Map(found.map((message) => [message.id, message])),
     edits: new Map(edits.sort(oldestFirst).map((edit) => [tagValue(edit, "e"), edit])),
     mentions: found.filter(
-      (event) => messageKinds.includes(event.kind) && event.pubkey !== me() && names(event, me()),
+      (event) =>
+        messageKinds.includes(event.kind) &&
+        event.pubkey !== me() &&
+        (names(event, me()) || namesMyGroup(event)),
     ),
     approvals: requests.filter((request) => isPending(request, outcomes)),
   };

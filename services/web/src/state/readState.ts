@@ -4,6 +4,7 @@
 import { createStore } from "zustand";
 import { type Event, tagValue, tagValues, threadRoot } from "../relay/events";
 import { isTransient } from "../relay/http";
+import { namesMyGroup } from "./groups";
 import { deletedBy, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
 
 /** Unread messages are counted up to this number. */
@@ -114,7 +115,7 @@ export class ReadState {
     if (!rowKinds.includes(event.kind) || this.#arrivals.some(({ id }) => id === event.id)) return;
     const own = event.pubkey === this.environment.me();
     const joined = this.environment.hasJoined(scope.channel);
-    const named = names(event, this.environment.me());
+    const named = names(event, this.environment.me()) || namesMyGroup(event);
     const mention = named || (joined && !scope.thread && namesEveryone(event));
     if (own || named) remember(this.#following, threadRoot(event) ?? event.id);
     const followed = scope.thread ? named || this.#following.has(scope.thread) : named || joined;

@@ -14,6 +14,7 @@ import {
   Settings,
   Shield,
   Users,
+  UsersRound,
   Workflow,
   Zap,
 } from "lucide-react";
@@ -103,6 +104,7 @@ function AdminSection() {
   return (
     <Section title="Admin">
       <NavItem to="/admin/members" icon={<Users />} label="Members" />
+      <NavItem to="/admin/groups" icon={<UsersRound />} label="Groups" />
       <NavItem to="/admin/moderation" icon={<Shield />} label="Moderation">
         {reports > 0 && (
           <Badge count={reports} label={reports === 1 ? "open report" : "open reports"} urgent />

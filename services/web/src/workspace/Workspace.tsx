@@ -12,6 +12,7 @@ import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
 import { type Channel, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
+import { syncGroups } from "../state/groups";
 import { channelRoute } from "../state/links";
 import { syncOutbox } from "../state/outbox";
 import { syncPeople } from "../state/people";
@@ -38,6 +39,7 @@ function start(relayKey: string) {
   started = true;
   syncPeople(relayKey);
   syncChannels();
+  syncGroups();
   syncUnread(queueAlert);
   syncOutbox();
   connect();

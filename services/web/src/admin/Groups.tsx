@@ -1,0 +1,196 @@
+import { Button, Divider, Group, Menu, Stack, Text, TextInput, UnstyledButton } from "@mantine/core";
+import { Ellipsis, Plus, UsersRound, X } from "lucide-react";
+import { useState } from "react";
+import useSWR, { mutate } from "swr";
+import { api, get } from "../relay/http";
+import { loadGroups, type UserGroup } from "../state/groups";
+import { tellApart } from "../state/namesakes";
+import { byName, useMyRole, useProfiles } from "../state/people";
+import { Form, IconButton, openDialog, openForm, showError } from "../ui/actions";
+import { formatNumber, plural } from "../ui/format";
+import { DataTable, Page } from "../ui/layout";
+import { matchNames } from "../ui/match";
+import { NameFilter } from "../ui/NameFilter";
+import { PeopleField, Person, peopleTags } from "../ui/people";
+import { Async, Empty, Status } from "../ui/states";
+import { openProvisioning } from "./Provisioning";
+
+const path = "api/groups";
+const maxRows = 50;
+
+const sources = { manual: "Admins", claim: "Sign-in provider", scim: "SCIM" };
+
+const change = (method: string, suffix: string, body?: object) =>
+  api(method, path + suffix, body).finally(() => Promise.all([mutate(path), mutate(path + suffix)]));
+
+export function Groups() {
+  const result = useSWR(path, loadGroups);
+  const isOwner = useMyRole() === "owner";
+  const actions = (
+    <>
+      {isOwner && (
+        <Button size="xs" variant="default" onClick={openProvisioning}>
+          SCIM
+        </Button>
+      )}
+      <Button size="xs" leftSection={<Plus />} onClick={() => openCreate(isOwner)}>
+        New group
+      </Button>
+    </>
+  );
+  return (
+    <Page title="Groups" subtitle={result.data && plural(result.data.length, "group")} actions={actions}>
+      <Async result={result}>
+        {(groups) =>
+          groups.length === 0 ? (
+            <Empty icon={UsersRound} title="No groups yet">
+              People can mention a group, add it to their channels and ask it for approvals.
+            </Empty>
+          ) : (
+            <GroupTable groups={groups} isOwner={isOwner} />
+          )
+        }
+      </Async>
+    </Page>
+  );
+}
+
+const GroupTable = ({ groups, isOwner }: { groups: UserGroup[]; isOwner: boolean }) => (
+  <DataTable
+    rows={groups}
+    rowKey={({ handle }) => handle}
+    columns={{
+      Group: (group) => (
+        <UnstyledButton display="block" onClick={() => openMembers(group)}>
+          <Text fw={550}>@{group.handle}</Text>
+          {group.name !== group.handle && (
+            <Text size="xs" c="dimmed">
+              <bdi>{group.name}</bdi>
+            </Text>
+          )}
+        </UnstyledButton>
+      ),
+      Members: ({ member_count }) => formatNumber(member_count),
+      "Managed by": ({ source }) => <Status>{sources[source]}</Status>,
+      Actions: (group) => (
+        <Menu width={170}>
+          <Menu.Target>
+            <IconButton icon={Ellipsis} label={`Manage @${group.handle}`} />
+          </Menu.Target>
+          <Menu.Dropdown>
+            <Menu.Item onClick={() => openMembers(group)}>Members</Menu.Item>
+            {group.source !== "scim" && <Menu.Item onClick={() => openRename(group)}>Rename</Menu.Item>}
+            {(isOwner || group.source === "manual") && (
+              <Menu.Item data-tone="bad" onClick={() => confirmDelete(group)}>
+                Delete
+              </Menu.Item>
+            )}
+          </Menu.Dropdown>
+        </Menu>
+      ),
+    }}
+  />
+);
+
+function openCreate(isOwner: boolean) {
+  openForm({
+    title: "New group",
+    body: (
+      <>
+        <TextInput
+          name="handle"
+          label="Handle"
+          description="People type it after @. It cannot be changed later."
+          placeholder="design"
+          maxLength={48}
+          required
+          data-autofocus
+        />
+        <TextInput name="name" label="Name" placeholder="Product design" />
+        {isOwner && (
+          <TextInput
+            name="claim"
+            label="Group at the sign-in provider"
+            description="Takes the members from the provider. Leave it empty to add them by hand."
+          />
+        )}
+      </>
+    ),
+    submit: "Create group",
+    onSubmit: (field) => {
+      const handle = field("handle").replace(/^@/, "").toLowerCase();
+      return change("POST", "", { handle, name: field("name"), claim: field("claim") });
+    },
+  });
+}
+
+function openRename({ handle, name }: UserGroup) {
+  openForm({
+    title: `Rename @${handle}`,
+    body: <TextInput name="name" label="Name" defaultValue={name} required data-autofocus />,
+    submit: "Rename",
+    onSubmit: (field) => change("POST", `/${handle}`, { name: field("name") }),
+  });
+}
+
+function confirmDelete({ handle }: UserGroup) {
+  openForm({
+    title: `Delete @${handle}?`,
+    body: "Its members will leave the channels that they are in only through this group.",
+    submit: "Delete group",
+    destructive: true,
+    onSubmit: () => api("DELETE", `${path}/${handle}`).finally(() => mutate(path)),
+  });
+}
+
+const openMembers = (group: UserGroup) =>
+  openDialog(`Members of @${group.handle}`, <Members group={group} />);
+
+function Members({ group }: { group: UserGroup }) {
+  const result = useSWR(`${path}/${group.handle}`, get<{ members: string[] }>);
+  return <Async result={result}>{({ members }) => <MemberList group={group} members={members} />}</Async>;
+}
+
+function MemberList({ group, members }: { group: UserGroup; members: string[] }) {
+  const [filter, setFilter] = useState("");
+  const people = matchNames(tellApart(useProfiles(members)).sort(byName), filter);
+  const update = (body: object) => change("POST", `/${group.handle}`, body);
+  const editable = group.source === "manual";
+  return (
+    <Stack gap="sm">
+      {editable ? (
+        <Form
+          key={members.length}
+          submit="Add to group"
+          onSubmit={(field) => update({ add: peopleTags(field("people")).map(([, key]) => key) })}
+        >
+          <PeopleField exclude={members} />
+          <Text size="xs" c="dimmed">
+            They join the group's channels, and private channels are told who added them.
+          </Text>
+        </Form>
+      ) : (
+        <Text c="dimmed">
+          The identity provider decides the members{group.claim && `, through its group ${group.claim}`}. A
+          person is listed after their first sign-in.
+        </Text>
+      )}
+      <Divider label={plural(members.length, "member")} />
+      {members.length > maxRows && <NameFilter value={filter} onChange={setFilter} />}
+      <Stack component="ul" gap="xs" m={0} p={0}>
+        {people.slice(0, maxRows).map(({ pubkey, name }) => (
+          <Group key={pubkey} component="li" justify="space-between" wrap="nowrap">
+            <Person pubkey={pubkey} name={name} />
+            {editable && (
+              <IconButton
+                icon={X}
+                label={`Remove ${name}`}
+                onClick={() => update({ remove: [pubkey] }).catch(showError)}
+              />
+            )}
+          </Group>
+        ))}
+      </Stack>
+    </Stack>
+  );
+}

@@ -1,0 +1,104 @@
+import { Divider, Group, Stack, Text } from "@mantine/core";
+import { useState } from "react";
+import useSWR from "swr";
+import { api, get } from "../relay/http";
+import { ActionButton, CopyField, openDialog } from "../ui/actions";
+import { formatDateTime, formatNumber, plural } from "../ui/format";
+import { Async } from "../ui/states";
+
+const tokensPath = "api/tokens";
+/** The longest lifetime that the relay allows. */
+const tokenSeconds = 365 * 24 * 3600;
+
+interface Status {
+  url: string;
+  users: number;
+  groups: number;
+  matched: number;
+  unmatched: number;
+}
+
+interface Token {
+  id: string;
+  scopes: string[];
+  expires_at: number;
+  last_used_at?: number;
+  /** The relay returns the secret only once. */
+  token?: string;
+}
+
+/** Opens the dialog in which an owner connects an identity provider's SCIM client. */
+export const openProvisioning = () => openDialog("Provisioning with SCIM", <Provisioning />);
+
+function Provisioning() {
+  const status = useSWR("api/scim", get<Status>);
+  return (
+    <Async result={status}>
+      {({ url, users, groups, matched, unmatched }) => (
+        <Stack>
+          <Text c="dimmed">
+            With this URL and a token, your identity provider keeps groups up to date and removes people as
+            soon as they leave.
+          </Text>
+          <CopyField label="SCIM URL" value={url} />
+          <Text>
+            {plural(groups, "group")} and {plural(users, "user")} are provisioned. Of those users,{" "}
+            {formatNumber(matched)} have signed in.
+          </Text>
+          {users > 0 && unmatched > 0 && (
+            <Text role="alert" data-tone="bad">
+              SCIM cannot remove {plural(unmatched, "member")} who signed in without matching a user. Check
+              that the provider's externalId equals the claim in your sign-in settings.
+            </Text>
+          )}
+          <Divider label="Your tokens" />
+          <Tokens />
+        </Stack>
+      )}
+    </Async>
+  );
+}
+
+function Tokens() {
+  const list = useSWR(tokensPath, get<{ tokens: Token[] }>);
+  const [created, setCreated] = useState<Token>();
+  const tokens = list.data?.tokens.filter(({ scopes }) => scopes.includes("scim")) ?? [];
+  const create = async () => {
+    setCreated(
+      await api<Token>("POST", tokensPath, { name: "SCIM", scopes: ["scim"], ttl_secs: tokenSeconds }),
+    );
+    await list.mutate();
+  };
+  const revoke = async (id: string) => {
+    await api("DELETE", `${tokensPath}/${id}`);
+    if (id === created?.id) setCreated(undefined);
+    await list.mutate();
+  };
+  return (
+    <>
+      {tokens.map(({ id, expires_at, last_used_at }) => (
+        <Group key={id} justify="space-between" wrap="nowrap">
+          <Stack gap={0}>
+            <Text>Expires {formatDateTime(expires_at)}</Text>
+            <Text size="xs" c="dimmed">
+              {last_used_at ? `Last used ${formatDateTime(last_used_at)}` : "Never used"}
+            </Text>
+          </Stack>
+          <ActionButton action={() => revoke(id)}>Revoke</ActionButton>
+        </Group>
+      ))}
+      {created?.token ? (
+        <>
+          <CopyField label="Token" value={created.token} />
+          <Text size="xs" c="dimmed">
+            Copy it now, because it is not shown again. It works only while you are an owner and have access.
+          </Text>
+        </>
+      ) : (
+        <ActionButton size="sm" variant="filled" action={create}>
+          Create token
+        </ActionButton>
+      )}
+    </>
+  );
+}

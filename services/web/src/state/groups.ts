@@ -1,0 +1,62 @@
+// Groups of people. See services/docs/how-to/groups.md.
+
+import { create } from "zustand";
+import { type Event, tagValues } from "../relay/events";
+import { get } from "../relay/http";
+import { onOnline } from "../relay/socket";
+
+/** The name of the tag with which a message mentions a group. */
+export const groupTag = "G";
+
+/** The relay announces no changes to groups, so a list that is older than this is loaded again. */
+const maxAgeMs = 60_000;
+/** The relay's limits on the groups that one message notifies, and on those of one user that it counts. */
+const maxMentioned = 10;
+const maxJoined = 100;
+
+export interface UserGroup {
+  handle: string;
+  name: string;
+  source: "manual" | "claim" | "scim";
+  claim?: string;
+  /** It is 0 for guests. */
+  member_count: number;
+  joined: boolean;
+}
+
+/** The community's groups, or a guest's own. */
+export const useGroups = create<{ groups: UserGroup[] }>(() => ({ groups: [] }));
+
+let requestedAt = Number.NEGATIVE_INFINITY;
+
+export async function loadGroups(): Promise<UserGroup[]> {
+  requestedAt = performance.now();
+  const { groups } = await get<{ groups: UserGroup[] }>("api/groups");
+  useGroups.setState({ groups });
+  return groups;
+}
+
+/** Loads the groups unless they are recent. */
+export function refreshGroups() {
+  if (performance.now() - requestedAt > maxAgeMs) loadGroups().catch(console.warn);
+}
+
+export function syncGroups() {
+  onOnline(() => void loadGroups().catch(console.warn));
+  addEventListener("focus", refreshGroups);
+}
+
+/** Returns the handles of the user's groups. */
+export const myGroups = () =>
+  useGroups
+    .getState()
+    .groups.filter(({ joined }) => joined)
+    .slice(0, maxJoined)
+    .map(({ handle }) => handle);
+
+/** Returns the handles of the groups that a message mentions. */
+export const mentionedGroups = (event: Event) =>
+  [...new Set(tagValues(event, groupTag))].slice(0, maxMentioned);
+
+export const namesMyGroup = (event: Event) =>
+  mentionedGroups(event).some((handle) => myGroups().includes(handle));
