@@ -1,6 +1,7 @@
 package e2e_test
 
 import (
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,10 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -47,6 +50,7 @@ func TestGroups(t *testing.T) {
 		"someone who leaves is not added again":    testGroupRespectsLeaving,
 		"agents leave and the last owner stays":    testGroupAgentsAndOwners,
 		"an admin cannot enter a channel silently": testGroupEscalation,
+		"a notice cannot be hidden or forged":      testGroupNotice,
 		"a ban only suspends groups":               testGroupBan,
 		"a replacement key inherits groups":        testGroupReplacement,
 		"guests see only their own groups":         testGroupGuests,
@@ -123,6 +127,13 @@ func (f *groupFixture) link(handle string) {
 	require.NoError(f, f.lead.LinkGroup(f.Context(), handle, studio))
 }
 
+func (f *groupFixture) workflows() *workflowFixture {
+	return &workflowFixture{
+		channelFixture: &channelFixture{T: f.T, c: f.c, id: studio, owner: f.socket},
+		workflow:       uuid.NewString(), live: f.socket.Subscribe(inChannel(studio)),
+	}
+}
+
 func (f *groupFixture) database() *pgx.Conn {
 	conn, err := pgx.Connect(f.Context(), f.c.DatabaseURL())
 	require.NoError(f, err)
@@ -130,10 +141,11 @@ func (f *groupFixture) database() *pgx.Conn {
 	return conn
 }
 
-// count runs a query in which $1 is the community's host.
+// count returns the number of the community's rows that meet a condition.
 func (f *groupFixture) count(db *pgx.Conn, table, condition string) (n int) {
 	require.NoError(f, db.QueryRow(f.Context(), `SELECT count(*) FROM ingest.`+table+`
-WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1) AND `+condition, f.host).Scan(&n))
+WHERE community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1)
+    AND `+condition, f.host).Scan(&n))
 	return n
 }
 
@@ -262,6 +274,30 @@ func testGroupEscalation(f *groupFixture) {
 	f.requireMembers("lead", "ben")
 }
 
+func testGroupNotice(f *groupFixture) {
+	w := f.workflows()
+	w.accepted(w.save(f.socket, "name: Echo\ntrigger: {on: message_posted}\n"+
+		"steps: [{id: a, action: request_approval, from: any, message: '{{trigger.text}}'}]"))
+	f.add(design, "admin")
+	f.link(design)
+	notice := w.await(nostr.KindChat)
+
+	// The admin now acts as an owner of the channel.
+	admin := f.dial("admin")
+	w.requireRejected("not yours to delete", admin, nostr.KindDeleteEvent, eTag(notice))
+	_, response := e2e.Manage(f.T, f.c.Gateway(0), f.host, user(f.T, "admin"), "banevent", `["`+notice.ID.String()+`"]`)
+	require.Contains(f, response, "cannot be deleted")
+	require.Len(f, f.socket.Query(studioChat()), 1)
+	w.requireRejected("only the relay", admin, nostr.KindChat, nostrtest.Tag(kind.NoticeTag, "member_joined"))
+
+	f.inStudio(admin, nostr.KindChat, nostrtest.Content("ordinary"))
+	request := w.await(nostr.KindApprovalRequested)
+	require.Contains(f, request.Content, "ordinary")
+	var list workflow.RunList
+	require.NoError(f, f.lead.Call(f.Context(), http.MethodGet, w.runsPath(), nil, &list))
+	require.Len(f, list.Runs, 1, "the notice must trigger nothing")
+}
+
 func testGroupBan(f *groupFixture) {
 	f.add(design, "ann", "ben")
 	f.link(design)
@@ -374,10 +410,7 @@ func testGroupApprovals(f *groupFixture) {
 	f.inStudio(f.socket, nostr.KindPutUser, f.p("ann"))
 	f.inStudio(f.socket, nostr.KindPutUser, f.p("admin"))
 	f.inStudio(f.socket, nostr.KindPutUser, f.p("visitor"), nostrtest.Tag("role", "guest"))
-	w := &workflowFixture{
-		channelFixture: &channelFixture{T: f.T, c: f.c, id: studio, owner: f.socket},
-		workflow:       uuid.NewString(), live: f.socket.Subscribe(inChannel(studio)),
-	}
+	w := f.workflows()
 	w.accepted(w.save(f.socket, gatedWorkflow("group:design", "approved")))
 	w.accepted(w.send(f.socket, nostr.KindTriggerWorkflow, w.workflow))
 	require.Contains(f, w.await(nostr.KindWorkflowFailed).Content, "no_approver")

@@ -84,6 +84,11 @@ const WorkflowTag = "apiary:workflow"
 // ID, a nonce and its creator's public key. Clients cannot set it.
 const WebhookTag = "apiary:webhook"
 
+// NoticeTag marks a message in which the relay tells a channel who has gained access to it. Its value
+// is the type of the notice. Clients cannot set it. Such a message cannot be deleted or banned, and
+// triggers no workflow.
+const NoticeTag = "apiary:notice"
+
 // PromptTag names a key that a workflow's definition itself addresses, as opposed to text from its
 // trigger. An agent takes only such a message as a prompt from the workflow's owner.
 const PromptTag = "apiary:prompt"

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -182,7 +183,7 @@ func announce(ctx context.Context, tx *txn.Tx, ch *channel.Channel, joined, left
 	if ch.Private && len(joined) > 0 {
 		tx.Emit(txn.Draft{
 			Kind: nostr.KindChat, Channel: ch.H, Content: describe(joined),
-			Tags: nostr.Tags{{"h", ch.H}, {"notice", "member_joined"}},
+			Tags: nostr.Tags{{"h", ch.H}, {kind.NoticeTag, "member_joined"}},
 		})
 	}
 	return channel.Announce(ctx, tx, ch, slices.Concat(joined, left))

@@ -39,8 +39,8 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expir
     former_groups = excluded.former_groups`
 )
 
-// AnnouncementProtected rejects banning the announcement of a replaced key.
-var AnnouncementProtected = policy.Restricted("the announcement of a replaced key cannot be deleted")
+// AnnouncementProtected rejects banning the announcement of a replaced key or of a group's new members.
+var AnnouncementProtected = policy.Restricted("the announcement of a change in access cannot be deleted")
 
 // Sanctions describes the sanctions of one key, without those of its owner.
 type Sanctions struct {

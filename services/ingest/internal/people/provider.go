@@ -43,7 +43,8 @@ VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13)`
 
 	// Identifiers from one provider mean nothing to another. Index: people_pkey.
 	sqlForgetExternalIDs = `
-UPDATE ingest.people SET external_id = NULL, user_name = NULL WHERE community_id = $1 AND issuer IS DISTINCT FROM $2`
+UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
+WHERE community_id = $1 AND issuer IS DISTINCT FROM $2`
 
 	// Index: leases_pkey.
 	sqlDeleteLeases = `DELETE FROM ingest.leases WHERE community_id = $1`

@@ -27,10 +27,12 @@ func RelayMaySign(ev *nostr.Event, onBehalfOf nostr.PubKey) bool {
 func (c *Candidate) Actor() nostr.PubKey { return cmp.Or(c.OnBehalfOf, c.Event.PubKey) }
 
 // checkWorkflowTag stops clients from posing as a workflow, which would let them evade triggers, or
-// as an incoming webhook.
+// as an incoming webhook or a notice.
 func (c *Candidate) checkWorkflowTag() Verdict {
-	if !c.RelaySigned && c.Event.Tags.Count(kind.WebhookTag) > 0 {
-		return Restricted("only the relay may set the " + kind.WebhookTag + " tag")
+	for _, name := range []string{kind.WebhookTag, kind.NoticeTag} {
+		if !c.RelaySigned && c.Event.Tags.Count(name) > 0 {
+			return Restricted("only the relay may set the " + name + " tag")
+		}
 	}
 	if kind.Of(c.Event.Kind).Triggers && !c.RelaySigned && c.Event.Tags.Count(kind.WorkflowTag) > 0 {
 		return Restricted("only the relay may set the " + kind.WorkflowTag + " tag")

@@ -188,7 +188,8 @@ func (scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc document)
 		return err
 	}
 	var joined, departed [][]byte
-	if err := tx.Conn.QueryRow(ctx, sqlSetMembers, tx.Community, row.Handle, members).Scan(&joined, &departed); err != nil {
+	err = tx.Conn.QueryRow(ctx, sqlSetMembers, tx.Community, row.Handle, members).Scan(&joined, &departed)
+	if err != nil {
 		return fmt.Errorf("store group members: %w", err)
 	}
 	if err := groups.Remove(ctx, tx, row.Handle, departed); err != nil {

@@ -199,7 +199,8 @@ func (s selection) has(of schema.Schema, path string) bool {
 	}
 	within := func(name string) bool { return strings.HasPrefix(path, clean(name)) }
 	around := func(name string) bool { return within(name) || strings.HasPrefix(clean(name), path) }
-	return (len(s.Attributes) == 0 || slices.ContainsFunc(s.Attributes, around)) && !slices.ContainsFunc(s.Excluded, within)
+	return (len(s.Attributes) == 0 || slices.ContainsFunc(s.Attributes, around)) &&
+		!slices.ContainsFunc(s.Excluded, within)
 }
 
 // apply deletes from doc what the selection leaves out, and returns it.

@@ -49,7 +49,8 @@ WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
 	sqlCountUsers = `SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`
 
 	// Index: people_scim_id.
-	sqlPersonOfUser = `SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`
+	sqlPersonOfUser = `
+SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`
 
 	// Returns the person whose external ID is $3, whether that person is another user than $2, and
 	// whether another user has the name $4. Indexes: people_external_id, people_user_name.

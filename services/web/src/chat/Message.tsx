@@ -88,7 +88,9 @@ export const Message = memo(function Message({ event, channel, inThread, continu
               </UnstyledButton>
             )}
             {webhook && <Status>Bot</Status>}
-            {!webhook && fromRelay && <Status>{tagValue(event, "notice") ? "Notice" : "Workflow"}</Status>}
+            {!webhook && fromRelay && (
+              <Status>{tagValue(event, "apiary:notice") ? "Notice" : "Workflow"}</Status>
+            )}
             <AgentBadge pubkey={event.pubkey} withOwner />
             <ImportBadges message={event} />
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>

@@ -217,6 +217,9 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if isDecision {
 		return s.wakeApproval(ctx, s.tx, ev.DTag())
 	}
+	if ev.Tags.Count(kind.NoticeTag) > 0 {
+		return nil
+	}
 	start := time.Now()
 	if at, ok := ev.Expiration(); ok && at <= start.Unix() { // hidden, but not yet deleted
 		return nil
