@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
@@ -55,6 +56,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			serviceauth.Operator: {
 				ingestv1.DirectoryService_ServiceDesc.ServiceName, statusv1.StatusService_ServiceDesc.ServiceName,
 				ingestv1.HistoryService_ServiceDesc.ServiceName, ingestv1.RetentionService_ServiceDesc.ServiceName,
+				importerv1.StateService_ServiceDesc.ServiceName,
 			},
 		},
 		NATS: bus.Permissions{

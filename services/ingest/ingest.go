@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
@@ -30,6 +31,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
@@ -188,6 +190,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			OnPurgePending: s.vanished.fire, Imported: x.imported, Identities: s.identities,
 		})
 		ingestv1.RegisterIdentityServiceServer(r, &identity.Server{Store: s.identities})
+		importerv1.RegisterStateServiceServer(r, &importer.Server{DB: s.store})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
 		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})

@@ -44,6 +44,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlFormerAccess",
 		"services/ingest/internal/moderation.sqlKeepFormerAccess",
 		"services/ingest/internal/membership.sqlForgetFormerAccess",
+		"services/ingest/internal/moderation.sqlDecidedBy",
 	},
 	"records or carries out a vanish request": {
 		"services/ingest/internal/events.sqlInsertVanished",
@@ -57,6 +58,7 @@ var sanctionTableUsers = map[string][]string{
 	"copies or deletes a whole community": {
 		"services/apiary/internal/backup.tables",
 		"services/ingest/internal/communities.purgeStatements",
+		"services/ingest/internal/history.sqlMemberTags",
 	},
 }
 

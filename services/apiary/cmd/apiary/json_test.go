@@ -28,10 +28,11 @@ import (
 
 // testedElsewhere lists the commands for which testdata/json.txtar checks only a failure.
 var testedElsewhere = map[string]string{
-	"serve":     "TestCommands_SupportJSON starts it with --json",
-	"mcp":       "its output is JSON-RPC; see tools/interop",
-	"git setup": "the script runs it with exec, to isolate the Git configuration",
-	"agent run": "it has no output; see tools/interop",
+	"serve":       "TestCommands_SupportJSON starts it with --json",
+	"mcp":         "its output is JSON-RPC; see tools/interop",
+	"git setup":   "the script runs it with exec, to isolate the Git configuration",
+	"import buzz": "TestImportBuzz runs it with --json",
+	"agent run":   "it has no output; see tools/interop",
 }
 
 // TestCommands_SupportJSON runs testdata/json.txtar, which must cover every command.

@@ -66,7 +66,7 @@ var tables = slices.Concat(
 	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
 		"channel_members", "channel_invites", "deleted_channels", "read_positions",
 		"key_notices", "verified_emails",
-		"addresses", "tombstones", "address_tombstones", "vanished",
+		"addresses", "tombstones", "address_tombstones", "vanished", "imported_records",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),

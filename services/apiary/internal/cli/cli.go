@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/agentcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backupcmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/buzzcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
@@ -60,6 +61,7 @@ type Commands struct {
 	Import struct {
 		Events historycmd.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
 		Slack  slackcmd.Import   `cmd:"" help:"Import a Slack export: channels, DMs, threads, reactions and files."`
+		Buzz   buzzcmd.Import    `cmd:"" help:"Copy a community from Buzz's database and bucket. A later run copies the changes."`
 	} `cmd:"" help:"Bring history from another system into a community."`
 	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`

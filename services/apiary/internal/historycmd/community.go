@@ -62,11 +62,24 @@ func (f *communityFlags) dial(service, remote string, do func(*grpc.ClientConn) 
 }
 
 func (f *communityFlags) with(ctx context.Context, do func(*community) error) error {
+	return f.withOr(ctx, nil, do)
+}
+
+// creator creates a community through ingest.
+type creator func(context.Context, *grpc.ClientConn) (*ingestv1.FindCommunityResponse, error)
+
+// withOr is like with, but gets a community that does not exist from create, unless that is nil.
+func (f *communityFlags) withOr(ctx context.Context, create creator, do func(*community) error) error {
 	return f.dial("ingest", f.Ingest, func(conn *grpc.ClientConn) error {
 		ingest := ingestv1.NewHistoryServiceClient(conn)
 		ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 		defer cancel()
 		found, err := ingest.FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
+		if status.Code(err) == codes.NotFound && create != nil {
+			if found, err = create(ctx, conn); err != nil {
+				return operator.Explain("create "+f.Host, "ingest", err)
+			}
+		}
 		if err != nil {
 			return operator.Explain("look up "+f.Host, "ingest", err)
 		}

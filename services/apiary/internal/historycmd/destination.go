@@ -54,10 +54,41 @@ type Destination struct {
 
 // Open calls do with the community that the flags select, and prints the report if it succeeds.
 func (f *DestinationFlags) Open(ctx context.Context, env command.Env, do func(*Destination) error) error {
+	return f.open(ctx, env, nil, do)
+}
+
+// OpenOrCreate is like Open, but first creates the community if it does not exist. The community is
+// closed unless open is set, in which case owner may be zero. A dry run pretends that it is empty.
+func (f *DestinationFlags) OpenOrCreate(
+	ctx context.Context, env command.Env, owner nostr.PubKey, open bool, do func(*Destination) error,
+) error {
+	req := &ingestv1.CreateCommunityRequest{Host: f.Host, Access: ingestv1.Access_ACCESS_CLOSED}
+	empty := &ingestv1.FindCommunityResponse{Access: "closed"}
+	if open {
+		req.Access = ingestv1.Access_ACCESS_OPEN
+		empty.Access = "open"
+	}
+	if !owner.IsZero() {
+		req.Owner = owner[:]
+	}
+	return f.open(ctx, env, func(ctx context.Context, conn *grpc.ClientConn) (*ingestv1.FindCommunityResponse, error) {
+		if f.DryRun {
+			env.Notef("%s does not exist and would be created", f.Host)
+			return empty, nil
+		}
+		if _, err := ingestv1.NewDirectoryServiceClient(conn).CreateCommunity(ctx, req); err != nil {
+			return nil, err
+		}
+		env.Notef("created %s as a %s community", f.Host, empty.GetAccess())
+		return ingestv1.NewHistoryServiceClient(conn).FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
+	}, do)
+}
+
+func (f *DestinationFlags) open(ctx context.Context, env command.Env, create creator, do func(*Destination) error) error {
 	if (f.Ingest == "") != (f.Media == "") {
 		return command.Usagef("--ingest and --media must be set together")
 	}
-	return f.with(ctx, func(to *community) error {
+	return f.withOr(ctx, create, func(to *community) error {
 		return f.dial("media", f.Media, func(media *grpc.ClientConn) error {
 			report, err := newReport(filepath.Join(f.WorkDir, f.Host+".skipped.jsonl"), f.DryRun)
 			if err != nil {
@@ -85,6 +116,42 @@ func (d *Destination) RequireClosed() error {
 // records it as an export.
 func (d *Destination) Scan(ctx context.Context, visit func(raw []byte) error) error {
 	return d.to.scan(ctx, nil, nil, func(e *ingestv1.ExportedEvent) error { return visit(e.GetRaw()) })
+}
+
+// Members returns the community's members.
+func (d *Destination) Members(ctx context.Context) (keys []nostr.PubKey, err error) {
+	if d.Community == 0 {
+		return nil, nil
+	}
+	state, err := Call(ctx, "list members", func(
+		ctx context.Context, req *ingestv1.ExportStateRequest, opts ...grpc.CallOption,
+	) (*ingestv1.ExportStateResponse, error) {
+		stream, err := d.to.ingest.ExportState(ctx, req, opts...)
+		if err != nil {
+			return nil, err
+		}
+		return stream.Recv() // the member list comes first
+	}, &ingestv1.ExportStateRequest{Community: d.Community})
+	if err != nil {
+		return nil, err
+	}
+	list, err := wire.DecodeEvent(state.GetRaw(), wire.Limits{})
+	if err != nil {
+		return nil, fmt.Errorf("list members: %w", err)
+	}
+	for tag := range list.Tags.All("member") {
+		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// Stored reports for each of up to 10,000 event IDs whether the community has the event.
+func (d *Destination) Stored(ctx context.Context, ids [][]byte) ([]bool, error) {
+	resp, err := Call(ctx, "look up events", d.to.ingest.FindEvents,
+		&ingestv1.FindEventsRequest{Community: d.Community, Ids: ids})
+	return resp.GetStored(), err
 }
 
 // Source describes the events that Load imports.

@@ -30,12 +30,15 @@ const (
 type importFlags struct {
 	SourceKey    []string `help:"Public key of the source relay. Channels are rebuilt only from state that it signed." env:"-" placeholder:"PUBKEY"`
 	PublicSource bool     `help:"Declare that the source had no private content. Keeps reactions and deletions whose target is missing." env:"-"`
-	Members      bool     `help:"Add the source's community members. Its owners become admins." env:"-"`
+	Members      bool     `help:"Add the source's community members, bans and timeouts. Its owners become admins." env:"-"`
+	IgnoreBans   bool     `help:"Import even if the source's bans and timeouts would be lost." env:"-"`
 	WidenAccess  bool     `help:"Copy events even if the destination community may have more readers than the source." env:"-"`
 	Merge        bool     `help:"Import into any existing channel, even one that did not come from this source or has more readers. Lets the source post and delete there." env:"-"`
 	WorkDir      string   `help:"Directory for the report, the checkpoint and an uncompressed copy of the input." default:"." env:"-" placeholder:"DIR"`
 
 	dryRun, complete bool
+	// fromFile is set if the input may be a dump of another relay's database.
+	fromFile bool
 }
 
 // Import is the "apiary import events" command.
@@ -50,6 +53,7 @@ type Import struct {
 // Run implements command.Command.
 func (c *Import) Run(ctx context.Context, env command.Env) error {
 	c.dryRun = c.DryRun
+	c.fromFile = true
 	input := env.In
 	size := int64(0)
 	if c.File != "-" {
@@ -127,7 +131,7 @@ func (f *importFlags) load(
 	ctx context.Context, env command.Env, to *community, input io.Reader, reading io.Closer,
 ) (result importResult, err error) {
 	im := &importer{importFlags: f, env: env, to: to, state: sourceState{
-		newest: map[coordinate]version{}, vanished: map[nostr.PubKey]int64{},
+		newest: map[coordinate]version{}, vanished: map[nostr.PubKey]int64{}, dump: newDump(),
 	}}
 	for _, text := range f.SourceKey {
 		key, err := command.ParsePubKey(text)
@@ -156,6 +160,9 @@ func (f *importFlags) load(
 		}
 	}
 	if err := im.send(ctx); err != nil {
+		return result, fmt.Errorf("%w; repeat the command to resume", err)
+	}
+	if err := im.importRestrictions(ctx); err != nil {
 		return result, fmt.Errorf("%w; repeat the command to resume", err)
 	}
 	if err := os.RemoveAll(im.spool.checkpointPath()); err != nil || im.Result.Rejected == 0 {
@@ -237,14 +244,14 @@ func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsReq
 	req.Events = nil
 	req.Final = im.Final
 	size := 0
-	vanished := int64(0)
+	obsolete := int64(0)
 	for rec, err := range readRecords(im.spool.queue, im.Next, min(im.Next+batchEvents, im.PassEnd)) {
 		text, textErr := im.spool.read(rec)
 		if err := cmp.Or(err, textErr); err != nil {
 			return fmt.Errorf("read %s: %w", im.spool.dir, err)
 		}
-		if im.state.isVanished(text) {
-			vanished++
+		if im.isObsolete(text) {
+			obsolete++
 			continue
 		}
 		records = append(records, rec)
@@ -284,8 +291,8 @@ func (im *importer) sendBatch(ctx context.Context, req *ingestv1.ImportEventsReq
 			}
 		}
 	}
-	im.Result.Obsolete += vanished
-	im.Next += int64(len(records)) + vanished
+	im.Result.Obsolete += obsolete
+	im.Next += int64(len(records)) + obsolete
 	return im.save(deferred.Bytes(), report.Bytes())
 }
 

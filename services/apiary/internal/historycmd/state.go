@@ -48,6 +48,7 @@ type sourceState struct {
 	otherSigner nostr.PubKey // of state that is not signed by one of keys
 	hasChannels bool
 	vanished    map[nostr.PubKey]int64 // created_at of each user's newest vanish request
+	dump        dump
 }
 
 // take records ev and returns true if it is state that a source key signed.
@@ -58,6 +59,9 @@ func (s *sourceState) take(ev *nostr.Event, rec record) bool {
 	if ev.Kind == nostr.KindVanish && len(s.keys) > 0 && ev.Verify() == nil {
 		s.vanished[ev.PubKey] = max(s.vanished[ev.PubKey], ev.CreatedAt)
 	}
+	if len(s.keys) > 0 {
+		s.dump.noteCommand(ev)
+	}
 	if rules.Sender != kind.Relay || rules.Class == kind.Regular || ev.Verify() != nil {
 		return false
 	}
@@ -65,6 +69,7 @@ func (s *sourceState) take(ev *nostr.Event, rec record) bool {
 		s.otherSigner = ev.PubKey
 		return false
 	}
+	s.dump.noteState(ev)
 	at := coordinate{ev.Kind, strings.Clone(ev.DTag())}
 	old, ok := s.newest[at]
 	if !ok || cmp.Or(cmp.Compare(ev.CreatedAt, old.createdAt), bytes.Compare(old.id[:], ev.ID[:])) > 0 {
@@ -76,14 +81,23 @@ func (s *sourceState) take(ev *nostr.Event, rec record) bool {
 	return true
 }
 
-// isVanished reports whether a vanish request in the input covers the event in line (NIP-62). A
-// request that names only the source applies to the input, but not to events that are already here.
-func (s *sourceState) isVanished(line []byte) bool {
-	if len(s.vanished) == 0 {
+// isObsolete reports whether another event in the input has removed the event in line.
+func (im *importer) isObsolete(line []byte) bool {
+	dump := &im.state.dump
+	if len(im.state.vanished) == 0 && len(dump.channelDeleted) == 0 && !im.isBuzzDump() {
 		return false
 	}
 	ev, err := wire.DecodeEvent(line, wire.Limits{})
-	if err != nil || ev.Kind == nostr.KindVanish {
+	if err != nil {
+		return false
+	}
+	return im.state.isVanished(ev) || im.fromFile && dump.inDeletedChannel(ev) || im.isBuzzDump() && dump.deleted[ev.ID]
+}
+
+// isVanished reports whether a vanish request in the input covers ev (NIP-62). A request that names
+// only the source applies to the input, but not to events that are already here.
+func (s *sourceState) isVanished(ev *nostr.Event) bool {
+	if ev.Kind == nostr.KindVanish {
 		return false
 	}
 	covered := func(key nostr.PubKey) bool {
@@ -100,6 +114,9 @@ func (im *importer) checkSource() error {
 	if !im.PublicSource && len(im.state.newest) == 0 && !im.state.otherSigner.IsZero() {
 		return command.Usagef("the input has workspace state signed by %s; if that is the source relay's key, pass it as "+
 			"--source-key, or pass --public-source if the source is a public relay", im.state.otherSigner)
+	}
+	if err := im.checkBans(); err != nil {
+		return err
 	}
 	// An export ends with its state, so only the channel events identify a truncated one.
 	workspace := len(im.state.keys) > 0 || im.state.hasChannels && !im.PublicSource
@@ -127,7 +144,7 @@ func (c *community) requireAtMost(level int, widen bool) error {
 func (im *importer) importChannels(ctx context.Context) (allowed []int64, err error) {
 	var names []string
 	for at := range im.state.newest {
-		if at.kind == nostr.KindGroupMetadata {
+		if at.kind == nostr.KindGroupMetadata && (!im.fromFile || !im.state.dump.isDeleted(at.d)) {
 			names = append(names, at.d)
 		}
 	}
@@ -145,6 +162,9 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 				raw, err := im.spool.read(v.record)
 				if err != nil {
 					return nil, err
+				}
+				if k == nostr.KindGroupMetadata && im.isBuzzDump() {
+					raw = withoutClosed(raw)
 				}
 				req.State = append(req.State, raw)
 			}

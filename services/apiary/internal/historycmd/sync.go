@@ -28,6 +28,9 @@ const (
 	fetchIDs = 100
 	// shownRejections limits the warnings about events that the remote relay rejects.
 	shownRejections = 10
+	// probeTimeout limits the wait for the first NIP-77 response, and noticeTimeout does after a notice.
+	probeTimeout  = 15 * time.Second
+	noticeTimeout = 2 * time.Second
 )
 
 // Sync is the "apiary sync" command.
@@ -96,17 +99,44 @@ func (c *Sync) Run(ctx context.Context, env command.Env) error {
 		if c.Direction != "pull" && local.access == "closed" && !c.WidenAccess {
 			return command.Usagef("%s is closed; pass --widen-access to push its events to another relay", local.host)
 		}
+		notices := make(chan struct{}, 1)
+		onNotice := func(text string) {
+			env.Notef("%s: %s", c.URL, text)
+			select {
+			case notices <- struct{}{}:
+			default:
+			}
+		}
 		remote, err := retry(ctx, func(ctx context.Context) (*client.Client, error) {
-			return client.Connect(ctx, client.Config{
-				URL: c.URL, Addr: c.Connect, Key: key, OnNotice: func(text string) { env.Notef("%s: %s", c.URL, text) },
-			})
+			return client.Connect(ctx, client.Config{URL: c.URL, Addr: c.Connect, Key: key, OnNotice: onNotice})
 		})
 		if err != nil {
 			return fmt.Errorf("connect to %s: %w", c.URL, err)
 		}
 		defer remote.Close()
+		if !supportsSync(ctx, remote, notices) {
+			return cmp.Or(ctx.Err(), fmt.Errorf("%s does not support NIP-77; use \"apiary import buzz\" for a Buzz relay, "+
+				"or export the relay's events and use \"apiary import\"", c.URL))
+		}
 		return (&syncer{c, env, local, remote, filter}).run(ctx)
 	})
+}
+
+// supportsSync reports whether the relay responds to NIP-77, by comparing an empty set. A relay without
+// it sends a notice or nothing. NIP-11 is no substitute, because some relays do not list the NIP.
+func supportsSync(ctx context.Context, remote *client.Client, notices <-chan struct{}) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	result := make(chan error, 1)
+	go func() { result <- remote.Reconcile(ctx, nostr.Filter{IDs: []nostr.ID{{}}}, nil, negentropy.NewDiff()) }()
+	var err error
+	select {
+	case <-notices: // it may be a greeting, so the response still gets a moment
+		defer time.AfterFunc(noticeTimeout, cancel).Stop()
+		err = <-result
+	case err = <-result:
+	}
+	return err == nil || ctx.Err() == nil // the comparison reports any other error
 }
 
 func (s *syncer) run(ctx context.Context) error {

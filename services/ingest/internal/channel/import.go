@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"slices"
@@ -161,6 +162,35 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	tx.Audit(audit.ChannelCreated,
 		audit.Channel(s.h).With("type", string(ch.Type)).With("visibility", visibilityName(ch.Private)))
 	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)
+}
+
+// Update copies the source's settings to the existing channel. A private channel stays private, which
+// Update reports as a *txn.RejectedError after it has applied the rest.
+func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
+	ch, err := Load(ctx, tx, s.h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	edit := Edit{Name: &s.spec.Name, About: &s.spec.About, Topic: &s.spec.Topic, Purpose: &s.spec.Purpose, TTL: &s.spec.TTL}
+	edit.apply(&ch.Spec)
+	ch.Private = ch.Private || s.spec.Private
+	ch.Archived = s.archived
+	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
+	err = cmp.Or(save(ctx, tx, ch), bumpACL(ctx, tx, ch), emitSnapshot(ctx, tx, ch, metadataPart))
+	if err == nil && ch.Private != s.spec.Private {
+		return &txn.RejectedError{Verdict: policy.Restricted("the channel is open at the source, but stays private here")}
+	}
+	return err
+}
+
+// ImportDeletion deletes channel h, which must exist, without notifying its members.
+func ImportDeletion(ctx context.Context, tx *txn.Tx, h string) error {
+	ch, err := Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "import"))
+	return cmp.Or(bumpACL(ctx, tx, ch), dropChannel(ctx, tx, ch.ID))
 }
 
 // ImportRemoval applies a kind 9005 command that another relay authorized. It erases and bans the

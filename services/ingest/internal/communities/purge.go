@@ -71,6 +71,7 @@ var purgeStatements = []string{
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
 	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
 	purgeTable("people"), purgeTable("leases"), purgeTable("identity_providers"),
+	purgeTable("imported_records"),
 	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),
 }
 

@@ -140,3 +140,11 @@ func emitHidden(ctx context.Context, tx *txn.Tx) error {
 	tx.Emit(d)
 	return nil
 }
+
+// ImportHidden hides or unhides a conversation for a user who did so on another relay.
+func ImportHidden(ctx context.Context, tx *txn.Tx, h string, user nostr.PubKey, hide bool) error {
+	operator := tx.Actor
+	tx.Actor = user
+	defer func() { tx.Actor = operator }()
+	return setHidden(ctx, tx, h, hide)
+}

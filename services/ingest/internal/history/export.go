@@ -54,12 +54,18 @@ ORDER BY ord, id DESC`
 	// Index: channels_pkey.
 	sqlChannels = `SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`
 
-	// Bans are not exported, so banned members are left out.
-	// Indexes: community_members_pkey, banned_pubkeys_pkey.
+	// Lists the members who are not banned, and then each ban and timeout with its expiry in Unix
+	// seconds, or 0. Indexes: community_members_pkey, banned_pubkeys_pkey, timeouts_pkey.
 	sqlMemberTags = `
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
-    AND NOT ` + access.Banned("$1", "m.pubkey")
+    AND NOT ` + access.Banned("$1", "m.pubkey") + `
+UNION ALL
+SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM expires_at))::bigint, 0)::text]
+FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
+UNION ALL
+SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
+FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`
 
 	// Indexes: channel_members_pkey, banned_pubkeys_pkey.
 	sqlChannelMemberTags = `

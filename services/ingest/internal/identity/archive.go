@@ -135,6 +135,28 @@ func setArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.V
 	return policy.Verdict{}, emitList(ctx, tx)
 }
 
+// ImportArchived archives or unarchives a key as another relay did, without an announcement. It leaves
+// replaced keys and imported authors alone, and returns a *txn.RejectedError if the list is full.
+func ImportArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey, archive bool) error {
+	st, err := readKey(ctx, tx, target)
+	if err != nil || st.Archived == archive || st.Imported || st.ReplacedBy != nil {
+		return err
+	}
+	if !archive {
+		tx.Audit(audit.IdentityUnarchived, audit.User(target))
+		return cmp.Or(tx.Exec(ctx, "unarchive identity", sqlUnarchive, tx.Community, target[:]), emitList(ctx, tx))
+	}
+	tag, err := tx.Conn.Exec(ctx, sqlArchive, tx.Community, target[:], maxArchived)
+	if err != nil {
+		return fmt.Errorf("archive identity: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return &txn.RejectedError{Verdict: policy.Restricted("archived identity limit reached")}
+	}
+	tx.Audit(audit.IdentityArchived, audit.User(target))
+	return emitList(ctx, tx)
+}
+
 // answer returns the announcement (kind 8002) for the request tx.Event.
 func answer(tx *txn.Tx, target nostr.PubKey, consent string) txn.Draft {
 	d := txn.Draft{Kind: nostr.KindIdentityArchived, Content: tx.Event.Content, Tags: nostr.Tags{

@@ -88,11 +88,13 @@ func newInviteCode() string {
 	return codePrefix + base64.RawURLEncoding.EncodeToString(random[:])
 }
 
-// inviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
+// InviteObject identifies an invite in the audit log by a prefix of its hash. Codes are random, so
 // this links claims to their invite without revealing the code.
-func inviteObject(code string) audit.Object {
-	return audit.Object{Type: "invite", ID: hex.EncodeToString(policy.HashInviteCode(code)[:inviteIDBytes])}
+func InviteObject(hash []byte) audit.Object {
+	return audit.Object{Type: "invite", ID: hex.EncodeToString(hash[:inviteIDBytes])}
 }
+
+func inviteObject(code string) audit.Object { return InviteObject(policy.HashInviteCode(code)) }
 
 // MintInvite creates an invite to the given role that is valid for ttl and for the given number of
 // uses; 0 means unlimited uses. It can return ErrNotModerator and ErrTooManyInvites.

@@ -91,6 +91,8 @@ func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 		return Duplicate
 	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !c.Import.Complete:
 		return Verdict{fault.Blocked, "the author is banned from this community"}
+	case !allowed && c.Import.Complete:
+		return Restricted("the channel was deleted here, or did not come from the source")
 	case !allowed:
 		return channelNotImported
 	case reacts && c.Reaction == nil && c.Channel == "" && !c.Import.PublicSource:

@@ -61,7 +61,7 @@ WITH saved AS (
         enabled = $12, needs_admin = $13,
         next_fire_at = CASE WHEN $10 IS NOT NULL AND d.next_fire_at <= now() THEN d.next_fire_at ELSE $10 END
 )
-INSERT INTO workflow.versions (definition, version, source) VALUES ($1, $6, $11)`
+INSERT INTO workflow.versions (definition, version, source) VALUES ($1, $6, $11) ON CONFLICT DO NOTHING`
 )
 
 // save is the payload of kind 30620.
@@ -157,14 +157,18 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 			response["warning"] = workflow.WebhooksDisabled
 		}
 	}
+	return policy.Response(response), s.store(ctx, tx, tx.Event, key, ch.ID, stored)
+}
+
+// store writes the definition, whose event is ev, under the given key.
+func (s save) store(ctx context.Context, tx *txn.Tx, ev *nostr.Event, key uuid.UUID, channel int64, k secrets) error {
 	var nextFire *time.Time
 	if s.definition.Enabled && s.definition.Schedule != nil {
 		nextFire = new(s.definition.Schedule.Next(time.Unix(tx.Now, 0)))
 	}
-	return policy.Response(response), tx.Exec(ctx, "save workflow", sqlSave,
-		key, tx.Community, s.id, ch.ID, tx.Actor[:], tx.Event.ID[:], s.definition.On,
-		stored.webhookHash, stored.signingKey, nextFire, tx.Event.Content,
-		s.definition.Enabled, s.definition.CallsWebhooks())
+	return tx.Exec(ctx, "save workflow", sqlSave,
+		key, tx.Community, s.id, channel, ev.PubKey[:], ev.ID[:], s.definition.On,
+		k.webhookHash, k.signingKey, nextFire, ev.Content, s.definition.Enabled, s.definition.CallsWebhooks())
 }
 
 type secrets struct{ webhookHash, signingKey []byte }

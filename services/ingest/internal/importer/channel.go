@@ -1,0 +1,244 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/gitrepo"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
+)
+
+const (
+	// Indexes: channels_h_key, channel_members_pkey.
+	sqlChannel = `
+SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', coalesce((SELECT m.role FROM ingest.channel_members m
+    WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4), '')
+FROM ingest.channels c WHERE c.community_id = $1 AND c.h = $2`
+
+	// Index: channel_members_pkey.
+	sqlPutChannelMember = `
+INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, added_by) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
+
+	// Indexes: channel_members_pkey, channel_invites_pkey.
+	sqlDeleteChannelMember = `
+WITH invites AS (DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 AND created_by = $3)
+DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
+
+	// Makes fan-out recheck access, and schedules a new member list. Index: channels_pkey.
+	sqlMembersChanged = `
+UPDATE ingest.channels SET acl_version = acl_version + 1, members_due_at = coalesce(members_due_at, now())
+WHERE community_id = $1 AND id = $2`
+
+	// Index: events_id.
+	sqlStored = `SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`
+)
+
+const (
+	errNoChannel      rejection = "its channel was not imported"
+	errForeignChannel rejection = "a channel with this ID exists here and did not come from the source"
+)
+
+var channelRoles = []channel.Role{
+	channel.RoleOwner, channel.RoleAdmin, channel.RoleMember, channel.RoleGuest, channel.RoleBot,
+}
+
+// sourceChannel is a channel that came from the source.
+type sourceChannel struct {
+	id     int64
+	direct bool
+	role   channel.Role // of the record's key
+}
+
+// channel finds channel h. It returns errNoChannel or errForeignChannel unless h came from the source.
+func (c *change) channel(ctx context.Context, h string) (ch sourceChannel, err error) {
+	var imported bool
+	err = c.tx.Conn.QueryRow(ctx, sqlChannel, c.tx.Community, h, c.from.origins, c.key[:]).
+		Scan(&ch.id, &imported, &ch.direct, &ch.role)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return ch, errNoChannel
+	case err != nil:
+		return ch, fmt.Errorf("read channel: %w", err)
+	case !imported:
+		return ch, errForeignChannel
+	}
+	return ch, nil
+}
+
+func (c *change) events() (list []*nostr.Event, err error) {
+	for _, raw := range c.GetEvents() {
+		ev, err := wire.DecodeEvent(raw, wire.Limits{})
+		if err != nil {
+			return nil, errMalformed
+		}
+		list = append(list, ev)
+	}
+	if len(list) == 0 {
+		return nil, errMalformed
+	}
+	return list, nil
+}
+
+// storedEvent returns the record's event, which must be stored.
+func (c *change) storedEvent(ctx context.Context) (*nostr.Event, error) {
+	list, err := c.events()
+	if err != nil {
+		return nil, err
+	}
+	var stored bool
+	if err := c.tx.Conn.QueryRow(ctx, sqlStored, c.tx.Community, list[0].ID[:]).Scan(&stored); err != nil {
+		return nil, fmt.Errorf("look up event: %w", err)
+	}
+	if !stored {
+		return nil, rejection("its event was rejected, or was replaced or deleted here")
+	}
+	return list[0], nil
+}
+
+func applyChannel(ctx context.Context, c *change) error {
+	_, err := c.channel(ctx, c.GetChannel())
+	missing := errors.Is(err, errNoChannel)
+	switch {
+	case missing && c.removed():
+		return nil
+	case missing && c.known:
+		return errRemovedHere
+	case err != nil && !missing:
+		return err
+	case c.removed():
+		return channel.ImportDeletion(ctx, c.tx, c.GetChannel())
+	}
+	state, err := c.events()
+	if err != nil {
+		return err
+	}
+	if state[0].DTag() != c.GetChannel() || !slices.Contains(c.from.keys, state[0].PubKey) {
+		return errMalformed
+	}
+	source, v := channel.ParseState(state)
+	switch {
+	case !v.Accepted():
+		return rejection(v.Message)
+	case !missing:
+		return source.Update(ctx, c.tx)
+	}
+	_, _, err = source.Import(ctx, c.tx)
+	return err
+}
+
+// applyChannelMember changes one membership and nothing else. Unlike a command, it appoints no
+// successor for an owner, which could let someone into a private channel.
+func applyChannelMember(ctx context.Context, c *change) error {
+	tx := c.tx
+	role := channel.Role(c.GetRole())
+	object := audit.User(c.key).In(c.GetChannel())
+	ch, err := c.channel(ctx, c.GetChannel())
+	switch {
+	case c.removed() && errors.As(err, new(rejection)):
+		return nil
+	case err != nil:
+		return err
+	case c.removed() && ch.role == "", !c.removed() && ch.role != "" && (ch.direct || ch.role == role):
+		return nil
+	case c.removed():
+		tx.Audit(audit.ChannelMemberRemoved, object)
+		err = tx.Exec(ctx, "remove channel member", sqlDeleteChannelMember, tx.Community, ch.id, c.key[:])
+	case ch.direct:
+		return rejection("DM participants cannot be added")
+	case c.known && ch.role == "":
+		return errRemovedHere
+	case !slices.Contains(channelRoles, role), len(c.GetUser()) != 0 && len(c.GetUser()) != len(c.key):
+		return errMalformed
+	default:
+		err = putChannelMember(ctx, c, ch.id, object)
+	}
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(tx.Effects.Access.Channels, ch.id) {
+		tx.Effects.Access.Channels = append(tx.Effects.Access.Channels, ch.id)
+		err = tx.Exec(ctx, "bump channel ACL version", sqlMembersChanged, tx.Community, ch.id)
+	}
+	return err
+}
+
+func putChannelMember(ctx context.Context, c *change, id int64, object audit.Object) error {
+	switch banned, err := c.tx.IsBanned(ctx, c.key); {
+	case err != nil:
+		return err
+	case banned:
+		return errBannedHere
+	}
+	switch removed, err := c.removedFromCommunity(ctx); {
+	case err != nil:
+		return err
+	case removed:
+		return rejection("the user was removed from the community here")
+	}
+	c.tx.Audit(audit.ChannelMemberSet, object.With("role", c.GetRole()))
+	return c.tx.Exec(ctx, "store channel member", sqlPutChannelMember,
+		c.tx.Community, id, c.key[:], c.GetRole(), c.GetUser())
+}
+
+func applyHidden(ctx context.Context, c *change) error {
+	_, err := c.channel(ctx, c.GetChannel())
+	if c.removed() && errors.As(err, new(rejection)) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return conversation.ImportHidden(ctx, c.tx, c.GetChannel(), c.key, !c.removed())
+}
+
+// applyWorkflow ignores a removal, because a workflow ends with its event.
+func applyWorkflow(ctx context.Context, c *change) error {
+	if c.removed() {
+		return nil
+	}
+	ev, err := c.storedEvent(ctx)
+	if err != nil {
+		return err
+	}
+	h, _ := ev.Channel()
+	ch, err := c.channel(ctx, h)
+	if err != nil {
+		return err
+	}
+	return workflows.Import(ctx, c.tx, ev, ch.id, c.GetSecretHash(), c.GetDisabled())
+}
+
+func applyRepository(ctx context.Context, c *change) error {
+	if c.removed() {
+		if !c.known {
+			return nil
+		}
+		return repos.ImportDeletion(ctx, c.tx, c.GetId())
+	}
+	ev, err := c.storedEvent(ctx)
+	if err != nil {
+		return err
+	}
+	a, err := gitrepo.ParseAnnouncement(ev)
+	if err != nil {
+		return rejection(err.Error())
+	}
+	if a.Name != c.GetId() {
+		return errMalformed
+	}
+	ch, err := c.channel(ctx, a.Channel)
+	if err != nil {
+		return err
+	}
+	return repos.Import(ctx, c.tx, ev, a, ch.id, c.known)
+}

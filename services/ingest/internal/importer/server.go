@@ -1,0 +1,232 @@
+// Package importer applies the state that another system keeps outside its events: members, bans,
+// channels, invites, workflows and repositories. It stores a digest of each applied record, from which
+// the client finds the source's changes (ADR 93).
+//
+// A record never brings back what was removed here, and never takes over what was created here.
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// maxItems limits the records or events in one request.
+	maxItems = 500
+	maxKeys  = 100
+	pageSize = 5000
+)
+
+const (
+	// The statements on imported_records use its primary key.
+	sqlList = `
+SELECT type, channel, id, digest FROM ingest.imported_records
+WHERE community_id = $1 AND source = $2 AND (type, channel, id) > ($3, $4, $5) ORDER BY type, channel, id LIMIT $6`
+
+	whereRecord = ` WHERE community_id = $1 AND source = $2 AND type = $3 AND channel = $4 AND id = $5`
+	sqlKnown    = `SELECT EXISTS (SELECT FROM ingest.imported_records` + whereRecord + `)`
+	sqlForget   = `DELETE FROM ingest.imported_records` + whereRecord
+	sqlRemember = `
+INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES ($1, $2, $3, $4, $5, $6)
+ON CONFLICT (community_id, source, type, channel, id) DO UPDATE SET digest = excluded.digest`
+
+	// Indexes: events_id, channels_pkey.
+	sqlSourceEvent = `
+SELECT e.body FROM ingest.events e
+WHERE e.community_id = $1 AND e.id = $2 AND (e.channel_id IS NULL OR EXISTS (SELECT FROM ingest.channels c
+    WHERE c.community_id = $1 AND c.id = e.channel_id AND c.created_by = ANY ($3::bytea[]) OFFSET 0))`
+)
+
+// Server implements importerv1.StateServiceServer.
+type Server struct {
+	importerv1.UnimplementedStateServiceServer
+
+	DB *events.Store
+}
+
+// source is a validated importerv1.Source.
+type source struct {
+	community int64
+	name      string
+	keys      []nostr.PubKey
+	origins   [][]byte // the created_by values of its channels
+}
+
+// parseSource validates a request with the given number of items.
+func parseSource(s *importerv1.Source, items int) (*source, error) {
+	switch {
+	case s.GetName() == "", len(s.GetKeys()) == 0, len(s.GetKeys()) > maxKeys:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("the source needs a name and 1 to %d keys", maxKeys))
+	case items > maxItems:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("too many items (maximum %d)", maxItems))
+	}
+	parsed := &source{community: s.GetCommunity(), name: s.GetName()}
+	for _, b := range s.GetKeys() {
+		key, err := nostrpb.Fixed[nostr.PubKey](b, "key")
+		if err != nil {
+			return nil, err
+		}
+		parsed.keys = append(parsed.keys, key)
+		parsed.origins = append(parsed.origins, channel.Origin(key))
+	}
+	return parsed, nil
+}
+
+// ListRecords implements importerv1.StateServiceServer.
+func (s *Server) ListRecords(
+	ctx context.Context, req *importerv1.ListRecordsRequest,
+) (resp *importerv1.ListRecordsResponse, err error) {
+	after := req.GetAfter()
+	rows, _ := s.DB.Pool.Query(ctx, sqlList, req.GetSource().GetCommunity(), req.GetSource().GetName(),
+		int32(after.GetType()), after.GetChannel(), after.GetId(), pageSize) // rows reports the error
+	resp = &importerv1.ListRecordsResponse{}
+	resp.Records, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*importerv1.Record, error) {
+		r := &importerv1.Record{}
+		return r, row.Scan((*int32)(&r.Type), &r.Channel, &r.Id, &r.Digest)
+	})
+	return resp, rpcError(err)
+}
+
+// ApplyRecords implements importerv1.StateServiceServer.
+func (s *Server) ApplyRecords(
+	ctx context.Context, req *importerv1.ApplyRecordsRequest,
+) (*importerv1.ApplyRecordsResponse, error) {
+	records := req.GetRecords()
+	from, err := parseSource(req.GetSource(), len(records))
+	if err != nil {
+		return nil, err
+	}
+	resp := &importerv1.ApplyRecordsResponse{Rejections: make([]string, len(records))}
+	for start := 0; start < len(records); {
+		end := start + 1
+		for end < len(records) && handlers[records[start].GetType()].silent && handlers[records[end].GetType()].silent {
+			end++
+		}
+		if _, err := s.DB.Modify(ctx, from.community, rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+			for i := start; i < end && err == nil; i++ {
+				resp.Rejections[i], err = apply(ctx, &change{Record: records[i], tx: tx, from: from})
+			}
+			return err
+		}); err != nil {
+			return nil, rpcError(err)
+		}
+		start = end
+	}
+	return resp, nil
+}
+
+// change is a record that is being applied.
+type change struct {
+	*importerv1.Record
+
+	tx   *txn.Tx
+	from *source
+	// known is true if an earlier version of the record was applied.
+	known bool
+	// key is the record's ID, if the handler is keyed.
+	key nostr.PubKey
+}
+
+func (c *change) removed() bool { return len(c.GetDigest()) == 0 }
+
+// rejection is the reason for which a handler did not apply a record. It does not end the transaction.
+type rejection string
+
+func (r rejection) Error() string { return string(r) }
+
+// apply runs the record's handler and stores its digest, or returns the reason for a rejection.
+func apply(ctx context.Context, c *change) (reason string, err error) {
+	h, ok := handlers[c.GetType()]
+	if !ok {
+		return "the relay does not know this type of record; upgrade it", nil
+	}
+	if h.keyed {
+		if c.key, err = nostr.ParsePubKey(c.GetId()); err != nil {
+			return "invalid key", nil //nolint:nilerr // one bad record must not stop the others
+		}
+	}
+	args := []any{c.from.community, c.from.name, int32(c.GetType()), c.GetChannel(), c.GetId()}
+	if err := c.tx.Conn.QueryRow(ctx, sqlKnown, args...).Scan(&c.known); err != nil {
+		return "", fmt.Errorf("look up imported record: %w", err)
+	}
+	if h.apply != nil {
+		err = h.apply(ctx, c)
+	}
+	if r, ok := errors.AsType[rejection](err); ok {
+		return string(r), nil
+	}
+	if r, ok := errors.AsType[*txn.RejectedError](err); ok {
+		return r.Error(), nil
+	}
+	switch {
+	case err != nil:
+		return "", err
+	case c.removed():
+		return "", c.tx.Exec(ctx, "delete imported record", sqlForget, args...)
+	}
+	return "", c.tx.Exec(ctx, "store imported record", sqlRemember, append(args, c.GetDigest())...)
+}
+
+// EraseEvents implements importerv1.StateServiceServer.
+func (s *Server) EraseEvents(
+	ctx context.Context, req *importerv1.EraseEventsRequest,
+) (*importerv1.EraseEventsResponse, error) {
+	from, err := parseSource(req.GetSource(), len(req.GetIds()))
+	if err != nil {
+		return nil, err
+	}
+	resp := &importerv1.EraseEventsResponse{}
+	for _, id := range req.GetIds() {
+		var found bool
+		if _, err := s.DB.Modify(ctx, from.community, rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+			found, err = erase(ctx, tx, from, id)
+			return err
+		}); err != nil {
+			return nil, rpcError(err)
+		}
+		if found {
+			resp.Erased++
+		}
+	}
+	return resp, nil
+}
+
+func erase(ctx context.Context, tx *txn.Tx, from *source, id []byte) (found bool, err error) {
+	var raw eventlog.JSON
+	switch err := tx.Conn.QueryRow(ctx, sqlSourceEvent, tx.Community, id, from.origins).Scan(&raw); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("look up event: %w", err)
+	}
+	ev, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return false, fmt.Errorf("decode stored event: %w", err)
+	}
+	h, _ := ev.Channel()
+	tx.Erase(ev)
+	tx.Audit(audit.EventDeleted, audit.Event(ev.ID).In(h).With("cause", "import"))
+	return true, nil
+}
+
+func rpcError(err error) error {
+	if errors.Is(err, txn.ErrNoCommunity) {
+		return fault.Wrap(fault.NotFound, "community not found", err)
+	}
+	return txn.RPCError(err, "reach the database")
+}

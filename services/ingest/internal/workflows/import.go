@@ -1,0 +1,42 @@
+package workflows
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Import saves the workflow of a kind 30620 that another relay authorized. secretHash is the SHA-256 of
+// its webhook secret, if it has one. Import returns a *txn.RejectedError for an invalid definition.
+func Import(ctx context.Context, tx *txn.Tx, ev *nostr.Event, channel int64, secretHash []byte, disabled bool) error {
+	s, v := parseSave(&policy.Candidate{Event: ev})
+	if !v.Accepted() {
+		return &txn.RejectedError{Verdict: v}
+	}
+	key := uuid.New()
+	var foreign bool
+	var stored secrets
+	err := tx.Conn.QueryRow(ctx, sqlCurrent, tx.Community, s.id, ev.PubKey[:], channel).
+		Scan(&key, &foreign, nil, &stored.webhookHash, &stored.signingKey)
+	switch {
+	case err != nil && !errors.Is(err, pgx.ErrNoRows):
+		return fmt.Errorf("read workflow: %w", err)
+	case foreign:
+		return &txn.RejectedError{Verdict: policy.Restricted("another workflow has this ID here")}
+	case len(secretHash) > 0:
+		stored.webhookHash = secretHash
+	}
+	stored.generate(s.definition)
+	s.definition.Enabled = s.definition.Enabled && !disabled
+	h, _ := ev.Channel()
+	tx.Audit(audit.WorkflowSaved, audit.Object{Type: "workflow", ID: s.id.String()}.In(h))
+	return s.store(ctx, tx, ev, key, channel, stored)
+}
