@@ -47,7 +47,9 @@ func TestHistory(t *testing.T) {
 		"workspace round trip": testRoundTrip, "any order": testAnyOrder, "bad input": testBadInput,
 		"private content": testPrivateContent, "resume": testResume, "sync": testSync, "sync limits": testSyncLimits,
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
-		"local channel": testLocalChannel, "channel origin": testChannelOrigin, "Slack": testSlack,
+		"local channel": testLocalChannel, "channel origin": testChannelOrigin,
+		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported,
+		"Slack": testSlack,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})
@@ -368,6 +370,10 @@ func testSyncHidesIDs(h *historyTest) {
 		for err == nil {
 			_, data, readErr := conn.Read(r.Context())
 			var frame []any
+			if strings.Contains(string(data), nostr.ID{}.String()) && json.Unmarshal(data, &frame) == nil { // the probe
+				err = conn.Write(r.Context(), websocket.MessageText, fmt.Appendf(nil, `["NEG-MSG",%q,"61"]`, frame[1]))
+				continue
+			}
 			if readErr != nil || json.Unmarshal(data, &frame) != nil || frame[0] == "NEG-OPEN" {
 				opened <- string(data)
 				return
