@@ -1449,6 +1449,16 @@ CREATE TABLE ingest.identity_providers (
     CONSTRAINT identity_providers_exempt_key_check CHECK ((octet_length(exempt_key) = 32))
 );
 
+CREATE TABLE ingest.imported_records (
+    community_id bigint NOT NULL,
+    source text NOT NULL COLLATE pg_catalog."C",
+    type smallint NOT NULL,
+    channel text NOT NULL COLLATE pg_catalog."C",
+    id text NOT NULL COLLATE pg_catalog."C",
+    digest bytea NOT NULL,
+    CONSTRAINT imported_records_source_check CHECK (((octet_length(source) >= 1) AND (octet_length(source) <= 128)))
+);
+
 CREATE TABLE ingest.invites (
     community_id bigint NOT NULL,
     code_hash bytea NOT NULL,
@@ -2236,6 +2246,9 @@ ALTER TABLE ONLY ingest.huddles
 ALTER TABLE ONLY ingest.identity_providers
     ADD CONSTRAINT identity_providers_pkey PRIMARY KEY (community_id);
 
+ALTER TABLE ONLY ingest.imported_records
+    ADD CONSTRAINT imported_records_pkey PRIMARY KEY (community_id, source, type, channel, id);
+
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_pkey PRIMARY KEY (community_id, code_hash);
 
@@ -2709,6 +2722,9 @@ ALTER TABLE ONLY ingest.huddles
 ALTER TABLE ONLY ingest.identity_providers
     ADD CONSTRAINT identity_providers_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.imported_records
+    ADD CONSTRAINT imported_records_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.invites
     ADD CONSTRAINT invites_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -3057,6 +3073,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddles TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.identity_providers TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.imported_records TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.invites TO apiary_ingest;
 

@@ -131,7 +131,8 @@ func (b *buzzTest) share(channel, author, content string) {
 // push adds a commit to alice's repository "tools" in its own pack, and returns the commit's ID.
 func (b *buzzTest) push(packs *[]string) string {
 	git := func(input string, args ...string) []byte {
-		cmd := exec.CommandContext(b.Context(), "git", append([]string{"-c", "user.name=a", "-c", "user.email=a@a"}, args...)...)
+		args = append([]string{"-c", "user.name=a", "-c", "user.email=a@a"}, args...)
+		cmd := exec.CommandContext(b.Context(), "git", args...)
 		cmd.Dir = b.dir
 		cmd.Env = append(os.Environ(), "GIT_DIR=tools.git", "GIT_WORK_TREE=.", "GIT_CONFIG_GLOBAL="+os.DevNull)
 		cmd.Stdin = strings.NewReader(input)
@@ -180,7 +181,7 @@ func (b *buzzTest) request(method, path string, token *nostr.Event, body string,
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
 	require.NoError(b, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
@@ -323,7 +324,8 @@ func TestImportBuzz(t *testing.T) {
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "10002")
 	require.NotContains(t, b.rows(buzzHost, "ingest.events", "kind"), "44100", "nobody must be notified")
 	require.Contains(t, b.rows(buzzHost, "ingest.events", "kind"), "1984")
-	b.requireRows("workflow.live_definitions", "trigger_type, enabled", "(webhook,t)", "(schedule,f)", "(message_posted,t)")
+	b.requireRows("workflow.live_definitions", "trigger_type, enabled",
+		"(webhook,t)", "(schedule,f)", "(message_posted,t)")
 	b.requireRows("workflow.runs", "id")
 	b.requireRows("ingest.timeouts", "encode(pubkey, 'hex')", hexKey("muted"))
 

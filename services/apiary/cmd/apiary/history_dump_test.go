@@ -52,7 +52,8 @@ func testBuzzDump(h *historyTest) {
 	events = append(events, byAgent, h.event("alice", 5, "", "h lobby", eTag(byAgent)),
 		h.event("alice", 9008, "", "h gone"), h.event("alice", 9008, "", "h reused"),
 		h.event("alice", 9007, "", "h reused"), h.event("alice", 9, "again", "h reused"))
-	args := []string{"import", "dump.test", h.file(jsonLines(events...)), "--source-key", hexKey("source"), "--widen-access"}
+	input := h.file(jsonLines(events...))
+	args := []string{"import", "dump.test", input, "--source-key", hexKey("source"), "--widen-access"}
 	h.fails("apiary import buzz", args...)
 	args = append(args, "--ignore-bans")
 	require.Subset(h, h.run(args...), map[string]any{"channels": 3.0, "rejected": 0.0})

@@ -113,7 +113,8 @@ func (im *importer) readSanctions(ctx context.Context) error {
 	var reason string
 	var until int64
 	return im.each(ctx, "bans", `
-SELECT encode(pubkey, 'hex'), true, coalesce(ban_reason, ''), coalesce(ceil(extract(epoch FROM ban_expires_at)), 0)::bigint
+SELECT encode(pubkey, 'hex'), true, coalesce(ban_reason, ''),
+    coalesce(ceil(extract(epoch FROM ban_expires_at)), 0)::bigint
 FROM community_bans WHERE community_id = $1 AND banned AND (ban_expires_at IS NULL OR ban_expires_at > now())
 UNION ALL
 SELECT encode(pubkey, 'hex'), false, coalesce(mute_reason, ''), ceil(extract(epoch FROM muted_until))::bigint

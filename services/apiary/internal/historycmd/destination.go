@@ -84,7 +84,9 @@ func (f *DestinationFlags) OpenOrCreate(
 	}, do)
 }
 
-func (f *DestinationFlags) open(ctx context.Context, env command.Env, create creator, do func(*Destination) error) error {
+func (f *DestinationFlags) open(
+	ctx context.Context, env command.Env, create creator, do func(*Destination) error,
+) error {
 	if (f.Ingest == "") != (f.Media == "") {
 		return command.Usagef("--ingest and --media must be set together")
 	}

@@ -102,7 +102,8 @@ func (s *sourceState) sanctions() (records []*importerv1.Record) {
 	for _, tag := range s.members.Tags {
 		if t, ok := types[tag.Key()]; ok && len(tag) == 3 {
 			until, _ := strconv.ParseInt(tag[2], 10, 64) // a ban with a malformed expiry is permanent
-			records = append(records, &importerv1.Record{Type: t, Id: tag[1], ExpiresAt: until, Digest: []byte("until " + tag[2])})
+			digest := []byte("until " + tag[2])
+			records = append(records, &importerv1.Record{Type: t, Id: tag[1], ExpiresAt: until, Digest: digest})
 		}
 	}
 	return records

@@ -171,8 +171,11 @@ func (s *Source) Update(ctx context.Context, tx *txn.Tx) error {
 	if err != nil {
 		return err
 	}
-	edit := Edit{Name: &s.spec.Name, About: &s.spec.About, Topic: &s.spec.Topic, Purpose: &s.spec.Purpose, TTL: &s.spec.TTL}
-	edit.apply(&ch.Spec)
+	ch.Name = s.spec.Name
+	ch.About = s.spec.About
+	ch.Topic = s.spec.Topic
+	ch.Purpose = s.spec.Purpose
+	ch.TTL = s.spec.TTL
 	ch.Private = ch.Private || s.spec.Private
 	ch.Archived = s.archived
 	tx.Audit(audit.ChannelUpdated, audit.Channel(s.h).With("visibility", visibilityName(ch.Private)))
