@@ -54,6 +54,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/search/internal/store.lists",
 		"services/search/internal/store.restrictions",
 	},
+	"labels a row of the import's report":    {"services/apiary/internal/buzzcmd.typeNames"},
 	"reports when a cached decision expires": {"services/search/internal/store.topicAccess"},
 	"copies or deletes a whole community": {
 		"services/apiary/internal/backup.tables",

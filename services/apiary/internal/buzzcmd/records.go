@@ -144,7 +144,8 @@ func (s *recordSync) apply(ctx context.Context, changes []*record) error {
 	defer func() { _ = bar.Close() }()
 	return s.send(ctx, changes, func(r *record, rejection string) {
 		_ = bar.Add(1)
-		switch name := typeNames[r.GetType()]; {
+		name := typeNames[r.GetType()]
+		switch {
 		case rejection != "":
 			s.to.Report.Skip(name, path.Join(r.GetChannel(), r.GetId()), rejection)
 		case len(r.GetDigest()) == 0:

@@ -202,7 +202,8 @@ func (im *importer) addChannel(ch channelRow, all []membership) {
 	direct := ch.channelType == "dm"
 	list := &nostr.Event{Kind: nostr.KindGroupMembers}
 	for _, m := range all {
-		switch id := ch.id + "/" + m.key.String(); {
+		id := ch.id + "/" + m.key.String()
+		switch {
 		case direct, s.admits(m.key, im.Buzz.Open): // a DM is identified by all of its participants
 			list.Tags = append(list.Tags, nostr.Tag{"p", m.key.String()})
 			s.addMembership(ch.id, m)

@@ -36,7 +36,8 @@ func (d *dump) noteCommand(ev *nostr.Event) {
 	if !slices.Contains(kinds, ev.Kind) || ev.Verify() != nil {
 		return
 	}
-	switch h, tagged := ev.Channel(); {
+	h, tagged := ev.Channel()
+	switch {
 	case ev.Kind == nostr.KindDeletion:
 		for tag := range ev.Tags.All("e") {
 			if id, err := nostr.ParseID(tag.Value()); err == nil {
