@@ -23,7 +23,8 @@ const redeliveryWait = 12 * time.Second
 func checkAudit(
 	ctx context.Context, opts options, cluster *local.Cluster, s *scenario.Scenario, log *checker.Log,
 ) error {
-	if !slices.ContainsFunc(s.Steps, func(step scenario.Step) bool { return step.Target().Service == "audit" }) {
+	disrupts := func(step scenario.Step) bool { return step.Target().Service == "audit" }
+	if opts.from == "" && !slices.ContainsFunc(s.Steps, disrupts) {
 		return nil
 	}
 	auditor, err := cluster.NewAuditor(ctx)

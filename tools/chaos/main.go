@@ -3,6 +3,7 @@
 //
 //	chaos [--seconds 60] [--only NAME] [scenario.yaml ...]
 //	chaos --ha [--only NAME]
+//	chaos --from DIR [--seconds 60]
 //	chaos watch --url ws://HOST [--connect HOST:PORT]
 //	chaos alerts
 //	chaos move [--events 200000]
@@ -13,7 +14,8 @@
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
 // It prints a table, examples of any violations, and a final line with "RESULT" and the totals as
 // JSON. Package scenario documents the file format and package checker defines the violations.
-// With --ha, it runs the failover scenarios of package ha on replicated NATS and Postgres.
+// With --ha, it runs the failover scenarios of package ha on replicated NATS and Postgres. With
+// --from, it starts the older binaries in that directory, and upgrades the cluster under load.
 //
 // "chaos watch" runs the same clients and checks against an existing relay and injects no faults.
 // Use it during a rolling update or while scaling.
@@ -110,7 +112,7 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 // options configures a run. See parse for the meaning of most fields.
 type options struct {
-	bin, natsServer, data                                string
+	bin, from, natsServer, data                          string
 	gateways, ingests, fanouts, searches, audits, spares int
 	databaseURL                                          string // set in tests; empty starts a local Postgres
 	seconds, subscribers                                 int
@@ -120,6 +122,7 @@ type options struct {
 	catchUpTimeout                                       time.Duration
 	marks                                                []string // set in tests; see load.Mark
 	logger                                               *slog.Logger
+	out                                                  io.Writer // set by run
 }
 
 func parse(args []string, help io.Writer) (options, error) {
@@ -127,6 +130,7 @@ func parse(args []string, help io.Writer) (options, error) {
 	flags := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	flags.SetOutput(help)
 	flags.StringVar(&opts.bin, "bin", "bin", "directory containing the service binaries")
+	flags.StringVar(&opts.from, "from", "", "directory containing the binaries of an older build to upgrade from")
 	flags.StringVar(&opts.natsServer, "nats-server", ".bin/nats-server", "path to the nats-server binary")
 	flags.StringVar(&opts.data, "data", "",
 		"directory for data and logs (default: a temporary directory, removed on success)")
@@ -154,6 +158,9 @@ func parse(args []string, help io.Writer) (options, error) {
 	all, err := loadScenarios(flags.Args())
 	if err != nil {
 		return opts, err
+	}
+	if opts.from != "" {
+		all = []*scenario.Scenario{upgradeScenario()}
 	}
 	if opts.scenarios, err = choose(all, opts.only); err != nil {
 		return opts, err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	if err := local.RaiseFileLimit(); err != nil {
 		return err
 	}
+	opts.out = out
 	data, err := dataDir(opts.data)
 	if err != nil {
 		return err
@@ -53,7 +55,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 	defer links.Close()
 	opts.logger.InfoContext(ctx, "starting the cluster")
 	cfg := local.Config{
-		Bin: opts.bin, NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
+		Bin: cmp.Or(opts.from, opts.bin), NATSServer: opts.natsServer, Data: data, DatabaseURL: opts.databaseURL,
 		Environment: []string{
 			"APIARY_GATEWAY_MAX_UNAUTHENTICATED_PER_IP=0",
 			"APIARY_GATEWAY_MAX_CONNECTIONS_PER_IP=0", "APIARY_GATEWAY_IP_REQUEST_RATE=0",
@@ -64,6 +66,10 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 		},
 		SpareFanouts: opts.spares, Restart: true, Via: links.Via, Log: opts.logger,
 		PostgresLog: slog.New(slog.DiscardHandler), // too noisy during restarts
+	}
+	if opts.from != "" { // so that both builds of every service run together
+		cfg.Replicas["workflow"] = 2
+		cfg.Replicas["media"] = 2
 	}
 	if opts.failovers != nil {
 		cfg.HA = true
@@ -91,6 +97,7 @@ func run(ctx context.Context, opts options, out io.Writer) (err error) {
 			continue
 		}
 		t.add(s.Name, r)
+		opts.logger.InfoContext(ctx, "longest pause", slog.String("delivery", r.LongestDetail))
 		if s.MaxPause > 0 && r.Longest > s.MaxPause {
 			failed = append(failed, fmt.Errorf("%s: a pause exceeded %s: %s", s.Name, s.MaxPause, r.LongestDetail))
 		}
@@ -144,7 +151,11 @@ func runScenario(
 		loadErr <- clients.Run(loadCtx)
 		stop()
 	}()
-	err = inject.New(cluster, links, log, opts.logger).Run(loadCtx, s.Steps, time.Duration(opts.seconds)*time.Second)
+	if opts.from != "" {
+		err = upgrade(ctx, loadCtx, opts, cluster, log)
+	} else {
+		err = inject.New(cluster, links, log, opts.logger).Run(loadCtx, s.Steps, time.Duration(opts.seconds)*time.Second)
+	}
 	err = errors.Join(err, inject.Restore(ctx, cluster, initial))
 	stop()
 	if err := errors.Join(err, <-loadErr, ctx.Err()); err != nil {

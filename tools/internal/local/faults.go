@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -56,6 +57,24 @@ func (c *Cluster) Join(ctx context.Context, name string) error {
 		return err
 	}
 	return c.startAll(ctx, []topology.Process{process})
+}
+
+// JoinAs is like Join, but runs another program, such as a different build of the service.
+func (c *Cluster) JoinAs(ctx context.Context, name, program string) error {
+	process, err := c.process(name)
+	if err != nil {
+		return err
+	}
+	process.Spec.Path = program
+	return c.startAll(ctx, []topology.Process{process})
+}
+
+// Migrate applies the migrations of the apiary program in the directory bin, and returns its output.
+func (c *Cluster) Migrate(ctx context.Context, bin string) (string, error) {
+	spec := c.Plan.Migrate
+	spec.Path = filepath.Join(bin, "apiary")
+	output, err := c.supervisor.Run(ctx, spec)
+	return string(output), err
 }
 
 // Running returns the names of a service's processes that are up, as defined by
