@@ -3,7 +3,12 @@
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
 #
-# Then open http://localhost:3000.
+# Then open the link that the owner-link service prints, to become the owner of the community at
+# http://localhost:3000. It works once. To print a new one:
+#
+#   docker compose -f deploy/compose/compose.yaml run --rm --no-deps owner-link
+name: apiary
+
 x-common: &common
   APIARY_NATS_URL: nats://nats:4222
   # The keys in this file are public. Create your own with "apiary auth keygen".
@@ -124,5 +129,14 @@ services:
     command: [community, create, --if-missing, --access, open, --ingest, "ingest:7401", localhost]
     environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on: {ingest: {condition: service_healthy}}
+
+  owner-link:
+    image: apiary/apiary:dev
+    pull_policy: never
+    command: [community, invite-owner, --ingest, "ingest:7401", --url, "http://localhost:3000", localhost]
+    environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
+    depends_on:
+      community: {condition: service_completed_successfully}
+      gateway: {condition: service_healthy}
 
 volumes: {postgres: {}, media: {}}

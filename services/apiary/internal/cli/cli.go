@@ -85,6 +85,7 @@ type Commands struct {
 	} `cmd:"" help:"Inspect the server configuration."`
 	Status      statuscmd.Status   `cmd:"" help:"Show the replicas of each service, their load and the consumer lag."`
 	Doctor      statuscmd.Doctor   `cmd:"" help:"Find configuration and infrastructure problems, and suggest fixes."`
+	Bundle      statuscmd.Bundle   `cmd:"" name:"support-bundle" help:"Collect diagnostics for a bug report, without secrets or messages."`
 	Selftest    statuscmd.Selftest `cmd:"" help:"Exercise every service in a temporary community."`
 	Healthcheck healthcheckCmd     `cmd:"" help:"Check whether a running server is ready."`
 	Completion  completionCmd      `cmd:"" help:"Print a shell completion script."`

@@ -118,10 +118,11 @@ func (c *communitySetCmd) Run(ctx context.Context, env command.Env) error {
 type inviteOwnerCmd struct {
 	directoryFlags `embed:""`
 	Host           string `arg:"" help:"Hostname of the community."`
+	URL            string `help:"Public URL of the community, such as https://team.example, to print a link instead of the code." env:"-" placeholder:"URL"`
 }
 
 func (c *inviteOwnerCmd) Run(ctx context.Context, env command.Env) error {
-	return c.with(env, func(d *operator.Directory) error { return d.InviteOwner(ctx, c.Host) })
+	return c.with(env, func(d *operator.Directory) error { return d.InviteOwner(ctx, c.Host, c.URL) })
 }
 
 type communityQuotaCmd struct {

@@ -142,12 +142,18 @@ func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
 }
 
 // InviteOwner prints a single-use invite code for the owner role.
-func (d *Directory) InviteOwner(ctx context.Context, host string) error {
+// If url, the community's public URL, is not empty, it prints a link instead.
+func (d *Directory) InviteOwner(ctx context.Context, host, url string) error {
 	response, err := d.client.InviteOwner(ctx, &ingestv1.InviteOwnerRequest{Host: host})
 	if err != nil {
 		return Explain("invite an owner to "+host, "ingest", err)
 	}
-	return d.env.Print(command.Fields{"code": response.GetCode()}, "%s", response.GetCode())
+	code := response.GetCode()
+	if url == "" {
+		return d.env.Print(command.Fields{"code": code}, "%s", code)
+	}
+	link := strings.TrimSuffix(url, "/") + "/invite/" + code
+	return d.env.Print(command.Fields{"code": code, "link": link}, "%s", link)
 }
 
 // PutMember adds a member or changes its role.

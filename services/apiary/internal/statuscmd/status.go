@@ -1,4 +1,4 @@
-// Package statuscmd implements the status, doctor and selftest commands.
+// Package statuscmd implements the status, doctor, selftest and support-bundle commands.
 package statuscmd
 
 import (
