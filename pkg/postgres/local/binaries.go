@@ -147,6 +147,6 @@ func choose(installed []Binaries, dataMajor int, dataDir string) (Binaries, erro
 		have = append(have, strconv.Itoa(b.Major))
 	}
 	return Binaries{}, fmt.Errorf("%s was created by PostgreSQL %d, but this machine has %s: install PostgreSQL "+
-		"%d, or convert the data with pg_upgrade",
+		"%d; services/docs/how-to/upgrade.md shows how to convert the data with pg_upgrade afterward",
 		dataDir, dataMajor, strings.Join(have, ", "), dataMajor)
 }

@@ -239,6 +239,10 @@ func (c *Cluster) Announce(w io.Writer) error {
 	if err := state.Hints(w, filepath.Join(c.cfg.Bin, "apiary")); err != nil {
 		return err
 	}
+	if c.Pair != nil {
+		fmt.Fprintf(w, "\nPostgres runs in %s and -2. To fail it over, see services/docs/how-to/failover.md.\n",
+			c.dir.Path("postgres-1"))
+	}
 	_, err = fmt.Fprintln(w, "\nTo test failover, kill -9 any PID above. Press Ctrl-C to stop the cluster.")
 	return err
 }
