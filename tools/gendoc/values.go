@@ -51,7 +51,7 @@ func parse(path, comment string, node *yaml.Node) (*value, error) {
 		if path != "" {
 			name = path + "." + name
 		}
-		child, err := parse(name, commentFor(name, key.HeadComment), node.Content[i+1])
+		child, err := parse(name, commentFor(name, key, node.Content[i+1]), node.Content[i+1])
 		if err != nil {
 			return nil, err
 		}
@@ -62,18 +62,16 @@ func parse(path, comment string, node *yaml.Node) (*value, error) {
 
 func isComponent(path string) bool { return slices.Contains(components, path) }
 
-// commentFor returns the comment of a key. An undocumented key in a component block gets a
-// reference to the defaults block.
-func commentFor(path, comment string) string {
+// commentFor returns the comment of a key. In a component block, a key that is undocumented and has no
+// documented children gets a reference to the defaults block.
+func commentFor(path string, key, node *yaml.Node) string {
 	block, rest, nested := strings.Cut(path, ".")
-	if nested && isComponent(block) && describe(comment) == "" && !strings.HasPrefix(rest, "service.") &&
-		rest != "service" {
-		if rest == "drain" {
-			return comment
-		}
-		return "# -- See the same key under defaults."
+	documented := func(n *yaml.Node) bool { return describe(n.HeadComment) != "" }
+	if !nested || !isComponent(block) || rest == "drain" || documented(key) ||
+		slices.ContainsFunc(node.Content, documented) {
+		return key.HeadComment
 	}
-	return comment
+	return "# -- See the same key under defaults."
 }
 
 // describe returns the text of a comment after "--", joined into one line.
