@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -26,6 +27,11 @@ const goldenHead = `-- The schema after all migrations, from pg_dump --schema-on
 
 func TestSchema_MatchesGoldenFile(t *testing.T) {
 	t.Parallel()
+	version := selectTexts(t, `SELECT (current_setting('server_version_num')::int / 10000)::text`)[0]
+	if version != strconv.Itoa(local.MinMajor) {
+		require.False(t, *update, "put Postgres %d first on the PATH to update the golden file", local.MinMajor)
+		t.Skipf("the golden file is from Postgres %d, and %s prints views differently", local.MinMajor, version)
+	}
 	got := goldenHead + dump(t, pgtest.URL(t))
 	if *update {
 		require.NoError(t, os.WriteFile(golden, []byte(got), 0o644))
