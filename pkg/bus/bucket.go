@@ -109,6 +109,9 @@ func (b *Bus) write(ctx context.Context, msg *nats.Msg) (*Future, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	if b.down.Load() {
+		return nil, fmt.Errorf("write %s: %w", msg.Subject, ErrDisconnected)
+	}
 	b.closing.RLock()
 	defer b.closing.RUnlock()
 	select {

@@ -114,6 +114,11 @@ type Bus struct {
 	clientClosed chan struct{} // closed after the NATS client's last callback
 	// generation is incremented on every successful connect.
 	generation atomic.Uint64
+	// down is true from a disconnect or a failed attempt until the next connect. The client holds its
+	// lock during an attempt, so a call to it would wait for a frozen server to time out.
+	down atomic.Bool
+	// maxPayload is the value of the latest connection.
+	maxPayload atomic.Int64
 
 	connectFailure recent.Error // cleared by a successful connect
 
@@ -165,7 +170,10 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 	list := []nats.Option{
 		nats.Name(opts.Name),
 		nats.CustomInboxPrefix(subject.Inbox(cmp.Or(opts.Name, "unnamed"))),
-		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { b.connectFailure.Set(err) }),
+		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) {
+			b.down.Store(true)
+			b.connectFailure.Set(err)
+		}),
 		nats.Timeout(dialTimeout),
 		nats.FlusherTimeout(writeTimeout),
 		nats.MaxReconnects(-1),
@@ -179,6 +187,7 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 		nats.ConnectHandler(func(c *nats.Conn) { b.onConnect(ctx, c) }),
 		nats.ReconnectHandler(func(c *nats.Conn) { b.onConnect(ctx, c) }),
 		nats.DisconnectErrHandler(func(_ *nats.Conn, err error) {
+			b.down.Store(true)
 			if err != nil { // err is nil after Close
 				b.log.LogAttrs(ctx, slog.LevelWarn, "disconnected from NATS", slog.Any("error", err))
 			}
@@ -217,6 +226,8 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 
 // onConnect runs on the NATS client's goroutine, possibly before Connect returns.
 func (b *Bus) onConnect(ctx context.Context, conn *nats.Conn) {
+	b.maxPayload.Store(conn.MaxPayload())
+	b.down.Store(false)
 	b.generation.Add(1)
 	b.connectFailure.Set(nil)
 	b.connects.Add(ctx, 1)
@@ -239,7 +250,7 @@ func (b *Bus) Changed() <-chan struct{} {
 }
 
 // Connected reports whether the client is currently connected.
-func (b *Bus) Connected() bool { return b.conn.IsConnected() }
+func (b *Bus) Connected() bool { return !b.down.Load() && b.conn.IsConnected() }
 
 // Ping makes a round trip to the server. It returns ErrDisconnected if there is no connection.
 func (b *Bus) Ping(ctx context.Context) error {
@@ -291,7 +302,12 @@ func (b *Bus) untilChanged(ctx context.Context) (_ context.Context, release func
 
 // MaxPayload returns the server's maximum message size in bytes, including headers. It is 0 before
 // the first connection.
-func (b *Bus) MaxPayload() int64 { return b.conn.MaxPayload() }
+func (b *Bus) MaxPayload() int64 {
+	if b.down.Load() {
+		return b.maxPayload.Load()
+	}
+	return b.conn.MaxPayload()
+}
 
 // Close closes the connection and waits for the client's callbacks. Unacknowledged writes fail.
 // Watch returns, but Close does not wait for it.

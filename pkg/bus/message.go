@@ -21,6 +21,9 @@ type Msg struct {
 // Notify publishes a core NATS message, which current listeners receive at most once. It does
 // not wait for the server. Errors wrap ErrDisconnected or ErrTooLarge.
 func (b *Bus) Notify(ctx context.Context, subject string, payload []byte) error {
+	if b.down.Load() {
+		return fmt.Errorf("notify %s: %w", subject, ErrDisconnected)
+	}
 	msg := &nats.Msg{Subject: subject, Data: payload, Header: nats.Header{}}
 	propagator.Inject(ctx, headerCarrier(msg.Header))
 	if err := b.conn.PublishMsg(msg); err != nil {
@@ -72,6 +75,9 @@ func (b *Bus) Listen(
 
 // Flush returns when the server has processed everything sent so far. It waits at most five seconds.
 func (b *Bus) Flush(ctx context.Context) error {
+	if b.down.Load() {
+		return ErrDisconnected
+	}
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	return b.conn.FlushWithContext(ctx)

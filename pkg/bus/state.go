@@ -93,6 +93,9 @@ func (b *Bus) BucketLayout(ctx context.Context, bucket string) (Layout, error) {
 
 // bucketInfo fetches the description of a bucket's stream from its leader.
 func (b *Bus) bucketInfo(ctx context.Context, bucket string) (*jetstream.StreamInfo, error) {
+	if b.down.Load() {
+		return nil, fmt.Errorf("look up bucket %s: %w", bucket, ErrDisconnected)
+	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	stream, err := b.js.Stream(ctx, bucketStreamPrefix+bucket)

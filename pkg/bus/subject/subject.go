@@ -44,7 +44,7 @@ const (
 	AllStatusReplies = AllStatusRequests + ".reply"
 	// Committed carries the busv1.Committed messages that wake commit log consumers.
 	Committed = "apiary.v1.committed"
-	// Usage carries the gateways' reports of community quota usage.
+	// Usage carries the reports of community quota usage.
 	Usage = "apiary.v1.usage"
 )
 
