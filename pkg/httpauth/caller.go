@@ -1,6 +1,7 @@
 package httpauth
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 
@@ -42,6 +43,9 @@ func (c Caller) Network() netip.Prefix {
 	network, _ := c.IP.Prefix(min(c.IP.BitLen(), 64)) // the length is always valid
 	return network
 }
+
+// Person returns the key that the request's work is charged to: an agent's owner, or else PubKey.
+func (c Caller) Person() nostr.PubKey { return cmp.Or(c.Owner, c.PubKey) }
 
 // BaseURL returns the relay's public HTTP URL, without a trailing slash.
 func (c Caller) BaseURL() string { return c.Scheme + "://" + c.Host + c.PathPrefix }

@@ -193,7 +193,7 @@ func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) error {
 	// Under sustained overload, a request that started just before its deadline would be wasted work.
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout/2, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	wait := func() error { return a.slots.Acquire(ctx, 1, req.Community, req.Network()) }
+	wait := func() error { return a.slots.Acquire(ctx, 1, req.Community, req.Network(), req.PubKey) }
 	if len(req.Body) <= smallBody {
 		return wait()
 	}

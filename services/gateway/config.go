@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/quota/usage"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -23,7 +24,6 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
 )
 
 // Config holds the gateway.* settings. See package config for the struct tags.
@@ -42,7 +42,7 @@ type Config struct {
 	RelayPubkey        string   `help:"Hex public key of --ingest.relay-key, advertised in NIP-11. The all-in-one derives it." placeholder:"PUBKEY" advanced:""`
 	OperatorHosts      []string `help:"Hostnames reserved for the operator API. Requires --gateway.operator-keys." placeholder:"HOST"`
 	OperatorKeys       []string `help:"Public keys (hex or npub) allowed to use the operator API. Requires --gateway.operator-hosts." placeholder:"PUBKEY"`
-	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. Additional queries wait." default:"16" advanced:""`
+	MaxQueries         int64    `help:"Maximum number of concurrent stored-event queries. One person may run a quarter of them, but at least 4. Additional queries wait." default:"16" advanced:""`
 	MaxHTTPRequests    int      `help:"Maximum number of concurrent signed (NIP-98) HTTP requests. Further requests wait in a fair queue for up to 10 seconds." default:"32" advanced:""`
 
 	MaxConnections          int `help:"Maximum number of WebSocket connections. 0 disables the limit." default:"10000" min:"0" group:"Client limits"`
@@ -54,9 +54,9 @@ type Config struct {
 	MaxFilters       int `help:"Maximum number of filters in a REQ or COUNT, at most 128. HTTP queries can always have 128." default:"10" max:"128" advanced:"" group:"Client limits"`
 	MaxChannels      int `help:"Maximum number of #h values in a REQ, COUNT or HTTP query." default:"128" max:"5000" advanced:"" group:"Client limits"`
 
-	EventRate              int `help:"Maximum EVENT messages per second per connection. A large event counts once per 4 KiB. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Rate limits"`
+	EventRate              int `help:"Maximum EVENT messages per second per connection. A person and their agents may send four times as many. A large event counts once per 4 KiB. 0 disables the limit." default:"100" min:"0" advanced:"" group:"Rate limits"`
 	EventBurst             int `help:"Burst size for --gateway.event-rate, in events." default:"1000" advanced:"" group:"Rate limits"`
-	ReqRate                int `help:"Maximum REQ and COUNT messages per second per connection. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
+	ReqRate                int `help:"Maximum REQ and COUNT messages per second per connection. A person and their agents may send four times as many. 0 disables the limit." default:"50" min:"0" advanced:"" group:"Rate limits"`
 	ReqBurst               int `help:"Burst size for --gateway.req-rate, in messages." default:"1200" advanced:"" group:"Rate limits"`
 	ReadRate               int `help:"Maximum bytes read per second per connection. Each message or ping counts an extra 1 KiB. 0 disables the limit." default:"2MiB" type:"size" min:"0" advanced:"" group:"Rate limits"`
 	IPReadRate             int `help:"Maximum bytes read per second per client IP address, in addition to 32 KiB per connection. 0 disables the limit." default:"2MiB" type:"size" min:"0" advanced:"" group:"Rate limits"`

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpauth"
 	"github.com/apiary-relay/apiary/pkg/querymux"
+	"github.com/apiary-relay/apiary/pkg/quota/usage"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
@@ -44,7 +45,6 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/revalidate"
 	"github.com/apiary-relay/apiary/services/gateway/internal/session"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
-	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
 	"github.com/apiary-relay/apiary/services/gateway/internal/webapp"
 )
 

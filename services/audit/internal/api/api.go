@@ -87,7 +87,7 @@ func (a *api) call(r *http.Request, serve endpoint) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	caller := httpauth.CallerFrom(ctx)
-	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.PubKey); err != nil {
+	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.Person()); err != nil {
 		return nil, fault.Wrap(fault.Overloaded, "", err)
 	}
 	defer a.slots.Release(1)

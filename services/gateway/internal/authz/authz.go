@@ -126,24 +126,22 @@ func (a *Authorizer) Authorize(
 func (a *Authorizer) AuthorizePublish(
 	ctx context.Context, c Community, client *ratelimit.Client, key nostr.PubKey,
 	attestation *auth.Attestation, consume func() error, ev *nostr.Event,
-) error {
-	owner, err := a.Authorize(ctx, c, client, key, attestation, consume)
+) (owner nostr.PubKey, err error) {
+	owner, err = a.Authorize(ctx, c, client, key, attestation, consume)
 	if err != nil {
 		if attestation == nil && c.MayRequestJoin(err) && ev.Kind == nostr.KindRelayJoinRequest && ev.PubKey == key {
-			return client.CheckJoin(key, time.Now())
+			return owner, client.CheckJoin(key, time.Now())
 		}
-		return err
+		return owner, err
 	}
 	if kind.Of(ev.Kind).Sender == kind.WebSocketOnly {
-		return fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
+		return owner, fault.New(fault.Invalid, fmt.Sprintf("kind %d is only accepted via WebSocket", ev.Kind))
 	}
 	if !owner.IsZero() && ev.PubKey == key {
 		agent := ratelimit.Agent{Community: c.ID, Key: key, Owner: owner}
-		if err := client.CheckAgentEvent(agent, ev.Kind, time.Now()); err != nil {
-			return err
-		}
+		return owner, client.CheckAgentEvent(agent, ev.Kind, time.Now())
 	}
-	return nil
+	return owner, nil
 }
 
 // checkAccess queries search, requiring a community ACL version of at least minVersion. It returns the
@@ -153,7 +151,7 @@ func (a *Authorizer) checkAccess(
 ) (agent *searchv1.Agent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := a.checks.Acquire(ctx, 1, c.ID); err != nil {
+	if err := a.checks.Acquire(ctx, 1, c.ID, key); err != nil {
 		return agent, context.Cause(ctx)
 	}
 	defer a.checks.Release(1)

@@ -100,7 +100,14 @@ func (r request) limitKey() ratelimit.Caller {
 }
 
 func (r request) queryCaller() query.Caller {
-	return query.Caller{Community: r.community.ID, Network: r.client.Network(), Principal: r.principal()}
+	return query.Caller{
+		Community: r.community.ID, Closed: r.community.Closed, Network: r.client.Network(),
+		Principal: r.principal(), Person: r.Person(),
+	}
+}
+
+func (r request) sender() ratelimit.Sender {
+	return ratelimit.Sender{Community: r.community.ID, Key: r.PubKey, Owner: r.Owner}
 }
 
 // origin returns the base of the signed URL, which is how the client reaches the relay.
@@ -138,6 +145,9 @@ func (a *API) members(maxBody int) httpauth.Policy {
 			err = a.Limiter.CheckAgentRequest(agent, time.Now())
 		}
 		if err != nil {
+			return err
+		}
+		if err := req.client.CheckPersonRequest(req.sender(), time.Now()); err != nil {
 			return err
 		}
 		return a.Limiter.CheckQuota(req.community.ID, quota.ReqRate, time.Now())

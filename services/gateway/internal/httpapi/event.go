@@ -31,15 +31,20 @@ func (a *API) Submit(w http.ResponseWriter, r *http.Request) {
 		if err := req.checkTokenWrite(ev); err != nil {
 			return withPrefix(err)
 		}
-		err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, req.attestationFor(ev), req.Consume, ev)
+		req.Owner, err = a.Authz.AuthorizePublish(ctx,
+			req.community, req.client, req.PubKey, req.attestationFor(ev), req.Consume, ev)
 		if err != nil {
+			return withPrefix(err)
+		}
+		if err := req.client.CheckPersonEvent(req.sender(), len(req.Body), time.Now()); err != nil {
 			return withPrefix(err)
 		}
 		return withPrefix(a.Limiter.CheckQuota(req.community.ID, quota.EventRate, time.Now()))
 	}
 	a.serve(w, r, a.policy(a.cfg.Wire.Frame, authorize), func(ctx context.Context, req request) (any, error) {
-		v := a.Publisher.Publish(ctx,
-			submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: req.Body})
+		v := a.Publisher.Publish(ctx, submit.Event{
+			Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: ev.ID, Raw: req.Body,
+		})
 		if v.Reason == fault.Restricted && kind.Of(ev.Kind).Sender == kind.Relay {
 			// Status 400, as in Buzz: no permission would make this request valid.
 			return nil, fault.New(fault.Invalid, fault.FrameText(v.Reason, v.Message))

@@ -50,7 +50,8 @@ func (a *API) reportBlob(ctx context.Context, req request) error {
 	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
 		return err
 	}
-	if err := a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, nil, nil, ev); err != nil {
+	req.Owner, err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, nil, nil, ev)
+	if err != nil {
 		return err
 	}
 	v := a.Publisher.Publish(ctx,

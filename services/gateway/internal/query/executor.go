@@ -2,8 +2,8 @@
 // WebSocket and HTTP clients. It also assembles the composite HTTP reads: channel windows, threads
 // and feeds.
 //
-// All reads share one pool of query slots. When the pool is exhausted, waiting reads are served
-// round-robin by community, then IP address, then public key.
+// All reads share one pool of query slots, of which one person may hold a part. When the pool is
+// exhausted, waiting reads are served round-robin along [Caller.Path].
 package query
 
 import (
@@ -54,19 +54,30 @@ type Deps struct {
 // Caller identifies the client that a query runs for.
 type Caller struct {
 	Community int64
+	// Closed is true if the community admits only members and their agents.
+	Closed bool
 	// Network is the client's IP prefix, from ratelimit.Client.Network.
 	Network   netip.Prefix
 	Principal *commonv1.Principal
+	// Person is the key that the query is charged to. It is zero for an anonymous client.
+	Person nostr.PubKey
 }
 
-// Path returns the caller's path in a limit.FairSemaphore. The IP prefix comes before the key, so
-// generating keys does not increase a host's share.
+// Path returns the caller's path in a limit.FairSemaphore. Where anyone can use new keys, the IP
+// prefix comes before the person, so that generating keys does not increase a host's share.
 func (c Caller) Path() []any {
-	var key nostr.PubKey
-	if keys := c.Principal.GetPubkeys(); len(keys) > 0 {
-		copy(key[:], keys[0])
+	if c.Closed {
+		return []any{c.Community, c.Person, c.Network}
 	}
-	return []any{c.Community, c.Network, key}
+	return []any{c.Community, c.Network, c.Person}
+}
+
+// minPersonSlots is the least that a person's quarter of the slots amounts to.
+const minPersonSlots = 4
+
+type person struct {
+	community int64
+	key       nostr.PubKey
 }
 
 // EmitFunc receives the JSON of one event and may retain it. An error stops the query and is
@@ -79,11 +90,41 @@ type Executor struct {
 	Deps
 
 	slots *limit.FairSemaphore
+	// byPerson keeps one person's slow queries from holding every slot.
+	byPerson *limit.KeyedSemaphore[person]
 }
 
 // New returns an Executor.
 func New(cfg Config, deps Deps) *Executor {
-	return &Executor{cfg: cfg, Deps: deps, slots: limit.NewFairSemaphore(cfg.MaxQueries, deps.Metrics.QueryWait)}
+	return &Executor{
+		cfg: cfg, Deps: deps, slots: limit.NewFairSemaphore(cfg.MaxQueries, deps.Metrics.QueryWait),
+		byPerson: limit.NewKeyedSemaphore[person](int64(max(cfg.MaxQueries/4, minPersonSlots))),
+	}
+}
+
+// acquire blocks until c has a query slot or ctx is done. If it succeeds, call release.
+func (e *Executor) acquire(ctx context.Context, c Caller) error {
+	if err := e.byPerson.Acquire(ctx, person{c.Community, c.Person}, c.personSlots()); err != nil {
+		return err
+	}
+	err := e.slots.Acquire(ctx, 1, c.Path()...)
+	if err != nil {
+		e.byPerson.Release(person{c.Community, c.Person}, c.personSlots())
+	}
+	return err
+}
+
+func (e *Executor) release(c Caller) {
+	e.slots.Release(1)
+	e.byPerson.Release(person{c.Community, c.Person}, c.personSlots())
+}
+
+// personSlots is 0 for anonymous clients, which are not one person.
+func (c Caller) personSlots() int64 {
+	if c.Person.IsZero() {
+		return 0
+	}
+	return 1
 }
 
 // Validate returns the error that Plan would return for filters.
@@ -181,10 +222,10 @@ func (e *Executor) stream(
 ) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+	if err := e.acquire(ctx, c); err != nil {
 		return nil, err
 	}
-	defer e.slots.Release(1)
+	defer e.release(c)
 	// The watchdog runs only while waiting for search, not while emit waits for the client.
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -239,10 +280,10 @@ func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+	if err := e.acquire(ctx, c); err != nil {
 		return 0, nil, err
 	}
-	defer e.slots.Release(1)
+	defer e.release(c)
 	ctx, cancelRPC := context.WithTimeout(ctx, e.cfg.RPCTimeout)
 	defer cancelRPC()
 	resp, err := e.Search.Count(ctx, &searchv1.CountRequest{

@@ -3,11 +3,14 @@ package query_test
 import (
 	"context"
 	"net/netip"
+	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
@@ -43,6 +46,7 @@ func TestExecutor_SharesSlotsFairly(t *testing.T) {
 				Community: community,
 				Network:   netip.MustParsePrefix(network),
 				Principal: &commonv1.Principal{Pubkeys: [][]byte{key[:]}},
+				Person:    key,
 			}
 			go func() {
 				if _, _, err := e.Count(t.Context(), caller, []nostr.Filter{{}}); err != nil {
@@ -71,5 +75,32 @@ func TestExecutor_SharesSlotsFairly(t *testing.T) {
 			}
 		}
 		require.InDelta(t, 1+2+3+4+5, totalWait, 1e-9)
+	})
+}
+
+func TestExecutor_LeavesSlotsForOtherPeople(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := metrics.New(noop.Meter{})
+		require.NoError(t, err)
+		cfg := query.Config{MaxQueries: 8, RPCTimeout: time.Minute, QueryTimeout: time.Minute}
+		e := query.New(cfg, query.Deps{Metrics: m, Search: slowSearch{}})
+		count := func(user, person string) {
+			key := nostrtest.PubKey(user)
+			caller := query.Caller{
+				Community: 1, Principal: &commonv1.Principal{Pubkeys: [][]byte{key[:]}}, Person: nostrtest.PubKey(person),
+			}
+			if _, _, err := e.Count(t.Context(), caller, []nostr.Filter{{}}); err != nil {
+				t.Error(err)
+			}
+		}
+		var flood sync.WaitGroup
+		defer flood.Wait()
+		for i := range 16 {
+			flood.Go(func() { count("agent "+strconv.Itoa(i), "mallory") })
+		}
+		synctest.Wait()
+		start := time.Now()
+		count("alice", "alice")
+		require.Equal(t, time.Second, time.Since(start), "the query must not wait for a slot")
 	})
 }

@@ -86,10 +86,10 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 
 // fetchPresence returns the status of keys. It omits those that the caller cannot see.
 func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) ([]*ingestv1.PresenceStatus, error) {
-	if err := e.slots.Acquire(ctx, 1, c.Path()...); err != nil {
+	if err := e.acquire(ctx, c); err != nil {
 		return nil, err
 	}
-	defer e.slots.Release(1)
+	defer e.release(c)
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
 	checked, err := e.Search.CheckAccess(ctx,

@@ -79,10 +79,10 @@ func (r *pageReader) recheckAccess(ctx context.Context, before accessState, noun
 
 // withSlot runs a unary search RPC while holding a query slot.
 func (r *pageReader) withSlot(ctx context.Context, call func(context.Context) error) error {
-	if err := r.exec.slots.Acquire(ctx, 1, r.caller.Path()...); err != nil {
+	if err := r.exec.acquire(ctx, r.caller); err != nil {
 		return err
 	}
-	defer r.exec.slots.Release(1)
+	defer r.exec.release(r.caller)
 	ctx, cancel := context.WithTimeoutCause(ctx, r.exec.cfg.RPCTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if err := call(ctx); err != nil {

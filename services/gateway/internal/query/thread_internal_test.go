@@ -54,7 +54,7 @@ func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
 
 func TestPageReader_ThreadQueriesWaitForSlot(t *testing.T) {
 	// There is no search client, so an RPC made without a slot panics.
-	e := &Executor{slots: limit.NewFairSemaphore(1, func(context.Context, time.Duration) {})}
+	e := &Executor{slots: limit.NewFairSemaphore(1, nil), byPerson: limit.NewKeyedSemaphore[person](1)}
 	require.NoError(t, e.slots.Acquire(t.Context(), 1))
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()

@@ -1,7 +1,8 @@
-// Package ratelimit holds the gateway's token buckets. Limits apply per gateway process, at three
+// Package ratelimit holds the gateway's token buckets. Limits apply per gateway process, at four
 // scopes:
 //
 //   - Connection: events, requests (REQ and COUNT) and bytes read.
+//   - Person: the events and requests of all connections, agents and API tokens of one user.
 //   - Public key: HTTP events and requests, invite attempts, and NIP-OA agent and owner quotas.
 //   - IP address (/64 for IPv6): connections, HTTP requests, protocol violations, excess bytes,
 //     invite claims and attestations. Reconnecting or generating new keys does not reset these.
@@ -24,7 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/services/gateway/internal/usage"
+	"github.com/apiary-relay/apiary/pkg/quota/usage"
 )
 
 // Rate is a sustained rate and a burst size. A PerSecond of zero disables the limit.
@@ -102,6 +103,9 @@ type Limiter struct {
 	events, requests   *limit.Keyed[Caller]
 	inviteAttempts     *limit.Keyed[nostr.PubKey]
 
+	personEvents, personRequests personRate
+	resumePages                  *limit.Keyed[Caller]
+
 	agentEvents, agentRequests, ownerEvents *limit.Keyed[Caller]
 
 	ipRequests                             *limit.Keyed[netip.Prefix]
@@ -130,6 +134,9 @@ func New(cfg Config) *Limiter {
 		attestations:   perMinute[netip.Prefix](attestationsPerMinute, maxTrackedIPs),
 		events:         perSecond[Caller](cfg.Events, maxTrackedKeys),
 		requests:       perSecond[Caller](cfg.Requests, maxTrackedKeys),
+		personEvents:   newPersonRate(cfg.Events, "events"),
+		personRequests: newPersonRate(cfg.Requests, "requests"),
+		resumePages:    perSecond[Caller](cfg.Requests, maxTrackedKeys),
 		inviteAttempts: perMinute[nostr.PubKey](inviteAttemptsPerMinute, maxTrackedKeys),
 		agentEvents:    perMinute[Caller](cfg.AgentEvents, maxTrackedKeys),
 		agentRequests:  perMinute[Caller](cfg.AgentRequests, maxTrackedKeys),
@@ -302,9 +309,12 @@ const bytesPerEventToken = 4 << 10
 // CheckEvent returns an error unless the connection may send an EVENT of size bytes. A denial also
 // delays the next read.
 func (c *Client) CheckEvent(size int, now time.Time) error {
-	// Cap the cost at the burst size, or a large event could never pass.
-	rate := c.limiter.cfg.Events
-	return c.charge(c.events, min(1+size/bytesPerEventToken, max(rate.Burst, 1)), now, rate, "events per second")
+	return c.charge(c.events, c.limiter.eventCost(size), now, c.limiter.cfg.Events, "events per second")
+}
+
+// eventCost is capped at the burst size, or a large event could never pass.
+func (l *Limiter) eventCost(size int) int {
+	return min(1+size/bytesPerEventToken, max(l.cfg.Events.Burst, 1))
 }
 
 // CheckAgentEvent returns an error unless an event of kind k is within the quotas of the agent and

@@ -173,3 +173,19 @@ func TestLimiter_AgentAndOwnerQuotas(t *testing.T) {
 	require.Equal(t, time.Minute, fault.From(l.CheckAgentRequest(agent(1, 1, 9), epoch)).RetryAfter)
 	require.NoError(t, newLimiter().CheckAgentRequest(agent(1, 1, 9), epoch), "without a limit")
 }
+
+func TestClient_LimitsRequestsAndResumePagesPerPerson(t *testing.T) {
+	t.Parallel()
+	c := newLimiter().Client(clientIP, epoch)
+	owner := ratelimit.Sender{Community: 1, Key: nostr.PubKey{1}}
+	agent := ratelimit.Sender{Community: 1, Key: nostr.PubKey{2}, Owner: owner.Key}
+	for range 4 {
+		require.NoError(t, c.CheckPersonRequest(owner, epoch))
+	}
+	require.ErrorContains(t, c.CheckPersonRequest(agent, epoch), "400 requests per second per person")
+	require.NoError(t, c.CheckPersonRequest(ratelimit.Sender{Community: 2, Key: owner.Key}, epoch))
+
+	require.Zero(t, c.ChargeResumePage(owner, epoch))
+	require.Equal(t, 10*time.Millisecond, c.ChargeResumePage(agent, epoch))
+	require.Zero(t, c.ChargeResumePage(ratelimit.Sender{Community: 1, Key: nostr.PubKey{3}}, epoch))
+}

@@ -36,7 +36,9 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 		s.inFlight.done()
 	}
 	s.srv.Live.Expedite(s.community.ID)
-	ev := submit.Event{Community: s.community.ID, Principal: principal, ID: id, Raw: f.RawEvent}
+	ev := submit.Event{
+		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: id, Raw: f.RawEvent,
+	}
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
 		defer s.recoverPanic()

@@ -237,7 +237,10 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 }
 
 func (s *Session) caller(p *commonv1.Principal) query.Caller {
-	return query.Caller{Community: s.community.ID, Network: s.client.Network(), Principal: p}
+	return query.Caller{
+		Community: s.community.ID, Closed: s.community.Closed, Network: s.client.Network(),
+		Principal: p, Person: s.sender(p).Person(),
+	}
 }
 
 func (s *Session) sendEOSE(subID string, hint wire.Hint) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
@@ -48,7 +49,7 @@ func (s *Session) newResumeState(ctx context.Context, plan *query.Plan, text str
 func (sub *subscription) resumed() bool { return sub.resume != nil && sub.resume.from != nil }
 
 // sendMissed sends EOSE and then the events after the subscription's cursor, as fast as the client
-// reads them. It returns the last page's result.
+// reads them and its rate allows. It returns the last page's result.
 func (s *Session) sendMissed(
 	ctx context.Context, sub *subscription, plan *query.Plan, p *commonv1.Principal,
 ) (query.Result, error) {
@@ -62,6 +63,9 @@ func (s *Session) sendMissed(
 		}
 		if err != nil {
 			return page, err
+		}
+		if page.More && !lifecycle.Sleep(ctx, s.client.ChargeResumePage(s.sender(p), time.Now())) {
+			return page, context.Cause(ctx)
 		}
 	}
 	return page, nil

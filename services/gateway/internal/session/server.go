@@ -1,7 +1,6 @@
 package session
 
 import (
-	"context"
 	"log/slog"
 	"runtime"
 	"sync/atomic"
@@ -83,7 +82,7 @@ type Server struct {
 	attaching *limit.FairSemaphore // see attachSlots
 	overflow  *semaphore.Weighted  // bytes; see historySender
 	negCache  *semaphore.Weighted  // see negCacheItems
-	decoding  *semaphore.Weighted  // see acquireDecodeSlot
+	decoding  *limit.FairSemaphore // see acquireDecodeSlot
 }
 
 // NewServer returns a Server. It starts no goroutines.
@@ -94,7 +93,7 @@ func NewServer(cfg Config, deps Deps) *Server {
 		attaching: limit.NewFairSemaphore(attachSlots, deps.Metrics.AttachWait),
 		overflow:  semaphore.NewWeighted(cfg.HistoryBytes),
 		negCache:  semaphore.NewWeighted(negCacheItems),
-		decoding:  semaphore.NewWeighted(max(int64(runtime.GOMAXPROCS(0))/2, 1)),
+		decoding:  limit.NewFairSemaphore(max(runtime.GOMAXPROCS(0)/2, 1), nil),
 	}
 }
 
@@ -102,13 +101,13 @@ func NewServer(cfg Config, deps Deps) *Server {
 const largeFrameBytes = 16 << 10
 
 // acquireDecodeSlot restricts the decoding of large frames to half of the CPUs, so that they cannot
-// delay small ones. It fails only if ctx is done.
-func (srv *Server) acquireDecodeSlot(ctx context.Context, size int) (release func(), err error) {
+// delay small ones. It fails only if the connection closes.
+func (s *Session) acquireDecodeSlot(size int) (release func(), err error) {
 	if size <= largeFrameBytes {
 		return func() {}, nil
 	}
-	if err := srv.decoding.Acquire(ctx, 1); err != nil {
+	if err := s.srv.decoding.Acquire(s.ctx, 1, s.caller(s.Principal()).Path()...); err != nil {
 		return nil, err
 	}
-	return func() { srv.decoding.Release(1) }, nil
+	return func() { s.srv.decoding.Release(1) }, nil
 }

@@ -249,7 +249,7 @@ func (s *Session) recoverPanic() {
 // decodeFrame parses a frame. For EVENT and AUTH, it only checks the event's syntax and extracts
 // the ID.
 func (s *Session) decodeFrame(msg []byte) (wire.Frame, error) {
-	release, err := s.srv.acquireDecodeSlot(s.ctx, len(msg))
+	release, err := s.acquireDecodeSlot(len(msg))
 	if err != nil {
 		return wire.Frame{}, err
 	}
@@ -259,7 +259,7 @@ func (s *Session) decodeFrame(msg []byte) (wire.Frame, error) {
 
 // decodeEvent fully decodes the event in an EVENT or AUTH frame.
 func (s *Session) decodeEvent(f *wire.Frame) (*nostr.Event, error) {
-	release, err := s.srv.acquireDecodeSlot(s.ctx, len(f.RawEvent))
+	release, err := s.acquireDecodeSlot(len(f.RawEvent))
 	if err != nil {
 		return nil, err
 	}
@@ -275,7 +275,7 @@ func (s *Session) OnTooBig(prefix []byte) (scan func(chunk []byte) (done bool)) 
 		return nil // draining
 	}
 	defer s.inFlight.done()
-	release, err := s.srv.acquireDecodeSlot(s.ctx, len(prefix))
+	release, err := s.acquireDecodeSlot(len(prefix))
 	if err != nil {
 		return nil
 	}

@@ -25,7 +25,9 @@ type Event struct {
 	Community int64
 	// Principal holds the sender's keys and must have at least one.
 	Principal *commonv1.Principal
-	ID        nostr.ID
+	// Person is the key that the event is charged to. If it is zero, no per-person limit applies.
+	Person nostr.PubKey
+	ID     nostr.ID
 	// Raw is the JSON as received. It is copied, so the caller may reuse the buffer.
 	Raw []byte
 }
@@ -39,6 +41,16 @@ type Publisher struct {
 	maxBytes    int64
 	inFlight    *semaphore.Weighted
 	byCommunity *limit.KeyedSemaphore[int64]
+	byPerson    *limit.KeyedSemaphore[person]
+}
+
+// personWindow is the number of slots that one person's unfinished events may use, as counted by
+// slotsFor. It keeps the connections of one person from filling their community's window.
+const personWindow = 256
+
+type person struct {
+	community int64
+	key       nostr.PubKey
 }
 
 // NewPublisher returns a Publisher that allows up to maxBytes of events to await a verdict. One
@@ -47,6 +59,7 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 	return &Publisher{
 		submitter: s, tracer: tracer, metrics: m, maxBytes: maxBytes, inFlight: semaphore.NewWeighted(maxBytes),
 		byCommunity: limit.NewKeyedSemaphore[int64](maxBytes / 4),
+		byPerson:    limit.NewKeyedSemaphore[person](personWindow),
 	}
 }
 
@@ -58,11 +71,21 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
 	size := min(int64(len(ev.Raw)), p.maxBytes)
 	community := ev.Community // the callback must not retain ev.Raw
+	sender := person{community, ev.Person}
+	var slots int64
+	if !ev.Person.IsZero() {
+		slots = int64(slotsFor(ev.Raw))
+	}
+	if err := p.byPerson.Acquire(ctx, sender, slots); err != nil {
+		return err
+	}
 	if err := p.byCommunity.Acquire(ctx, community, size); err != nil {
+		p.byPerson.Release(sender, slots)
 		return err
 	}
 	if err := p.inFlight.Acquire(ctx, size); err != nil {
 		p.byCommunity.Release(community, size)
+		p.byPerson.Release(sender, slots)
 		return context.Cause(ctx)
 	}
 	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
@@ -84,6 +107,7 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 			done(v)
 			p.inFlight.Release(size)
 			p.byCommunity.Release(community, size)
+			p.byPerson.Release(sender, slots)
 			if span.IsRecording() && !fault.Succeeded(v.Reason) {
 				span.SetAttributes(attribute.String(telemetry.KeyReason, v.Reason.String()))
 				span.SetStatus(codes.Error, v.Reason.String())

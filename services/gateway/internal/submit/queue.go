@@ -10,7 +10,9 @@ import (
 // community's share of ingest's memory.
 const bytesPerSlot = 8 << 10
 
-func (j *job) slots() int { return 1 + len(j.Event.GetRaw())/bytesPerSlot }
+func slotsFor(raw []byte) int { return 1 + len(raw)/bytesPerSlot }
+
+func (j *job) slots() int { return slotsFor(j.Event.GetRaw()) }
 
 // queue holds a stream's unsent jobs. It is round-robin across communities, and across affinities
 // within each. A community with a full window is passed over, so one whose commits are stalled

@@ -1,13 +1,18 @@
 package submit
 
 import (
+	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
+	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 )
@@ -95,4 +100,25 @@ func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
 	require.Len(t, st.expired(time.Now()), 4)
 	require.Empty(t, st.queue.inFlight)
 	require.Empty(t, st.queue.jobs)
+}
+
+func TestPublisher_LimitsUnfinishedEventsPerPerson(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, err := metrics.New(noop.Meter{})
+		require.NoError(t, err)
+		s := New(Config{}, nil, slog.New(slog.DiscardHandler), m)
+		p := NewPublisher(s, 1<<30, tracenoop.Tracer{}, m)
+		publish := func(connection uint64, person byte) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return p.PublishAsync(ctx, connection, Event{Community: 1, Person: nostr.PubKey{person}}, func(Verdict) {})
+		}
+		for connection := range uint64(personWindow) {
+			require.NoError(t, publish(connection, 1))
+		}
+		require.ErrorIs(t, publish(personWindow, 1), context.DeadlineExceeded)
+		require.NoError(t, publish(personWindow, 2))
+		s.waiting[0].fail(fault.Timeout)
+		require.NoError(t, publish(personWindow, 1))
+	})
 }

@@ -97,3 +97,26 @@ func TestTracker_ExportsOnlyLimitedQuotas(t *testing.T) {
 		"host=limited.example,quota=connections": 1, "host=limited.example,quota=event-rate": 0,
 	}, rejections)
 }
+
+func TestFollower_SharesQuotaAndYieldsToClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateway := gateways(1)[0]
+		follower := NewFollower("follower", quota.EventRate)
+		all := []*Tracker{gateway, follower}
+		exhaust := func(tracker *Tracker) (admitted int) {
+			for admitted < 10_000 && tracker.Charge(1, quota.EventRate, time.Now()) == nil {
+				admitted++
+			}
+			return admitted
+		}
+		require.NoError(t, gateway.Charge(1, quota.EventRate, time.Now()))
+		exchange(t, all)
+		follower.Configure(1, "", nil)
+		require.Equal(t, 500, exhaust(follower), "it must use the gateway's default")
+		follower.Spend(1, quota.EventRate, 100, time.Now())
+		exchange(t, all)
+		require.Equal(t, 400, exhaust(gateway))
+		exchange(t, all)
+		require.Zero(t, exhaust(follower))
+	})
+}

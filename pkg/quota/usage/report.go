@@ -31,6 +31,8 @@ type report struct {
 	Gateway string `json:"gateway"`
 	// Usage holds open connections, and operations since the last report, by community and quota.
 	Usage map[int64]map[string]int64 `json:"usage"`
+	// Defaults holds a gateway's default quotas. A follower sends none.
+	Defaults map[string]int64 `json:"defaults,omitempty"`
 
 	received time.Time
 }
@@ -69,6 +71,9 @@ func (t *Tracker) evict() {
 func (t *Tracker) nextReport() []byte {
 	r := report{Gateway: t.id, Usage: map[int64]map[string]int64{}}
 	t.mu.Lock()
+	if !t.follower {
+		r.Defaults = t.defaults
+	}
 	for id, c := range t.communities {
 		for name, q := range c.quotas {
 			n := q.admitted - q.reported
@@ -101,6 +106,11 @@ func (t *Tracker) receive(payload []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.peers[r.Gateway] = r
+	if t.follower && r.Defaults != nil {
+		for name := range t.defaults {
+			t.defaults[name] = r.Defaults[name]
+		}
+	}
 	for id, used := range r.Usage {
 		for name, q := range t.community(id).quotas {
 			q.bucket.Spend(int(used[name]), r.received)

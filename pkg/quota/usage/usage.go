@@ -3,6 +3,8 @@
 // Each gateway checks the full quota against its own counters. Once per second it broadcasts what
 // it admitted, and the others add that to theirs. The cluster can exceed a quota by what is
 // admitted between reports. While NATS is down, each gateway allows the full quota.
+//
+// Services that publish events for their users take part as followers; see [NewFollower].
 package usage
 
 import (
@@ -23,6 +25,8 @@ import (
 const (
 	// burstSeconds is the burst size of a rate quota, in seconds of that rate.
 	burstSeconds = 10
+	// followerBurstSeconds leaves the other half of a burst to the gateways' clients.
+	followerBurstSeconds = burstSeconds / 2
 	// idleTTL is how long a community without connections is kept after its last lookup.
 	idleTTL = 10 * time.Minute
 )
@@ -31,9 +35,10 @@ const (
 // are client-facing.
 type Tracker struct {
 	id       string
-	defaults map[string]int64
+	follower bool
 
 	mu          sync.Mutex
+	defaults    map[string]int64
 	communities map[int64]*community
 	peers       map[string]report // the latest report of each other gateway
 }
@@ -59,6 +64,15 @@ func New(id string, defaults map[string]int64) *Tracker {
 	return &Tracker{id: id, defaults: defaults, communities: map[int64]*community{}, peers: map[string]report{}}
 }
 
+// NewFollower returns a Tracker of the named rate quota for a process that is not a gateway. It
+// learns the default from the gateways' reports, and has none until the first. It stops admitting when
+// half of a burst is left, so that background work cannot lock clients out.
+func NewFollower(id, name string) *Tracker {
+	t := New(id, map[string]int64{name: 0})
+	t.follower = true
+	return t
+}
+
 // Configure sets a community's overrides. host labels its metrics. Lowering a quota closes no
 // connections.
 func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
@@ -67,6 +81,10 @@ func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
 	c := t.community(id)
 	c.host = host
 	c.updated = time.Now()
+	burst := burstSeconds
+	if t.follower {
+		burst = followerBurstSeconds
+	}
 	for name, n := range t.defaults {
 		if override, ok := overrides[name]; ok {
 			n = override
@@ -75,7 +93,7 @@ func (t *Tracker) Configure(id int64, host string, overrides map[string]int64) {
 		if n == 0 {
 			delete(c.quotas, name)
 		} else if q == nil || q.limit != n {
-			c.quotas[name] = &counter{limit: n, bucket: limit.NewBucket(float64(n), int(n)*burstSeconds)}
+			c.quotas[name] = &counter{limit: n, bucket: limit.NewBucket(float64(n), int(n)*burst)}
 		}
 	}
 }
@@ -100,6 +118,16 @@ func (t *Tracker) Charge(id int64, name string, now time.Time) error {
 	}
 	q.admitted++
 	return nil
+}
+
+// Spend counts n operations that have already happened against a rate quota.
+func (t *Tracker) Spend(id int64, name string, n int, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if q := t.community(id).quotas[name]; q != nil {
+		q.bucket.Spend(n, now)
+		q.admitted += int64(n)
+	}
 }
 
 // Connect counts a connection until Disconnect is called, or returns an error if there are too
