@@ -21,6 +21,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // streamWorkers is the number of goroutines that are reused for calls, which saves growing a new
@@ -57,6 +58,14 @@ type Server struct {
 	addr net.Addr // guarded by mu; nil until the network listener is open
 }
 
+// withCommunity puts the request's community in the context, for logs and fair queues.
+func withCommunity(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+	if r, ok := req.(interface{ GetCommunity() int64 }); ok && r.GetCommunity() != 0 {
+		ctx = tenant.With(ctx, tenant.ID(r.GetCommunity()))
+	}
+	return handler(ctx, req)
+}
+
 // NewServer returns a server that starts listening when Run is called.
 func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 	opts.Deps = opts.withDefaults()
@@ -71,7 +80,7 @@ func NewServer(cfg ServerConfig, opts ServerOptions) *Server {
 			otelgrpc.WithFilter(notHealth),
 		)),
 		grpc.InTapHandle(s.authorizeGRPC),
-		grpc.ChainUnaryInterceptor(fault.UnaryServerInterceptor(log)),
+		grpc.ChainUnaryInterceptor(withCommunity, fault.UnaryServerInterceptor(log)),
 		grpc.ChainStreamInterceptor(fault.StreamServerInterceptor(log)),
 		grpc.MaxRecvMsgSize(MaxMessageBytes),
 		grpc.MaxSendMsgSize(MaxMessageBytes),

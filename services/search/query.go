@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/hll"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
@@ -27,6 +28,7 @@ func (s *Service) RunQueries(stream searchv1.SearchService_RunQueriesServer) err
 func (s *Service) runQuery(
 	ctx context.Context, req *searchv1.QueryRequest, send querymux.SendFunc,
 ) (last *searchv1.QueryResponse, err error) {
+	ctx = tenant.With(ctx, tenant.ID(req.GetCommunity()))
 	end, err := s.beginRequest(ctx, callQuery)
 	if err != nil {
 		return nil, err

@@ -21,6 +21,7 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
 	"github.com/apiary-relay/apiary/services/search/internal/index"
+	"github.com/apiary-relay/apiary/services/search/internal/reserve"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -65,6 +66,7 @@ type Service struct {
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
 	// can starve the access checks that live delivery depends on.
 	querySlots, accessSlots, resolveSlots *semaphore.Weighted
+	reserve                               *reserve.Slots
 	metrics                               *metrics
 	index                                 *index.Index // nil without a bus
 }
@@ -106,6 +108,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		querySlots:   semaphore.NewWeighted(cfg.MaxRequests),
 		accessSlots:  semaphore.NewWeighted(cfg.MaxRequests),
 		resolveSlots: semaphore.NewWeighted(cfg.MaxRequests),
+		reserve:      reserve.New(cfg.MaxRequests / 4),
 		metrics:      m, index: ix,
 	}
 	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log)
@@ -161,13 +164,14 @@ func (s *Service) checkSchema(ctx context.Context) error {
 
 // Drain rejects new requests and blocks until in-flight requests finish or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
+	s.reserve.Close()
 	for _, slots := range []*semaphore.Weighted{s.querySlots, s.accessSlots, s.resolveSlots} {
 		// Take every slot. TryAcquire already fails while this call is waiting.
 		if err := slots.Acquire(ctx, s.cfg.MaxRequests); err != nil {
 			return fmt.Errorf("wait for in-flight requests: %w", err)
 		}
 	}
-	return nil
+	return s.reserve.Wait(ctx)
 }
 
 // beginRequest takes a request slot or fails immediately with Overloaded. The caller must call end
@@ -181,13 +185,18 @@ func (s *Service) beginRequest(ctx context.Context, call string) (end func(error
 	case callResolve:
 		slots = s.resolveSlots
 	}
-	if !slots.TryAcquire(1) {
+	release := func() { slots.Release(1) }
+	ok := slots.TryAcquire(1)
+	if !ok && slots == s.querySlots {
+		release, ok = s.reserve.TryAcquire(ctx)
+	}
+	if !ok {
 		err := fault.New(fault.Overloaded, "")
 		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 		return nil, err
 	}
 	return func(err error) {
-		slots.Release(1)
+		release()
 		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 	}, nil
 }

@@ -8,10 +8,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // maxAttempts limits how often a read is tried. Retries cover stale pooled connections after a
@@ -23,8 +24,8 @@ type Store struct {
 	pool                         *pgxpool.Pool
 	acquireTimeout, queryTimeout time.Duration
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
-	// lookups and access checks.
-	bulk *semaphore.Weighted
+	// lookups and access checks. Communities take turns.
+	bulk *limit.FairSemaphore
 	// replica is nil if all reads use pool.
 	replica *Replica
 }
@@ -38,12 +39,13 @@ const (
 // New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and
 // queryTimeout limits each read once it has one.
 func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration) *Store {
-	bulkConns := int64(pool.Config().MaxConns)
+	bulkConns := int(pool.Config().MaxConns)
 	if bulkConns >= minConnsToReserve {
 		bulkConns -= reservedConns
 	}
 	return &Store{
-		pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout, bulk: semaphore.NewWeighted(bulkConns),
+		pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout,
+		bulk: limit.NewFairSemaphore(bulkConns, nil),
 	}
 }
 
@@ -91,7 +93,8 @@ var errAcquireTimeout = errors.New("timed out waiting for a database connection"
 func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn) error) error {
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
-	if err := s.bulk.Acquire(acquireCtx, 1); err != nil {
+	community, _ := tenant.From(ctx)
+	if err := s.bulk.Acquire(acquireCtx, 1, community); err != nil {
 		return toFault(ctx, fmt.Errorf("acquire query slot: %w", context.Cause(acquireCtx)))
 	}
 	defer s.bulk.Release(1)

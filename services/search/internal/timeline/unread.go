@@ -24,7 +24,8 @@ const (
 	// maxScan is the number of events that one scan of a timeline examines.
 	maxScan = "1000"
 	// maxRecent is the number of mentions, and of the user's own messages, that are considered. They
-	// are taken from the newest maxRecentScan events that name the user or that the user wrote.
+	// are taken from the newest maxRecentScan events that name the user or that the user wrote. Hidden
+	// events can fill that scan, so the samples of unreadIn report mentions too.
 	maxRecent     = "500"
 	maxRecentScan = "2000"
 	// maxGroups is the number of the user's groups whose mentions are considered, most recently joined
@@ -36,6 +37,9 @@ const (
 var (
 	maxCount  = strconv.Itoa(readstate.MaxCount)
 	isMessage = `e.kind = ANY (` + kindArray() + `)`
+
+	// notAttribution is false if e names the user only as the owner of its workflow.
+	notAttribution = userKey(eventlog.AttributionTag) + ` <> ALL (e.tag_keys)`
 
 	// afterPosition is true if e is another user's message that follows the position of t.
 	afterPosition = isMessage + ` AND e.pubkey <> ` + user + ` AND (` + arrival + `, e.seq) > (t.arrived_at, t.seq)
@@ -76,12 +80,13 @@ func positionIn(channel, root string) string {
 // one. The last is needed only if the margin before t.since has more events than one scan examines.
 func unreadIn(relation string, source scan, counts string) string {
 	sample := func(low, direction, limit string) string {
-		return `SELECT ` + arrival + ` AS arrived_at, e.seq, e.id
+		return `SELECT ` + arrival + ` AS arrived_at, e.seq, e.id,
+            coalesce(` + userKey('p') + ` = ANY (e.tag_keys) AND ` + notAttribution + `, false) AS mention
         FROM (` + source(low, endOfTime, direction) + ` LIMIT ` + maxScan + `) AS e
         WHERE ` + afterPosition + ` AND ` + counts + ` LIMIT ` + limit
 	}
 	return `
-    SELECT t.channel_id, t.root_id, u.arrived_at, u.seq, u.id, false FROM ` + relation + ` t
+    SELECT t.channel_id, t.root_id, u.arrived_at, u.seq, u.id, u.mention FROM ` + relation + ` t
     CROSS JOIN LATERAL (
         WITH newest AS MATERIALIZED (` + sample("t.since - "+window, descending, maxCount) + `)
         SELECT * FROM newest
@@ -130,7 +135,8 @@ involved AS MATERIALIZED (
                 ORDER BY k.ord DESC LIMIT ` + maxRecentScan + `
             ) AS e WHERE e.community_id = @community AND ` + isMessage + ` OFFSET 0
         ) AS k` + lookup("e.seq = k.seq") + `
-        WHERE ` + userKey(eventlog.AttributionTag) + ` <> ALL (e.tag_keys) LIMIT ` + maxRecent + `)
+        WHERE ` + notAttribution + ` AND e.channel_id IS NOT NULL AND ` + access.ReadableEvent + `
+        LIMIT ` + maxRecent + `)
         UNION ALL
         (SELECT e.* FROM (
             SELECT e.seq FROM (
