@@ -8,28 +8,49 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/google/uuid"
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // ChainHeader identifies the run that sent a webhook. If the request reaches a /hooks or /webhooks
-// URL, the runs that it causes join that run's chain, so the loop limits apply. Its value is the
-// workflow ID, the chain ID and the chain's length, separated by spaces.
+// URL, the runs that it causes join that run's chain, so the loop limits apply. See [Chain].
 const ChainHeader = "Apiary-Chain"
 
-// ParseChain splits the value of a ChainHeader. Its error is safe to show to the sender.
-func ParseChain(header string) (caller, chain uuid.UUID, depth int, err error) {
-	var callerID, chainID string
-	_, scanErr := fmt.Sscanf(header, "%s %s %d", &callerID, &chainID, &depth)
-	caller, callerErr := uuid.Parse(callerID)
-	chain, chainErr := uuid.Parse(chainID)
-	if errors.Join(scanErr, callerErr, chainErr) != nil || depth < 1 {
-		return caller, chain, 0, errors.New("the " + ChainHeader + " header is malformed")
+// Chain is the value of a ChainHeader.
+type Chain struct {
+	// Caller is the workflow that sent the request, and ID identifies its run's chain.
+	Caller, ID uuid.UUID
+	// Depth is the number of runs that led to the request.
+	Depth int
+	// AgentReply is that run's Trigger.AgentReply. It may be empty.
+	AgentReply string
+}
+
+// String returns the fields in order, separated by spaces.
+func (c Chain) String() string {
+	return strings.TrimSpace(fmt.Sprintf("%s %s %d %s", c.Caller, c.ID, c.Depth, c.AgentReply))
+}
+
+// ParseChain reverses Chain.String. Its error is safe to show to the sender.
+func ParseChain(header string) (c Chain, err error) {
+	var errs [4]error
+	fields := append(strings.Fields(header), "", "", "", "")
+	c.Caller, errs[0] = uuid.Parse(fields[0])
+	c.ID, errs[1] = uuid.Parse(fields[1])
+	c.Depth, errs[2] = strconv.Atoi(fields[2])
+	if c.AgentReply = fields[3]; c.AgentReply != "" {
+		_, errs[3] = nostr.ParseID(c.AgentReply)
 	}
-	return caller, chain, depth, nil
+	if errors.Join(errs[:]...) != nil || c.Depth < 1 {
+		return Chain{}, errors.New("the " + ChainHeader + " header is malformed")
+	}
+	return c, nil
 }
 
 // Request is the rendered HTTP request of a call_webhook step.

@@ -7,6 +7,7 @@
 package workflow
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
@@ -18,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
@@ -34,7 +36,9 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"ingest"},
-		NATS:     bus.Permissions{Subscribe: []string{subject.Committed}},
+		NATS: bus.Permissions{
+			Publish: []string{subject.Usage}, Subscribe: []string{subject.Committed, subject.Usage},
+		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed: "apiary_workflow_runs_total",
 			clusterstatus.Backlog:   "apiary_workflow_unfinished_runs",
@@ -51,15 +55,22 @@ type service struct {
 func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	db := database.Pool(env)
 	relay := ingestv1.NewRelayServiceClient(env.Peers["ingest"])
-	eng, err := engine.New(engine.Config(cfg), engine.Deps{DB: db, Relay: relay, Log: env.Log, Meter: env.Meter})
+	events := budget.New()
+	eng, err := engine.New(engine.Config(cfg),
+		engine.Deps{DB: db, Relay: relay, Budget: events, Log: env.Log, Meter: env.Meter})
 	if err != nil {
 		return nil, err
 	}
-	webhooks, err := incoming.New(db, relay, env.Meter)
+	webhooks, err := incoming.New(db, relay, events, env.Meter)
 	if err != nil {
 		return nil, err
 	}
 	group := lifecycle.NewGroup(lifecycle.Config{Log: env.Log})
+	group.Add("usage", lifecycle.Func(func(ctx context.Context, ready func()) error {
+		ready()
+		events.Run(ctx, env.Bus, env.Log)
+		return nil
+	}))
 	group.Add("jobs", eng)
 	group.Add("triggers", &commitlog.Consumer{
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,

@@ -327,8 +327,11 @@ name: Echo
 trigger: {on: message_posted, filter: "trigger_webhook == 'Alerts'"}
 steps: [{id: a, action: call_webhook, url: "http://`+address+f.path()+`", body: '{"text":"{{trigger.text}}!"}'}]`))
 	f.mustPublish(f.member, nostr.KindChat)
-	f.post(`{"text":"hi"}`)
-	require.Equal(f, "hi!", f.await(nostr.KindChat).Content)
+	prompt := strings.Repeat("ab", 32)
+	f.post(`{"text":"hi"}`, "Apiary-Chain", uuid.NewString()+" "+uuid.NewString()+" 1 "+prompt)
+	echo := f.await(nostr.KindChat)
+	require.Equal(f, "hi!", echo.Content)
+	require.Contains(f, echo.Tags, nostr.Tag{"agent-reply", prompt}, "agents must not answer it")
 	require.EventuallyWithT(f, func(t *assert.CollectT) {
 		list, err := f.api("owner").Runs(f.Context(), uuid.MustParse(f.workflow), 10)
 		require.NoError(t, err)

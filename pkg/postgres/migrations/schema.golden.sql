@@ -735,7 +735,9 @@ CREATE TABLE workflow.runs (
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     started_at timestamp with time zone,
     step_started_at timestamp with time zone,
-    completed_at timestamp with time zone
+    completed_at timestamp with time zone,
+    person bytea DEFAULT '\x'::bytea NOT NULL,
+    weight integer DEFAULT 1 NOT NULL
 );
 
 CREATE FUNCTION workflow.backlog_full(definition_key uuid) RETURNS boolean
@@ -761,6 +763,17 @@ BEGIN
             AND NOT (writing AND (ch.archived_at IS NOT NULL
                 OR EXISTS (SELECT FROM ingest.effective_timeouts
                     WHERE community_id = community AND pubkey = user_key))));
+END
+$$;
+
+CREATE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN coalesce(
+        (SELECT owner FROM ingest.agents WHERE community_id = community AND pubkey = user_key AND NOT provisional),
+        user_key);
 END
 $$;
 
@@ -1964,6 +1977,11 @@ CREATE VIEW workflow.live_webhook_threads AS
           WHERE ((e.community_id = w.community_id) AND (e.id = t.root))
          OFFSET 0)));
 
+CREATE VIEW workflow.quotas AS
+ SELECT communities.id AS community_id,
+    communities.quotas AS overrides
+   FROM ingest.communities;
+
 CREATE VIEW workflow.replies AS
  SELECT replies.community_id,
     replies.id,
@@ -2551,7 +2569,7 @@ CREATE INDEX runs_completed ON workflow.runs USING btree (completed_at) WHERE (c
 
 CREATE INDEX runs_history ON workflow.runs USING btree (definition, created_at, id);
 
-CREATE INDEX runs_pending ON workflow.runs USING btree (community_id, created_at) WHERE (status = 'pending'::text);
+CREATE INDEX runs_pending ON workflow.runs USING btree (community_id, person, created_at) INCLUDE (weight) WHERE (status = 'pending'::text);
 
 CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (status = 'running'::text);
 
@@ -2921,6 +2939,10 @@ REVOKE ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, u
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_ingest;
 
+REVOKE ALL ON FUNCTION workflow.person(community bigint, user_key bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_workflow;
+GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_ingest;
+
 GRANT SELECT,INSERT ON TABLE audit.blocks TO apiary_audit;
 
 GRANT SELECT ON TABLE audit.checkpoints TO apiary_audit;
@@ -3179,6 +3201,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhook_threads TO apiary_wo
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.live_webhook_threads TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.quotas TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.replies TO apiary_workflow;
 

@@ -27,8 +27,9 @@ WHERE d.community_id = $1 AND d.id = $2 AND workflow.channel_role($1, d.channel_
 ORDER BY d.owner <> $3 LIMIT 1`
 
 	sqlInsertRun = `
-INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author)
-SELECT $1, community_id, key, version, $3, owner FROM workflow.definitions WHERE key = $2
+INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, person)
+SELECT $1, community_id, key, version, $3, owner, workflow.person(community_id, owner)
+FROM workflow.definitions WHERE key = $2
 ON CONFLICT DO NOTHING`
 )
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -29,7 +30,9 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 	case attempt > maxCrashes:
 		r.end(workflow.Failed, errCrashed)
 	case r.status == workflow.Running:
-		err = e.runStep(ctx, r)
+		if wait = e.throttle(r); wait == 0 {
+			err = e.runStep(ctx, r)
+		}
 	default:
 		wait, err = e.resume(ctx, r)
 	}
@@ -37,6 +40,14 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 		return wait, err
 	}
 	return 0, e.save(ctx, r)
+}
+
+// throttle charges a transition of a running step as one event, or returns how long the run must wait.
+func (e *Engine) throttle(r *run) time.Duration {
+	if err := e.budget.Admit(r.account, time.Now()); err != nil {
+		return fault.From(err).RetryAfter
+	}
+	return 0
 }
 
 // flushStoredOutbox is flushOutbox for a job that might not save the run afterward.

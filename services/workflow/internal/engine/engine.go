@@ -9,7 +9,8 @@
 // webhook has the same idempotency key.
 //
 // Only runs with the status "running" count toward a community's concurrency limit. A new or
-// resumed run is "pending" until admit finds a free slot for it.
+// resumed run is "pending" until admit finds a free slot for it. Slots, schedules and the rate of
+// steps are shared by person, so that the workflows of a user and of their agents count together.
 package engine
 
 import (
@@ -34,6 +35,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 const (
@@ -57,10 +59,11 @@ type Config struct {
 
 // Deps holds the engine's dependencies. All are required.
 type Deps struct {
-	DB    *pgxpool.Pool
-	Relay ingestv1.RelayServiceClient
-	Log   *slog.Logger
-	Meter metric.Meter
+	DB     *pgxpool.Pool
+	Relay  ingestv1.RelayServiceClient
+	Budget *budget.Budget
+	Log    *slog.Logger
+	Meter  metric.Meter
 }
 
 // Engine is one replica of the workflow engine. It is safe for concurrent use.
@@ -68,12 +71,19 @@ type Engine struct {
 	cfg      Config
 	db       *pgxpool.Pool
 	relay    ingestv1.RelayServiceClient
+	budget   *budget.Budget
 	log      *slog.Logger
 	metrics  *metrics
 	webhooks *http.Client
 	versions *lru.Cache[string, *workflow.Definition]
 	// triggerTime limits each community's share of HandleEvents. A token is one microsecond.
 	triggerTime *limit.Keyed[int64]
+	// filterTime limits each person's share of that time. It runs on the clock of the events, so that
+	// catching up after an outage does not exhaust it.
+	filterTime *limit.Keyed[budget.Person]
+	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
+	// would otherwise queue behind every executing run for each of their statements.
+	connections *limit.FairSemaphore
 	// jobs inserts all jobs. It also executes them, except behind a connection pooler, which does not
 	// support LISTEN. There, pollingJobs executes them.
 	jobs, pollingJobs *river.Client[pgx.Tx]
@@ -81,8 +91,13 @@ type Engine struct {
 
 // New returns an Engine without connecting to its dependencies.
 func New(cfg Config, deps Deps) (*Engine, error) {
-	e := &Engine{cfg: cfg, db: deps.DB, relay: deps.Relay, log: telemetry.Sampled(deps.Log, logInterval)}
+	e := &Engine{
+		cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget,
+		log: telemetry.Sampled(deps.Log, logInterval),
+	}
 	e.triggerTime = limit.NewKeyed[int64](triggerTimeRate, triggerTimeBurst, trackedCommunities)
+	e.connections = limit.NewFairSemaphore(max(int(deps.DB.Config().MaxConns)/2, 1), nil)
+	e.filterTime = limit.NewKeyed[budget.Person](filterTimeRate, filterTimeBurst, trackedPeople)
 	var err error
 	e.webhooks, err = safehttp.New(safehttp.Config{
 		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes, Allow: cfg.WebhookAllow,

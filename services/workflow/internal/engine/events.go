@@ -39,6 +39,13 @@ const (
 	triggerTimeRate    = 500_000
 	triggerTimeBurst   = 5_000_000
 	trackedCommunities = 1024
+
+	// The filters of one person's workflows may take a fifth of the time between events. One evaluation
+	// counts up to maxFilterCharge, because the process may have been paused during it.
+	filterTimeRate  = 200_000
+	filterTimeBurst = 2_000_000
+	maxFilterCharge = 100 * time.Millisecond
+	trackedPeople   = 1 << 16
 )
 
 // Moves the cursor, without waiting for the disk, unless a workflow may listen. It reads definitions
@@ -236,6 +243,7 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if err != nil {
 		return err
 	}
+	s.eventTime = m.Time
 	origin, _ := ev.Tags.First(kind.WorkflowTag)
 	for _, w := range listeners {
 		reason := loopReason(w, t, origin, chainRuns)

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 const testRunLimit = 2
@@ -51,7 +52,7 @@ func (f *fixture) newReplica() *Engine {
 	require.NoError(f, err)
 	f.Cleanup(db.Close)
 	e, err := New(Config{MaxConcurrentRuns: testRunLimit, RunRetention: time.Hour, WebhookAllow: []string{"127.0.0.1"}},
-		Deps{DB: db, Relay: f, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
+		Deps{DB: db, Relay: f, Budget: budget.New(), Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
 	require.NoError(f, err)
 	return e
 }

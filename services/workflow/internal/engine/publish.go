@@ -49,6 +49,11 @@ func (e *Engine) flushOutbox(ctx context.Context, r *run) error {
 	if err != nil {
 		return err
 	}
+	size := 0
+	for _, d := range r.outbox {
+		size += len(d.Content)
+	}
+	e.budget.Spend(r.account, len(r.outbox), size, time.Now())
 	for _, result := range results {
 		if !fault.Succeeded(result.GetReason()) {
 			e.log.InfoContext(ctx, "status event rejected",
@@ -97,6 +102,7 @@ func (e *Engine) publishAsOwner(ctx context.Context, r *run, d draft) (*ingestv1
 	if err != nil {
 		return nil, err
 	}
+	e.budget.Spend(r.account, 0, len(d.Content), time.Now())
 	// Exists means that another run has already added the same reaction.
 	if reason := results[0].GetReason(); !fault.Succeeded(reason) && reason != fault.Exists {
 		return nil, &failure{

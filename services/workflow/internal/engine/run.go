@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 // run is a run as loaded by one job. Its methods change it in memory, and Engine.save commits the
@@ -29,6 +30,7 @@ type run struct {
 	chain      uuid.UUID
 	definition *workflow.Definition // the version that the run started with
 	owner      []byte
+	account    budget.Account
 	ownerRole  string // empty if the owner cannot write to the channel
 	signingKey []byte
 	deleted    bool // the workflow no longer exists

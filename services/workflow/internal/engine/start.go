@@ -18,22 +18,52 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 const (
 	sqlSelectWorkflows = `
-SELECT key, id, community_id, channel_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended
+SELECT key, id, community_id, channel_id, h, version, trigger_type, owner_role, next_fire_at, created_at, suspended,
+    workflow.person(community_id, owner)
 FROM workflow.live_definitions WHERE `
 
 	sqlInsertRun = `
-INSERT INTO workflow.runs (id, community_id, definition, version, trigger, author, payload_hash, triggered_at, chain)
-SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint), $9
+INSERT INTO workflow.runs (
+    id, community_id, definition, version, trigger, author, payload_hash, triggered_at, chain, person, weight)
+SELECT $1, $2, $3, $4, $5, decode(nullif($6, ''), 'hex'), $7, to_timestamp($8::bigint), $9, $10, $11
 WHERE NOT workflow.backlog_full($3)
 ON CONFLICT DO NOTHING`
+
+	// Index: runs_pending.
+	sqlBacklog = `
+SELECT coalesce(sum(weight), 0) FROM workflow.runs WHERE community_id = $1 AND person = $2 AND status = 'pending'`
+
+	// Returns up to $2 workflows that are due at $1, and up to $3 of each person. Communities take turns,
+	// and so do the people within each. Index: definitions_due.
+	sqlDue = `
+SELECT key FROM (
+    SELECT key, community_id, next_fire_at, row_number() OVER (
+        PARTITION BY community_id, workflow.person(community_id, owner) ORDER BY next_fire_at) AS turn
+    FROM workflow.live_definitions WHERE next_fire_at <= $1
+) AS due WHERE turn <= $3
+ORDER BY row_number() OVER (PARTITION BY community_id ORDER BY turn, next_fire_at), next_fire_at LIMIT $2`
 
 	sqlRecordSkip = `
 INSERT INTO workflow.skips AS s (definition, reason, count, message, message_id) VALUES ($1, $2, $3, $4, $5)
 ON CONFLICT (definition, reason) DO UPDATE SET count = s.count + $3, message = $4, message_id = $5, last_at = now()`
+)
+
+const (
+	// maxPendingPerPerson limits the runs of one person's workflows that wait for a slot. A run counts
+	// once more for every bytesPerRun of its trigger.
+	maxPendingPerPerson = 10_000
+	bytesPerRun         = 4 << 10
+	// maxFiredPerPerson limits the schedules of one person that fire in a tick. The others fire late.
+	maxFiredPerPerson = 200
+	// After minFired schedules and fireTime, a tick leaves the rest to the next one. Runs start only at its
+	// end, so a long tick would delay the people whose turn came first.
+	minFired = 20
+	fireTime = tickInterval / 2
 )
 
 // liveWorkflow is a row of sqlSelectWorkflows.
@@ -48,6 +78,11 @@ type liveWorkflow struct {
 	NextFireAt *time.Time
 	CreatedAt  time.Time
 	Suspended  bool
+	Person     []byte
+}
+
+func (w *liveWorkflow) person() budget.Person {
+	return budget.Person{Community: w.Community, Key: string(w.Person)}
 }
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
@@ -63,12 +98,13 @@ func (e *Engine) findWorkflows(ctx context.Context, where string, args ...any) (
 
 // Reasons for skipping a trigger.
 var (
-	errBacklogFull = &failure{Code: "backlog_full", Message: "too many unfinished runs (maximum 10,000)"}
+	errBacklogFull = &failure{Code: "backlog_full", Message: "too many runs are waiting (maximum 10,000)"}
 	errChainFull   = &failure{Code: "chain_full", Message: "the original trigger has already caused too many runs"}
 	errDisabled    = &failure{Code: "disabled", Message: "the workflow is disabled"}
 	errLoop        = &failure{Code: "loop", Message: "the trigger came from this workflow or from a chain of 3 runs"}
 	errMissed      = &failure{Code: "missed_schedule", Message: "instants missed in an outage were merged into one run"}
 	errNoMatch     = &failure{Code: "filter_false", Message: "the event did not match the trigger's filter or emoji"}
+	errSlowFilters = &failure{Code: "slow_filters", Message: "the filters of the owner's workflows take too long"}
 	errTooOld      = &failure{Code: "stale", Message: "the event was committed more than 7 days ago"}
 )
 
@@ -77,8 +113,10 @@ var (
 type starter struct {
 	*Engine
 	tx          pgx.Tx         // of the cursor move, if the triggers are events
+	eventTime   time.Time      // when the current trigger was committed, if it is an event
 	communities map[int64]bool // have new pending runs
 	skips       map[skipKey]workflow.Skip
+	backlogs    map[budget.Person]int // the weight of pending runs, once it has been read
 }
 
 type skipKey struct {
@@ -87,7 +125,9 @@ type skipKey struct {
 }
 
 func (e *Engine) newStarter() *starter {
-	return &starter{Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}}
+	return &starter{
+		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}, backlogs: map[budget.Person]int{},
+	}
 }
 
 // querier is a pool or a transaction.
@@ -119,11 +159,23 @@ func (s *starter) start(
 	if err != nil {
 		return nil, err
 	}
-	if reason := skipReason(w, d, t); reason != nil {
+	if reason := s.skipReason(w, d, t); reason != nil {
 		return s.skip(w, t, reason), nil
 	}
-	s.communities[w.Community] = true
-	inserted, err := s.insertRun(ctx, w, t, id, payloadHash)
+	backlog, err := s.backlog(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	inserted := false
+	if backlog < maxPendingPerPerson {
+		s.communities[w.Community] = true
+		inserted, err = s.insertRun(ctx, w, t, id, payloadHash)
+	} else if payloadHash == nil { // only a webhook's retry needs to find its run
+		return s.skip(w, t, errBacklogFull), nil
+	}
+	if inserted {
+		s.backlogs[w.person()] += weight(t)
+	}
 	storedHash := payloadHash
 	if err == nil && !inserted {
 		err = s.conn().QueryRow(ctx, `SELECT payload_hash FROM workflow.runs WHERE id = $1`, id).Scan(&storedHash)
@@ -139,12 +191,33 @@ func (s *starter) start(
 	return nil, nil
 }
 
+// backlog returns the weight of the pending runs of w's person.
+func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (int, error) {
+	backlog, known := s.backlogs[w.person()]
+	if known {
+		return backlog, nil
+	}
+	if err := s.conn().QueryRow(ctx, sqlBacklog, w.Community, w.Person).Scan(&backlog); err != nil {
+		return 0, fmt.Errorf("count pending runs: %w", err)
+	}
+	s.backlogs[w.person()] = backlog
+	return backlog, nil
+}
+
+func weight(t *workflow.Trigger) int {
+	size := len(t.Text)
+	for _, value := range t.Inputs {
+		size += len(value)
+	}
+	return 1 + size/bytesPerRun
+}
+
 // insertRun inserts a run unless it exists or the backlog is full. It audits webhook triggers,
 // because they are the only client requests that start a run without passing through ingest.
 func (s *starter) insertRun(
 	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, id uuid.UUID, payloadHash []byte,
 ) (inserted bool, err error) {
-	args := []any{id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain}
+	args := []any{id, w.Community, w.Key, w.Version, t, t.Author, payloadHash, t.Timestamp, t.Chain, w.Person, weight(t)}
 	if t.Type != workflow.OnWebhook {
 		tag, err := s.conn().Exec(ctx, sqlInsertRun, args...)
 		return tag.RowsAffected() > 0, err
@@ -164,12 +237,20 @@ func (s *starter) insertRun(
 	return inserted, err
 }
 
-func skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *failure {
+func (s *starter) skipReason(w *liveWorkflow, d *workflow.Definition, t *workflow.Trigger) *failure {
 	if !d.Enabled || w.Suspended {
 		return errDisabled
 	}
 	if !d.AllowsOwner(w.OwnerRole) {
 		return errOwnerAccess
+	}
+	if !s.eventTime.IsZero() {
+		if _, ok := s.filterTime.Allow(w.person(), 1, s.eventTime); !ok {
+			return errSlowFilters
+		}
+		defer func(start time.Time) {
+			s.filterTime.Spend(w.person(), int(min(time.Since(start), maxFilterCharge).Microseconds()), s.eventTime)
+		}(time.Now())
 	}
 	switch matches, err := d.Matches(t); {
 	case err != nil:
@@ -262,26 +343,28 @@ func (e *Engine) StartHook(ctx context.Context, hook Hook) (uuid.UUID, error) {
 	return uuid.Nil, ErrNotFound
 }
 
-// joinCallerChain sets t.Chain and t.Depth from a workflow.ChainHeader. At a loop limit, it records
-// and returns the reason. The header needs no signature: the caller knows the hook's secret, and
-// gains nothing that omitting the header would not give.
+// joinCallerChain applies a workflow.ChainHeader to t. At a loop limit, it records and returns the
+// reason. The header needs no signature: the caller knows the hook's secret, and gains nothing that
+// omitting the header would not give.
 func (s *starter) joinCallerChain(
 	ctx context.Context, w *liveWorkflow, t *workflow.Trigger, header string,
 ) (skipped *failure, err error) {
 	if header == "" {
 		return skipped, nil
 	}
-	caller, chain, depth, err := workflow.ParseChain(header)
+	chain, err := workflow.ParseChain(header)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
-	t.Chain = &chain
-	t.Depth = depth
+	t.Chain = &chain.ID
+	t.Depth = chain.Depth
+	t.AgentReply = chain.AgentReply
 	var runs int
-	if err := s.db.QueryRow(ctx, `SELECT count(*) FROM workflow.runs WHERE chain = $1`, chain).Scan(&runs); err != nil {
+	err = s.db.QueryRow(ctx, `SELECT count(*) FROM workflow.runs WHERE chain = $1`, chain.ID).Scan(&runs)
+	if err != nil {
 		return nil, fmt.Errorf("count chained runs: %w", err)
 	}
-	if skipped = loopReason(w, t, caller.String(), runs); skipped != nil {
+	if skipped = loopReason(w, t, chain.Caller.String(), runs); skipped != nil {
 		_ = s.skip(w, t, skipped)
 	}
 	return skipped, nil
@@ -303,9 +386,21 @@ func loopReason(w *liveWorkflow, t *workflow.Trigger, caller string, chainRuns i
 // instant, so concurrent and repeated calls fire each instant once. If several instants are due,
 // only the first one fires.
 func (e *Engine) fireSchedules(ctx context.Context, now time.Time) error {
-	due, err := e.findWorkflows(ctx, `next_fire_at <= $1 ORDER BY next_fire_at LIMIT $2`, now, batchSize)
+	rows, _ := e.db.Query(ctx, sqlDue, now, batchSize, maxFiredPerPerson)
+	keys, err := pgx.CollectRows(rows, pgx.RowTo[uuid.UUID])
+	if err != nil {
+		return fmt.Errorf("find due schedules: %w", err)
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	due, err := e.findWorkflows(ctx, `key = ANY ($1) AND next_fire_at <= $2 ORDER BY array_position($1, key)`, keys, now)
 	s := e.newStarter()
-	for _, w := range due {
+	deadline := time.Now().Add(fireTime)
+	for i, w := range due {
+		if i >= minFired && time.Now().After(deadline) {
+			break
+		}
 		err = cmp.Or(err, s.fire(ctx, w, now))
 	}
 	return errors.Join(err, s.flush(ctx))

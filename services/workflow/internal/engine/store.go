@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 const (
@@ -21,7 +22,8 @@ SELECT r.revision, r.status, r.state, r.trigger, r.step_started_at, r.outbox, r.
     d.key, d.id, d.channel_id, d.owner, d.signing_key,
     (SELECT owner_role FROM workflow.live_definitions WHERE key = r.definition) AS owner_role,
     d.suspended, coalesce(r.chain, r.id) AS chain,
-    EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call
+    EXISTS (SELECT FROM workflow.communities c WHERE c.id = r.community_id AND c.outgoing_webhooks) AS may_call,
+    r.person, (SELECT overrides FROM workflow.quotas WHERE community_id = r.community_id)
 FROM workflow.runs r JOIN workflow.definitions d ON d.key = r.definition
 WHERE r.id = $1`
 
@@ -35,13 +37,33 @@ WHERE id = $1 AND revision = $2`
 	// collide with ingest's locks.
 	sqlLockSlots = `SELECT pg_advisory_xact_lock(hashtext('workflow.slots'), hashint8($1))`
 
+	// Fills the free slots of $2, giving each to the person who has the fewest, up to $3 per person. It
+	// skips from person to person in the index, so the size of a backlog does not matter.
 	// Indexes: runs_running, runs_pending.
 	sqlAdmit = `
+WITH RECURSIVE waiting (person) AS (
+    (SELECT person FROM workflow.runs WHERE community_id = $1 AND status = 'pending' ORDER BY person LIMIT 1)
+    UNION ALL
+    SELECT next.person FROM waiting CROSS JOIN LATERAL (
+        SELECT person FROM workflow.runs WHERE community_id = $1 AND status = 'pending' AND person > waiting.person
+        ORDER BY person LIMIT 1
+    ) AS next
+), running AS (
+    SELECT person, count(*) AS runs FROM workflow.runs WHERE community_id = $1 AND status = 'running' GROUP BY person
+), free (slots) AS (
+    SELECT greatest($2::bigint - coalesce(sum(runs), 0)::bigint, 0) FROM running
+)
 UPDATE workflow.runs SET status = 'running', revision = revision + 1,
     started_at = coalesce(started_at, now()), step_started_at = coalesce(step_started_at, now())
 WHERE id = ANY (ARRAY(
-    SELECT id FROM workflow.runs WHERE community_id = $1 AND status = 'pending' ORDER BY created_at
-    LIMIT greatest($2 - (SELECT count(*) FROM workflow.runs WHERE community_id = $1 AND status = 'running'), 0)))
+    SELECT oldest.id FROM waiting LEFT JOIN running USING (person) CROSS JOIN LATERAL (
+        SELECT id, created_at FROM workflow.runs
+        WHERE community_id = $1 AND status = 'pending' AND person = waiting.person ORDER BY created_at
+        LIMIT least((SELECT slots FROM free), greatest($3::bigint - coalesce(running.runs, 0), 0))
+    ) AS oldest
+    ORDER BY coalesce(running.runs, 0) + row_number() OVER (PARTITION BY waiting.person ORDER BY oldest.created_at),
+        oldest.created_at
+    LIMIT (SELECT slots FROM free)))
 RETURNING id, revision`
 )
 
@@ -49,19 +71,26 @@ RETURNING id, revision`
 var errStale = errors.New("run changed concurrently")
 
 func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
+	if err := e.connections.Acquire(ctx, 1, "load"); err != nil { // the run's community is not known yet
+		return nil, err
+	}
+	defer e.connections.Release(1)
 	r := &run{id: id}
 	var (
 		version   []byte
 		ownerRole *string
+		person    []byte
 	)
 	err := e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
 		&r.revision, &r.status, &r.state, &r.trigger, &r.stepStartedAt, &r.outbox, &r.community, &version,
-		&r.key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole, &r.suspended, &r.chain, &r.mayCall)
+		&r.key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole, &r.suspended, &r.chain, &r.mayCall,
+		&person, &r.account.Quotas)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, errStale
 	} else if err != nil {
 		return nil, fmt.Errorf("read run: %w", err)
 	}
+	r.account.Person = budget.Person{Community: r.community, Key: string(person)}
 	r.deleted = ownerRole == nil
 	if !r.deleted {
 		r.ownerRole = *ownerRole
@@ -74,6 +103,10 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 // save commits a transition and inserts the jobs that follow from it. It returns errStale if the
 // run has changed since it was loaded.
 func (e *Engine) save(ctx context.Context, r *run) error {
+	if err := e.connections.Acquire(ctx, 1, r.community, r.account.Key); err != nil {
+		return err
+	}
+	defer e.connections.Release(1)
 	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		var b pgx.Batch
 		var jobs []river.InsertManyParams
@@ -121,7 +154,7 @@ func queueSave(b *pgx.Batch, r *run) {
 	})
 }
 
-// admit starts a community's oldest pending runs, up to its concurrency limit.
+// admit starts a community's pending runs, up to its concurrency limit.
 func (e *Engine) admit(ctx context.Context, community int64) error {
 	return postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error { return e.admitIn(ctx, tx, community) })
 }
@@ -139,7 +172,8 @@ func (e *Engine) admitIn(ctx context.Context, tx pgx.Tx, community int64) error 
 
 // queueAdmit queues sqlAdmit. Sending the batch appends one job per admitted run to jobs.
 func (e *Engine) queueAdmit(b *pgx.Batch, community int64, jobs *[]river.InsertManyParams) {
-	b.Queue(sqlAdmit, community, e.cfg.MaxConcurrentRuns).Query(func(rows pgx.Rows) error {
+	perPerson := max(e.cfg.MaxConcurrentRuns/4, 2)
+	b.Queue(sqlAdmit, community, e.cfg.MaxConcurrentRuns, perPerson).Query(func(rows pgx.Rows) error {
 		admitted, err := pgx.CollectRows(rows, pgx.RowToStructByPos[advanceArgs])
 		for _, args := range admitted {
 			*jobs = append(*jobs, river.InsertManyParams{Args: args})

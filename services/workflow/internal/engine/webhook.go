@@ -84,7 +84,10 @@ func (e *Engine) send(ctx context.Context, r *run, request *workflow.Request) (s
 	req.Header.Set("Webhook-Id", id)
 	req.Header.Set("Webhook-Timestamp", timestamp)
 	req.Header.Set("Webhook-Signature", sign(r.signingKey, id, timestamp, request.Body))
-	req.Header.Set(workflow.ChainHeader, fmt.Sprintf("%s %s %d", r.workflowID, r.chain, r.trigger.Depth+1))
+	chain := workflow.Chain{
+		Caller: r.workflowID, ID: r.chain, Depth: r.trigger.Depth + 1, AgentReply: r.trigger.AgentReply,
+	}
+	req.Header.Set(workflow.ChainHeader, chain.String())
 	maps.Copy(req.Header, request.Header)
 	resp, err := e.webhooks.Do(req)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 )
@@ -37,9 +38,10 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	db, log := pgtest.New(t), slog.New(slog.NewTextHandler(t.Output(), nil))
 	id, owner := uuid.NewString(), httpauth.Caller{PubKey: nostrtest.PubKey("owner")}
 	require.NoError(t, db.QueryRow(t.Context(), sqlCreateWorkflow, id, owner.PubKey[:]).Scan(&owner.Community))
-	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1}, engine.Deps{DB: db, Log: log, Meter: noop.Meter{}})
+	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1},
+		engine.Deps{DB: db, Budget: budget.New(), Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
-	webhooks, err := incoming.New(db, nil, noop.Meter{})
+	webhooks, err := incoming.New(db, nil, budget.New(), noop.Meter{})
 	require.NoError(t, err)
 	handler, ctx := New(e, webhooks, log), httpauth.WithCaller(t.Context(), owner)
 

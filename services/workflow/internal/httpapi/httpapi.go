@@ -105,7 +105,7 @@ func (a *api) call(r *http.Request, fn func(context.Context) (any, error)) (any,
 // flood of anonymous webhook requests cannot starve other callers.
 func (a *api) withSlot(ctx context.Context, fn func(context.Context) (any, error)) (any, error) {
 	caller := httpauth.CallerFrom(ctx)
-	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.PubKey, caller.Network()); err != nil {
+	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.Person(), caller.Network()); err != nil {
 		return nil, err
 	}
 	defer a.slots.Release(1)

@@ -74,8 +74,8 @@ SET root = excluded.root, resolved = excluded.resolved, expires_at = excluded.ex
 type delivery struct {
 	hook    *hook
 	message payload.Message
-	// chain is the message's kind.WorkflowTag, or nil.
-	chain nostr.Tag
+	// chain holds the tags from chainTags.
+	chain nostr.Tags
 	// key is shared by the request's retries, which are recognized for window after it is posted.
 	key    []byte
 	window time.Duration
@@ -166,9 +166,7 @@ func (s *Service) publish(ctx context.Context, d delivery, r reservation) ([]byt
 	if r.Root != nil {
 		tags = append(tags, nostr.Tag{"e", hex.EncodeToString(r.Root), "", "reply"})
 	}
-	if d.chain != nil {
-		tags = append(tags, d.chain)
-	}
+	tags = append(tags, d.chain...)
 	draft := &ingestv1.RelayDraft{
 		Kind: uint32(nostr.KindChat), CreatedAt: r.EventTime, Content: d.message.Text, OnBehalfOf: d.hook.Creator,
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
 const (
@@ -83,18 +84,21 @@ var (
 type Service struct {
 	db       *pgxpool.Pool
 	relay    ingestv1.RelayServiceClient
+	budget   *budget.Budget
 	rates    *rates
 	requests metric.Int64Counter
 }
 
 // New returns a Service without connecting to its dependencies.
-func New(db *pgxpool.Pool, relay ingestv1.RelayServiceClient, meter metric.Meter) (*Service, error) {
+func New(
+	db *pgxpool.Pool, relay ingestv1.RelayServiceClient, events *budget.Budget, meter metric.Meter,
+) (*Service, error) {
 	requests, err := meter.Int64Counter("apiary_workflow_webhook_requests", metric.WithUnit("{request}"),
 		metric.WithDescription("Requests to incoming webhooks, by format and outcome."))
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	return &Service{db: db, relay: relay, rates: newRates(), requests: requests}, nil
+	return &Service{db: db, relay: relay, budget: events, rates: newRates(), requests: requests}, nil
 }
 
 // channel is a row of sqlChannel.

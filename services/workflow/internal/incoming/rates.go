@@ -37,7 +37,7 @@ func (r *rates) charge(h *hook, size int, now time.Time) error {
 		key     string
 	}{
 		{"this webhook", r.webhooks, h.ID.String()},
-		{"the webhooks of this webhook's creator", r.creators, fmt.Sprintf("%d/%x", h.Community, h.Creator)},
+		{"the webhooks of this webhook's creator", r.creators, fmt.Sprintf("%d/%x", h.Community, h.Person)},
 		{"this community's webhooks", r.communities, strconv.FormatInt(h.Community, 10)},
 	} {
 		if wait, ok := scope.buckets.Allow(scope.key, 1+size/bytesPerRequest, now); !ok {

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/payload"
 )
 
@@ -38,7 +39,8 @@ const (
 // and must not learn what became of the channel.
 const sqlHook = `
 SELECT w.id, w.community_id, c.h, w.name, w.creator, w.secret_hash, c.archived,
-    coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin')
+    coalesce(workflow.channel_role($1, c.id, w.creator, true), '') IN ('owner', 'admin'),
+    workflow.person($1, w.creator), (SELECT overrides FROM workflow.quotas WHERE community_id = $1)
 FROM workflow.webhooks w JOIN workflow.webhook_channels c ON c.community_id = w.community_id AND c.id = w.channel_id
 WHERE w.community_id = $1 AND w.id = $2 AND workflow.channel_role($1, c.id, w.creator, false) IS NOT NULL`
 
@@ -71,6 +73,12 @@ type hook struct {
 	SecretHash []byte
 	Archived   bool
 	Active     bool
+	Person     []byte
+	Quotas     map[string]int64
+}
+
+func (h *hook) account() budget.Account {
+	return budget.Account{Person: budget.Person{Community: h.Community, Key: string(h.Person)}, Quotas: h.Quotas}
 }
 
 // Receive posts a request's message, unless the request is a retry of one that was posted. It returns
@@ -111,8 +119,14 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 		return d, fault.New(fault.Invalid, err.Error())
 	}
 	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")))
-	d.chain, err = chainTag(req.Header.Get(workflow.ChainHeader))
-	return d, err
+	if d.chain, err = chainTags(req.Header.Get(workflow.ChainHeader)); err != nil {
+		return d, err
+	}
+	if err := s.budget.Admit(d.hook.account(), time.Now()); err != nil {
+		return d, err
+	}
+	s.budget.Spend(d.hook.account(), 0, len(d.message.Text), time.Now())
+	return d, nil
 }
 
 // authenticate accepts the secret in the path, as a Bearer token or as the key of a signature. An
@@ -175,15 +189,20 @@ func hashOf(parts ...string) []byte {
 	return hash[:]
 }
 
-// chainTag converts the header of a request that a workflow sent. The tag keeps the message in the
-// workflow's chain of runs, so that a workflow and a webhook cannot trigger each other forever.
-func chainTag(header string) (nostr.Tag, error) {
+// chainTags converts the header of a request that a workflow sent. The tags keep the message in the
+// workflow's chain of runs, and marked as the result of an agent's reply if the run was. Workflows,
+// webhooks and agents therefore cannot trigger each other forever.
+func chainTags(header string) (nostr.Tags, error) {
 	if header == "" {
 		return nil, nil
 	}
-	caller, chain, depth, err := workflow.ParseChain(header)
+	chain, err := workflow.ParseChain(header)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, err.Error())
 	}
-	return nostr.Tag{kind.WorkflowTag, caller.String(), chain.String(), "", strconv.Itoa(depth)}, nil
+	tags := nostr.Tags{{kind.WorkflowTag, chain.Caller.String(), chain.ID.String(), "", strconv.Itoa(chain.Depth)}}
+	if chain.AgentReply != "" {
+		tags = append(tags, nostr.Tag{kind.AgentReplyTag, chain.AgentReply})
+	}
+	return tags, nil
 }

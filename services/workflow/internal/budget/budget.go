@@ -1,0 +1,77 @@
+// Package budget charges the events of workflows and incoming webhooks to the person who set them up,
+// and to the community's event-rate quota.
+package budget
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/pkg/quota/usage"
+)
+
+// A person's events per second on one replica. The values are those that a gateway allows a person by
+// default.
+const (
+	personRate  = 400
+	personBurst = 4000
+	// bytesPerEvent is the size that counts as one more event toward a person's rate.
+	bytesPerEvent = 4 << 10
+
+	trackedPeople = 1 << 16
+)
+
+// Person identifies a user, together with their agents, in one community. Key is 32 raw bytes.
+type Person struct {
+	Community int64
+	Key       string
+}
+
+// Account is what an event is charged to.
+type Account struct {
+	Person
+	// Quotas holds the community's overrides, by name.
+	Quotas map[string]int64
+}
+
+// Budget is safe for concurrent use.
+type Budget struct {
+	people      *limit.Keyed[Person]
+	communities *usage.Tracker
+}
+
+// New returns a Budget. Until Run is called, it does not see the usage of other processes.
+func New() *Budget {
+	return &Budget{
+		people:      limit.NewKeyed[Person](personRate, personBurst, trackedPeople),
+		communities: usage.NewFollower("workflow-"+rand.Text(), quota.EventRate),
+	}
+}
+
+// Run exchanges quota usage with the gateways and the other replicas until ctx is done.
+func (b *Budget) Run(ctx context.Context, bus usage.Bus, log *slog.Logger) {
+	b.communities.Run(ctx, bus, log)
+}
+
+// Admit charges one event, or returns a fault.RateLimited error that says when to retry.
+func (b *Budget) Admit(a Account, now time.Time) error {
+	if wait, ok := b.people.Allow(a.Person, 1, now); !ok {
+		message := fmt.Sprintf("too many events from the workflows and webhooks of one person (maximum %d per second)",
+			personRate)
+		return fault.New(fault.RateLimited, message).After(max(wait, time.Second))
+	}
+	b.communities.Configure(a.Community, "", a.Quotas)
+	return b.communities.Charge(a.Community, quota.EventRate, now)
+}
+
+// Spend charges what was published beyond the one event of Admit: a number of further events, and the
+// content of all of them in bytes. Later calls to Admit fail until the debt is repaid.
+func (b *Budget) Spend(a Account, events, size int, now time.Time) {
+	b.people.Spend(a.Person, events+size/bytesPerEvent, now)
+	b.communities.Spend(a.Community, quota.EventRate, events, now)
+}
