@@ -17,6 +17,9 @@ import (
 // Every replica runs these jobs. Each job rechecks its condition under the community lock, so only
 // one replica acts.
 
+// sweptCommunities is the number of communities that one call to SweepDeleted serves.
+const sweptCommunities = 16
+
 const (
 	// Index: channels_snapshot_due.
 	sqlChannelsDue = `SELECT community_id, h FROM ingest.channels WHERE snapshot_due ORDER BY community_id, id LIMIT $1`
@@ -62,9 +65,12 @@ SELECT coalesce(max(e.created_at), 0) FROM (VALUES (false), (true)) AS part (in_
 	// Index: channels_pkey.
 	sqlArchiveChannel = `UPDATE ingest.channels SET archived_at = now() WHERE community_id = $1 AND id = $2`
 
-	// Index: deleted_channels_time.
+	// Returns the oldest channel of each of $2 random communities. Index: deleted_channels_time.
 	sqlDeletedChannels = `
-SELECT community_id, channel_id FROM ingest.deleted_channels WHERE deleted_at < $1 ORDER BY deleted_at LIMIT 1`
+SELECT * FROM (
+    SELECT DISTINCT ON (community_id + 0) community_id, channel_id FROM ingest.deleted_channels
+    WHERE deleted_at < $1 ORDER BY community_id + 0, deleted_at
+) AS oldest ORDER BY random() LIMIT $2`
 
 	// Index: events_channel.
 	sqlChannelEvents = `
@@ -200,19 +206,26 @@ func (s *Store) queryChannels(ctx context.Context, query string, args ...any) ([
 	return pgx.CollectRows(rows, pgx.RowToStructByPos[policy.ChannelKey])
 }
 
-// SweepDeleted erases up to limit events and read positions of one channel that was deleted before
-// the given time. It returns the number erased, but at least 1 if it found a channel, so 0 means that
-// no work remains.
+// SweepDeleted erases up to limit events and read positions of one channel per community that was
+// deleted before the given time. It returns the number erased, but at least 1 if it found a channel, so
+// 0 means that no work remains.
 func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (int, error) {
+	rows, _ := s.db.Pool.Query(ctx, sqlDeletedChannels, before, sweptCommunities)
+	channels, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Community, ID int64 }])
 	removed := 0
-	var community, channel int64
-	err := s.db.Pool.QueryRow(ctx, sqlDeletedChannels, before).Scan(&community, &channel)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return 0, nil
+	for _, ch := range channels {
+		n, sweepErr := s.sweep(ctx, ch.Community, ch.ID, limit)
+		removed += max(n, 1)
+		err = errors.Join(err, sweepErr)
 	}
-	if err == nil {
-		removed, err = s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
+	if err != nil {
+		return 0, fmt.Errorf("sweep deleted channels: %w", err)
 	}
+	return removed, nil
+}
+
+func (s *Store) sweep(ctx context.Context, community, channel int64, limit int) (int, error) {
+	removed, err := s.db.EraseSelected(ctx, community, sqlChannelEvents, community, channel, limit)
 	if err == nil && removed < limit {
 		var positions int
 		positions, err = s.db.Prune(ctx, "delete read positions", sqlChannelPositions, community, channel, limit-removed)
@@ -221,8 +234,5 @@ func (s *Store) SweepDeleted(ctx context.Context, before time.Time, limit int) (
 	if err == nil && removed < limit {
 		_, err = s.db.Pool.Exec(ctx, sqlFinishSweep, community, channel)
 	}
-	if err != nil {
-		return 0, fmt.Errorf("sweep deleted channel: %w", err)
-	}
-	return max(removed, 1), nil
+	return removed, err
 }

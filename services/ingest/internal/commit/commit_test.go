@@ -360,3 +360,21 @@ func TestQueue_IsolatesSlowCommunities(t *testing.T) {
 		require.Equal(t, []policy.Verdict{policy.Draining}, last.verdicts)
 	})
 }
+
+func TestQueue_CommandBacklogDoesNotDelayOthersInTheChannel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var order []int
+		q := NewQueue(100, fixedLimits(defaultLimits), func(_ context.Context, batch []Item) {
+			order = append(order, numbers(batch)...)
+		})
+		q.Isolate(1, func(_ context.Context, batch []Item) []Item { return batch })
+		hall := nostr.Tags{{"h", "hall"}}
+		for n := range 4 {
+			require.NoError(t, q.Submit(t.Context(), makeItem(n, 1, 1, nostr.Event{Kind: nostr.KindPutUser, Tags: hall})))
+		}
+		require.NoError(t, q.Submit(t.Context(), makeItem(4, 2, 2, nostr.Event{Kind: nostr.KindChat, Tags: hall})))
+		go q.Run(t.Context(), func() {})
+		synctest.Wait()
+		require.Equal(t, []int{0, 4, 1, 2, 3}, order)
+	})
+}

@@ -118,12 +118,32 @@ func (q *Queue) startLanes(ctx context.Context) {
 		community := q.needLane[0]
 		batch, rest := pick(q.isolated[community], q.limits())
 		q.needLane = q.needLane[1:]
-		q.isolated[community] = rest
+		q.isolated[community] = yield(batch, rest)
 		go func() {
 			q.flush(ctx, batch)
 			q.finished <- community
 		}()
 	}
+}
+
+// yield moves the waiting items of the clients whose commands or deletions are in batch behind the
+// others. Those take a batch each, so one client's backlog would otherwise hold up a whole channel.
+func yield(batch, waiting []Item) []Item {
+	served := map[policy.Client]bool{}
+	for _, it := range batch {
+		if c := it.Candidate(); c.Command != nil || c.Deletion != nil {
+			served[c.Client()] = true
+		}
+	}
+	var later []Item
+	waiting = slices.DeleteFunc(waiting, func(it Item) bool {
+		if !served[it.Candidate().Client()] {
+			return false
+		}
+		later = append(later, it)
+		return true
+	})
+	return append(waiting, later...)
 }
 
 // gather collects new items and finished lanes. It waits for one if there is nothing to flush. It

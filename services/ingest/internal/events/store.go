@@ -11,7 +11,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -55,7 +54,7 @@ type Store struct {
 	cfg   Config
 	cache *authstate.Cache
 	clock atomic.Pointer[clockReading] // nil until the first call to Now
-	slots *semaphore.Weighted          // connections available to non-batch work
+	slots *limit.FairSemaphore         // connections available to non-batch work
 	// modifying queues a community's calls to Modify, so that they do not each hold a slot while they
 	// wait for its lock.
 	modifying *limit.KeyedSemaphore[int64]
@@ -64,9 +63,9 @@ type Store struct {
 // New returns a Store that uses pool.
 func New(pool *pgxpool.Pool, cfg Config) *Store {
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
-	slots := max(int64(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
+	slots := max(int(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
 	return &Store{
-		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(), slots: semaphore.NewWeighted(slots),
+		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(), slots: limit.NewFairSemaphore(slots, nil),
 		modifying: limit.NewKeyedSemaphore[int64](1),
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -96,9 +97,11 @@ func (s *Store) Precheck(ctx context.Context, community int64, actor nostr.PubKe
 	})
 }
 
-// withSlot calls Retry within the pool's share for non-batch work.
+// withSlot calls Retry within the pool's share for non-batch work. Communities take turns with each
+// other and with the background jobs, which have no community in ctx.
 func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
-	if err := s.slots.Acquire(ctx, 1); err != nil {
+	community, _ := tenant.From(ctx)
+	if err := s.slots.Acquire(ctx, 1, community); err != nil {
 		return fmt.Errorf("wait for a connection slot: %w", err)
 	}
 	defer s.slots.Release(1)
