@@ -206,10 +206,10 @@ audit:
 # -- Stores and serves uploaded files.
 media:
   # -- Resource requests and limits. Image decoders can take 700 MB,
-  # and git processes up to 1.5 GiB.
+  # and git processes up to 3 GiB.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
-    limits: {memory: 3Gi}
+    limits: {memory: 4Gi}
   s3:
     # -- Existing S3 bucket for the files. If empty, a single pod stores them on a volume.
     bucket: ""

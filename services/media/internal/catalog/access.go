@@ -18,7 +18,7 @@ FROM ingest.communities c LEFT JOIN media.communities m USING (id) WHERE c.id = 
 SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,
     ` + access.Member("$1", "$2") + ` AS member,
     ` + access.Banned("$1", "$2") + ` AS banned,
-    ` + access.OwnerOf("$1", "$2") + ` IS NOT NULL AS agent,
+    ` + access.OwnerOf("$1", "$2") + ` AS owner,
     ` + access.TimedOutUntil("$1", "$2") + ` IS NOT NULL AS timed_out,
     ` + access.VanishedUntil("$1", "$2") + ` AS vanished_until
 FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
@@ -31,6 +31,8 @@ type Access struct {
 	Member    bool // admitted, as is every key in an open community that is not banned
 	Moderator bool // owner or admin
 	Agent     bool // has signed an attestation by its owner (NIP-OA)
+	// Person is whom the user's work is charged to: an agent's owner, or else the user.
+	Person User
 
 	banned, timedOut bool
 	vanishedUntil    *int64
@@ -44,11 +46,15 @@ func (c *Catalog) Access(ctx context.Context, u User) (Access, error) {
 func readAccess(ctx context.Context, db querier, u User) (a Access, err error) {
 	community := access.Community{Active: true}
 	var user access.User
+	var owner []byte
 	err = db.QueryRow(ctx, sqlAccess, u.Community, u.PubKey[:]).
-		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &a.Agent, &a.timedOut, &a.vanishedUntil)
+		Scan(&community.Closed, &user.Role, &user.Member, &user.Banned, &owner, &a.timedOut, &a.vanishedUntil)
 	if err != nil {
 		return Access{}, notFound(err)
 	}
+	a.Agent = owner != nil
+	a.Person = u
+	copy(a.Person.PubKey[:], owner)
 	a.Member = user.Admitted(community)
 	a.Moderator = user.Moderates(community)
 	a.banned = user.Banned

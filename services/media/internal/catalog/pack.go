@@ -26,12 +26,13 @@ WITH reserved AS (DELETE FROM media.garbage WHERE object_key = $3 AND NOT collec
 INSERT INTO media.packs (community_id, repository, object_key, size, pack_size, sha256)
 SELECT $1, $2, $3, $4, $5, decode($6, 'hex') FROM reserved`
 
-	// Index: repositories_repack.
+	// Takes the oldest repository of a random community. Index: repositories_repack.
 	sqlLeaseRepack = `
 UPDATE media.repositories
 SET repack_at = now() + $1::interval * 2 ^ least(repack_attempts, 5), repack_attempts = repack_attempts + 1
 WHERE (community_id, name) = (
-    SELECT community_id, name FROM media.repositories WHERE repack_at <= now()
+    SELECT community_id, name FROM media.repositories WHERE repack_at <= now() AND community_id + 0 = (
+        SELECT community_id + 0 FROM media.repositories WHERE repack_at <= now() GROUP BY 1 ORDER BY random() LIMIT 1)
     ORDER BY repack_at LIMIT 1 FOR UPDATE SKIP LOCKED)
 RETURNING community_id, name`
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -31,17 +32,24 @@ const (
 	discardTimeout = 5 * time.Second
 )
 
-// Every statement uses primary keys only.
-const (
-	// The usage is NULL if the user has already uploaded the blob. Other users' uploads do not matter,
-	// or a preflight request would reveal whether a hidden file exists.
-	sqlCheckBlob = `
+// The first usage is that of the user's person, with all of their agents. Each is NULL if the user has
+// already uploaded the blob. Other users' uploads do not matter, or a preflight request would reveal
+// whether a hidden file exists.
+//
+// Index: agents_owner and primary keys.
+var sqlCheckBlob = `
+WITH person (pubkey) AS (SELECT coalesce(` + access.OwnerOf("$1", "$2") + `, $2))
 SELECT EXISTS (SELECT FROM media.blocked WHERE community_id = $1 AND sha256 = $3),
-    (SELECT coalesce((SELECT bytes FROM media.key_usage WHERE community_id = $1 AND pubkey = $2), 0)
+    (SELECT coalesce((SELECT sum(bytes)::bigint FROM media.key_usage WHERE community_id = $1 AND pubkey = ANY (ARRAY(
+            SELECT pubkey FROM person UNION ALL
+            SELECT pubkey FROM ingest.agents
+            WHERE owner = (SELECT pubkey FROM person) AND community_id = $1 AND NOT provisional))), 0)
         WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `)),
     (SELECT coalesce((SELECT bytes FROM media.communities WHERE id = $1), 0)
         WHERE NOT EXISTS (SELECT FROM media.uploads` + whereUpload + `))`
 
+// Every statement uses primary keys only.
+const (
 	sqlReserve = `INSERT INTO media.garbage VALUES ($1, now() + $2::interval)`
 
 	// sqlCommitBlob moves an object from the garbage to the blobs. It returns no row if the object
@@ -154,11 +162,11 @@ func (c *Catalog) Discard(ctx context.Context, objectKey string) {
 // because an upload can take a long time.
 func (c *Catalog) Commit(ctx context.Context, u User, b *Blob, signedAt int64) error {
 	return c.locked(ctx, u.Community, func(tx pgx.Tx) error {
-		access, err := readAccess(ctx, tx, u)
+		status, err := readAccess(ctx, tx, u)
 		if err != nil {
 			return err
 		}
-		if err := access.CheckUpload(signedAt); err != nil {
+		if err := status.CheckUpload(signedAt); err != nil {
 			return err
 		}
 		if err := c.checkBlob(ctx, tx, u, b.Hash, b.Size); err != nil {

@@ -51,11 +51,22 @@ func requestedService(r *http.Request) string {
 	return r.URL.Query().Get("service")
 }
 
-// authenticate verifies a NIP-98 token, which may be sent as a Basic password.
-func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.PubKey, error) {
+// authenticate verifies a NIP-98 token, which may be sent as a Basic password. It sets the caller's
+// PubKey and Owner.
+func (s *Server) authenticate(r *http.Request, caller *httpauth.Caller) (err error) {
+	var access catalog.Access
 	if caller.Grant != nil { // the gateway has verified an API token
-		return caller.PubKey, nil
+		access, err = s.Catalog.Access(r.Context(), catalog.User{Community: caller.Community, PubKey: caller.PubKey})
+	} else {
+		access, err = s.checkToken(r, caller)
 	}
+	if access.Agent {
+		caller.Owner = access.Person.PubKey
+	}
+	return err
+}
+
+func (s *Server) checkToken(r *http.Request, caller *httpauth.Caller) (catalog.Access, error) {
 	header := r.Header.Get("Authorization")
 	if _, password, ok := r.BasicAuth(); ok {
 		header = "Nostr " + password
@@ -63,11 +74,11 @@ func (s *Server) authenticate(r *http.Request, caller httpauth.Caller) (nostr.Pu
 	target := caller.PathPrefix + "/git/" + r.PathValue("owner") + "/" + r.PathValue("repo")
 	token, err := auth.CheckGitToken(header, target, caller.Hosts, time.Now())
 	if err != nil {
-		return nostr.PubKey{}, fault.New(fault.AuthRequired,
+		return catalog.Access{}, fault.New(fault.AuthRequired,
 			err.Error()+`; use an API token as the password, or see "apiary git setup --help"`)
 	}
 	// The signature does not cover this header. Git clients put their attestation in the token.
 	r.Header.Del("X-Auth-Tag")
-	_, err = s.Members.Check(r, token)
-	return token.PubKey, err
+	caller.PubKey = token.PubKey
+	return s.Members.Check(r, token)
 }

@@ -1,7 +1,6 @@
 package git
 
 import (
-	"bytes"
 	"compress/gzip"
 	"errors"
 	"io"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 
 // maxFetchRequest limits the decompressed size of a fetch request, as git http-backend does.
@@ -35,15 +35,15 @@ func (s *Server) advertise(w *response, r *http.Request, repo *catalog.Repositor
 		return err
 	}
 	defer dir.Close()
-	var body bytes.Buffer
-	if version == 0 {
-		body.WriteString(packet("# service="+service+"\n") + flushPacket)
-	}
-	if err := dir.Advertise(r.Context(), &body, strings.TrimPrefix(service, "git-"), version); err != nil {
+	body, err := dir.Advertise(r.Context(), strings.TrimPrefix(service, "git-"), version)
+	if err != nil {
 		return err
 	}
+	if version == 0 {
+		body = append([]byte(packet("# service="+service+"\n")+flushPacket), body...)
+	}
 	w.Header().Set("Content-Type", "application/x-"+service+"-advertisement")
-	_, _ = body.WriteTo(w) // fails only if the client is gone
+	_, _ = w.Write(body) // fails only if the client is gone
 	return nil
 }
 
@@ -61,7 +61,22 @@ func (s *Server) fetch(w *response, r *http.Request, repo *catalog.Repository) e
 		return err
 	}
 	defer dir.Close()
-	return blameClient(dir.UploadPack(r.Context(), w, bytes.NewReader(request), protocolVersion(r)))
+	file, err := s.Cache.NewTempFile(repo.Community)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	response := &fetchResponse{client: w, file: file, maxSize: gitdir.ScratchSize(repo.Size())}
+	stop := keepAlive(r.Context(), s.Log, keepaliveWriter{response})
+	err = dir.UploadPack(r.Context(), response, request, protocolVersion(r))
+	stop()
+	switch _, rejected := errors.AsType[*exec.ExitError](err); {
+	case err == nil, rejected: // git explains a rejection in its response
+		response.send()
+	case response.sent > 0:
+		_, _ = io.WriteString(w, packet(bandError+fault.Message(classify(r.Context(), err))))
+	}
+	return blameClient(err)
 }
 
 // blameClient treats git's own failure as a bad request. The repository has already been verified.

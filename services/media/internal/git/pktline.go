@@ -28,6 +28,7 @@ const (
 	// Side-band channels.
 	bandData    = "\x01"
 	bandMessage = "\x02"
+	bandError   = "\x03"
 
 	// maxCommandBytes limits the size of the command list.
 	maxCommandBytes = 4 << 20

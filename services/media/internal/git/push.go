@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -137,13 +136,11 @@ func (s *Server) commit(ctx context.Context, dir *gitdir.Dir, repo *catalog.Repo
 
 // validate has git check the pack, its connectivity and the ref names, and marks forced updates.
 func (p *pushRequest) validate(ctx context.Context, dir *gitdir.Dir) (err error) {
-	var report bytes.Buffer
-	pack := p.pack.Reader()
-	request := io.MultiReader(strings.NewReader(p.encoded.String()), pack)
-	if p.diagnostics, err = dir.ReceivePack(ctx, &report, request, pack.Size()); err != nil {
+	var report []byte
+	if report, p.diagnostics, err = dir.ReceivePack(ctx, p.encoded.String(), p.pack); err != nil {
 		return blameClient(err)
 	}
-	if err := p.checkReport(&report); err != nil {
+	if err := p.checkReport(bytes.NewReader(report)); err != nil {
 		return err
 	}
 	for i, u := range p.updates {

@@ -4,9 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"os/exec"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -87,31 +84,6 @@ func TestPush_ReplaceRefCannotDisguiseForcePush(t *testing.T) {
 	f.local.Git("replace", "--graft", f.local.Commit("other", "", 1), f.local.Commit("main", "", 1))
 	f.local.Git("push", "--mirror", r.url)
 	f.local.Fails("no-force-push", "push", r.url, "+other:main")
-}
-
-// Reaching the limit would take a gigabyte, so a wrapper refuses to run git without one.
-func TestServer_LimitsGitMemory(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux enforces the limit")
-	}
-	program, err := exec.LookPath("git")
-	require.NoError(t, err)
-	bin := t.TempDir()
-	script := fmt.Sprintf(`#!/bin/sh
-[ "$GIT_DIR" != . ] || [ "$(ulimit -d)" -lt 1100000 ] || exit 1
-exec %q "$@"
-`, program)
-	require.NoError(t, os.WriteFile(bin+"/git", []byte(script), 0o700))
-	t.Setenv("PATH", bin+":"+os.Getenv("PATH")) //nolint:forbidigo // extends the real PATH
-
-	f := newFixture(t, objstore.Config{})
-	r := f.start()
-	f.exec(`UPDATE media.repositories SET rules = '[{"pattern": "refs/heads/main", "no_force_push": true}]'`)
-	for _, parent := range []string{"", "main"} {
-		f.local.Commit("main", parent, 1)
-		f.local.Git("push", r.url, "main")
-	}
-	f.requireMirrored()
 }
 
 func TestPush_EnforcesSizeLimits(t *testing.T) {

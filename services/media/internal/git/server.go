@@ -35,13 +35,15 @@ type Config struct {
 	MaxPackSize   int64         `help:"Maximum compressed size of one Git push." default:"500MiB" type:"size" advanced:""`
 	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size" advanced:""`
 	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica. A community may use half." default:"10GiB" type:"size" advanced:""`
-	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Above it, requests of the community that uses the most are aborted." default:"1536MiB" type:"size" advanced:""`
-	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half of what the others leave, and a key an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
+	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Each of --media.git.max-operations reserves 32MiB, and larger operations take turns with the rest." default:"3GiB" type:"size" advanced:""`
+	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half of what the others leave, and a person an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
 	Timeout       time.Duration `help:"Maximum duration of a Git request or a repack, up to 1h." default:"10m" advanced:""`
 }
 
 // Limits returns the limits for gitdir.NewCache.
-func (c *Config) Limits() gitdir.Limits { return gitdir.Limits{Disk: c.CacheSize, Memory: c.MaxMemory} }
+func (c *Config) Limits() gitdir.Limits {
+	return gitdir.Limits{Disk: c.CacheSize, Memory: c.MaxMemory - int64(c.MaxOperations)*gitdir.OperationMemory}
+}
 
 // Validate reports invalid settings.
 func (c *Config) Validate() error {
@@ -52,6 +54,9 @@ func (c *Config) Validate() error {
 		return errors.New("git.max-repo-size must be at most 4GiB")
 	case c.Timeout > time.Hour: // replaced packs are kept for this long
 		return errors.New("git.timeout must be at most 1h")
+	case c.Limits().Memory < gitdir.MinMemory:
+		return fmt.Errorf("git.max-memory must be at least %s for this git.max-operations",
+			humanize.IBytes(uint64(c.MaxMemory-c.Limits().Memory+gitdir.MinMemory)))
 	case c.CacheSize < minCache:
 		return fmt.Errorf("git.cache-size must exceed %s for this git.max-repo-size and git.max-pack-size",
 			humanize.IBytes(uint64(minCache)))
@@ -139,18 +144,18 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 		return fault.New(fault.Unsupported, "git is not installed on this relay")
 	}
 	caller := httpauth.CallerFrom(r.Context())
-	pubkey, err := s.authenticate(r, caller)
-	if err != nil {
+	if err := s.authenticate(r, &caller); err != nil {
 		return err
 	}
+	r = r.WithContext(httpauth.WithCaller(r.Context(), caller))
 	// A snapshot can take megabytes, so waiting requests must not hold one.
-	user := catalog.User{Community: caller.Community, PubKey: pubkey}
-	release, err := s.slots.acquire(r.Context(), user)
+	person := catalog.User{Community: caller.Community, PubKey: caller.Person()}
+	release, err := s.slots.acquire(r.Context(), person, caller.Network())
 	if err != nil {
 		return err
 	}
 	defer release()
-	repo, err := s.authorize(r, caller, user)
+	repo, err := s.authorize(r, caller, catalog.User{Community: caller.Community, PubKey: caller.PubKey})
 	if err != nil {
 		return err
 	}

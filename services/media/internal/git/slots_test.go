@@ -2,7 +2,9 @@ package git
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,13 +14,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 
-func TestSlots_LimitKeysAndCommunities(t *testing.T) {
+func TestSlots_LimitPeopleAndCommunities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlots(8)
 		acquire := func(community tenant.ID, key byte) error {
-			_, err := s.acquire(t.Context(), catalog.User{Community: community, PubKey: nostr.PubKey{key}})
+			network := netip.PrefixFrom(netip.AddrFrom4([4]byte{key}), 32)
+			_, err := s.acquire(t.Context(), catalog.User{Community: community, PubKey: nostr.PubKey{key}}, network)
 			return err
 		}
 		// Each community gets half of what the others leave.
@@ -29,9 +33,55 @@ func TestSlots_LimitKeysAndCommunities(t *testing.T) {
 			}
 			require.Error(t, acquire(tenant.ID(community), share))
 		}
-		time.AfterFunc(time.Second, func() { s.release(catalog.User{}) })
+		time.AfterFunc(time.Second, func() { s.release(0) })
 		require.NoError(t, acquire(4, 0))
 	})
+}
+
+func TestSlots_LeaveRoomForOtherAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSlots(8)
+		acquire := func(key byte, network string) error {
+			_, err := s.acquire(t.Context(), catalog.User{PubKey: nostr.PubKey{key}}, netip.MustParsePrefix(network))
+			return err
+		}
+		for key := range byte(3) {
+			require.NoError(t, acquire(key, "192.0.2.1/32"))
+		}
+		require.Error(t, acquire(3, "192.0.2.1/32"))
+		require.NoError(t, acquire(3, "192.0.2.2/32"))
+	})
+}
+
+func TestFetchResponse_KeepsClientWaitingAcrossAttempts(t *testing.T) {
+	cache, err := gitdir.NewCache(t.TempDir(), gitdir.Limits{Disk: 1 << 20}, nil, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	defer cache.Close()
+	var out bytes.Buffer
+	file, err := cache.NewTempFile(1)
+	require.NoError(t, err)
+	defer file.Close()
+	r := &fetchResponse{client: &out, file: file, maxSize: 100}
+	write := func(w io.Writer, text string) {
+		_, err := io.WriteString(w, text)
+		require.NoError(t, err)
+	}
+	keepalive := packet(bandData)
+	preamble := packet("shallow-info\n") + "0001" + packet("packfile\n")
+	write(r, preamble)
+	write(keepaliveWriter{r}, keepalive)
+	require.Empty(t, out.String(), "a side-band packet is not known to be valid yet")
+
+	write(r, packet(bandData+"abandoned"))
+	write(keepaliveWriter{r}, keepalive)
+	require.NoError(t, r.Reset())
+	write(keepaliveWriter{r}, keepalive)
+	write(r, preamble+packet(bandData+"PACK")+flushPacket)
+	r.send()
+	require.Equal(t, preamble+keepalive+keepalive+packet(bandData+"PACK")+flushPacket, out.String())
+
+	_, err = r.Write(make([]byte, 100))
+	require.ErrorContains(t, err, "too large")
 }
 
 func TestKeepAlive_WritesEmptyPackets(t *testing.T) {

@@ -38,7 +38,8 @@ var extensions = []string{".pack", ".idx"}
 type Limits struct {
 	// Disk covers packs and temporary files. A community may use half.
 	Disk int64
-	// Memory covers all git processes together. Only Linux enforces it.
+	// Memory is shared by the commands that need more than OperationMemory. It must be at least
+	// MinMemory. Only Linux enforces it.
 	Memory int64
 }
 
@@ -50,7 +51,7 @@ type Cache struct {
 	path    string
 	size    int64
 	log     *slog.Logger
-	memory  *watchdog
+	memory  []*tier
 	loading sync.WaitGroup
 	ctx     context.Context //nolint:containedctx // downloads outlive the requests that start them
 	cancel  context.CancelFunc
@@ -86,7 +87,7 @@ func NewCache(root string, limits Limits, source *catalog.Catalog, log *slog.Log
 		}
 		c := &Cache{
 			catalog: source, lock: lock, path: lock.Path("files"), size: limits.Disk, log: log,
-			memory: newWatchdog(limits.Memory, log), usedBy: map[tenant.ID]int64{}, entries: map[string]*entry{},
+			memory: newTiers(limits.Memory), usedBy: map[tenant.ID]int64{}, entries: map[string]*entry{},
 		}
 		_ = os.RemoveAll(c.path) // the git processes of a killed replica may still be writing
 		if err := os.MkdirAll(c.path, 0o700); err != nil {

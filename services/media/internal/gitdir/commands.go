@@ -19,9 +19,6 @@ import (
 const (
 	// MaxObjectSize limits the uncompressed size of a pushed object, in bytes.
 	MaxObjectSize = 128 << 20
-	// baseMemory plus the size of the repository limits the heap of each git process, in bytes. Git
-	// keeps parsed objects in memory, and a small pack can expand to any number of large ones.
-	baseMemory = 1 << 30
 	// maxStderr is the number of bytes of git's diagnostics that are kept.
 	maxStderr = 4 << 10
 )
@@ -30,18 +27,27 @@ const (
 // It can be larger, because git adds the bases of deltas.
 func ScratchSize(size int64) int64 { return 2*size + MaxObjectSize }
 
-// Advertise writes the refs and capabilities of "upload-pack" or "receive-pack" to w.
-func (d *Dir) Advertise(ctx context.Context, w io.Writer, service string, version int) error {
+// Output receives the standard output of a command, which may have to run more than once.
+type Output interface {
+	io.Writer
+	// Reset discards the output of an abandoned attempt.
+	Reset() error
+}
+
+// Advertise returns the refs and capabilities of "upload-pack" or "receive-pack".
+func (d *Dir) Advertise(ctx context.Context, service string, version int) ([]byte, error) {
+	var out outputBuffer
 	_, err := d.run(ctx, command{
-		args: []string{service, "--stateless-rpc", "--advertise-refs", "."}, env: protocolEnv(version), stdout: w,
+		args: []string{service, "--stateless-rpc", "--advertise-refs", "."}, env: protocolEnv(version), stdout: &out,
 	})
-	return err
+	return out, err
 }
 
 // UploadPack responds to a fetch request.
-func (d *Dir) UploadPack(ctx context.Context, w io.Writer, request io.Reader, version int) error {
+func (d *Dir) UploadPack(ctx context.Context, out Output, request []byte, version int) error {
 	_, err := d.run(ctx, command{
-		args: []string{"upload-pack", "--stateless-rpc", "."}, env: protocolEnv(version), stdin: request, stdout: w,
+		args: []string{"upload-pack", "--stateless-rpc", "."}, env: protocolEnv(version),
+		input: request, stdout: out,
 	})
 	return err
 }
@@ -50,15 +56,19 @@ func protocolEnv(version int) []string {
 	return []string{"GIT_PROTOCOL=version=" + strconv.Itoa(version)}
 }
 
-// ReceivePack validates a push request with a pack of packSize bytes and applies it to d. It writes
-// git's status report to w and returns git's diagnostics, which are safe to show to the client.
-func (d *Dir) ReceivePack(ctx context.Context, w io.Writer, request io.Reader, packSize int64) (string, error) {
-	return d.run(ctx, command{
+// ReceivePack validates a push and applies it to d. commands is the part of the request that precedes
+// the pack. It returns git's status report and diagnostics, which are safe to show to the client.
+func (d *Dir) ReceivePack(
+	ctx context.Context, commands string, pack *TempFile,
+) (report []byte, diagnostics string, err error) {
+	var out outputBuffer
+	diagnostics, err = d.run(ctx, command{
 		// Git would stream blobs above the threshold, which bypasses the allocation limit.
 		args:  []string{"-c", "core.bigFileThreshold=1000000g", "receive-pack", "--stateless-rpc", "."},
 		env:   []string{"GIT_ALLOC_LIMIT=" + strconv.Itoa(MaxObjectSize+1)}, // git appends a NUL
-		stdin: request, stdout: w, maxFileSize: ScratchSize(packSize),
+		input: []byte(commands), pack: pack, stdout: &out, maxFileSize: ScratchSize(pack.Size()),
 	})
+	return out, diagnostics, err
 }
 
 // IsAncestor reports whether both IDs name commits and the first is an ancestor of the second.
@@ -81,7 +91,7 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	}
 	_, err := d.run(ctx, command{
 		args:  []string{"pack-objects", "--revs", "--non-empty", "--delta-base-offset", "--quiet", d.packPath("pack")},
-		stdin: &revisions, maxFileSize: ScratchSize(d.size),
+		input: revisions.Bytes(), maxFileSize: ScratchSize(d.size), large: true,
 	})
 	return err
 }
@@ -89,66 +99,126 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 // AddPack indexes a self-contained pack of size bytes and adds it to d, without validating its
 // objects. Do not call StorePacks afterward.
 func (d *Dir) AddPack(ctx context.Context, pack io.Reader, size int64) error {
-	_, err := d.run(ctx, command{args: []string{"index-pack", "--stdin"}, stdin: pack, maxFileSize: 2*size + 1<<20})
+	file, err := d.cache.NewTempFile(d.community) // git may have to read it more than once
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if _, err := io.Copy(file, pack); err != nil {
+		return err
+	}
+	_, err = d.run(ctx, command{args: []string{"index-pack", "--stdin"}, pack: file, maxFileSize: 2*size + 1<<20})
 	return err
 }
 
 // WritePack writes a pack of the objects that are reachable from refs to w.
-func (d *Dir) WritePack(ctx context.Context, w io.Writer, refs gitrepo.Refs) error {
+func (d *Dir) WritePack(ctx context.Context, w Output, refs gitrepo.Refs) error {
 	var revisions bytes.Buffer
 	for _, id := range refs {
 		fmt.Fprintln(&revisions, id)
 	}
 	_, err := d.run(ctx, command{
-		args: []string{"pack-objects", "--revs", "--delta-base-offset", "--quiet", "--stdout"}, stdin: &revisions, stdout: w,
+		args:  []string{"pack-objects", "--revs", "--delta-base-offset", "--quiet", "--stdout"},
+		input: revisions.Bytes(), stdout: w, large: true,
 	})
 	return err
 }
 
 type command struct {
 	args, env []string
-	stdin     io.Reader
-	stdout    io.Writer
+	// The standard input is input, followed by pack unless that is nil.
+	input  []byte
+	pack   *TempFile
+	stdout Output
 	// maxFileSize must be set if the command writes a pack. It is reserved until the Dir is closed.
 	maxFileSize int64
+	// large skips the smallest memory limit.
+	large bool
 }
 
-// run runs git without the service's environment, which holds secrets, and returns its diagnostics.
-func (d *Dir) run(ctx context.Context, c command) (string, error) {
-	// Go cannot set the resource limits of a child process. The units are KiB for -d and 512 bytes for
-	// -f. Setting -d can fail on macOS, or if the limit is already lower.
-	script := fmt.Sprintf(`ulimit -d %d 2>/dev/null; `, (baseMemory+d.size)>>10)
+// run runs git with the smallest memory limit that suffices, and returns its diagnostics.
+func (d *Dir) run(ctx context.Context, c command) (diagnostics string, err error) {
 	if c.maxFileSize > 0 {
 		if err := d.cache.reserve(d.community, c.maxFileSize); err != nil {
 			return "", err
 		}
 		d.reserved += c.maxFileSize
+	}
+	if c.stdout == nil {
+		c.stdout = new(outputBuffer)
+	}
+	tiers := d.cache.memory
+	if c.large {
+		tiers = tiers[1:]
+	}
+	for _, t := range tiers {
+		err = t.withSlot(ctx, d.community, func() (err error) {
+			diagnostics, err = d.attempt(ctx, c, t.heap)
+			return err
+		})
+		if !errors.Is(err, errOutOfMemory) {
+			break
+		}
+		if err := c.stdout.Reset(); err != nil {
+			return "", err
+		}
+	}
+	return diagnostics, err
+}
+
+// attempt runs git without the service's environment, which holds secrets. Each of its processes may
+// allocate heap bytes.
+func (d *Dir) attempt(ctx context.Context, c command, heap int64) (string, error) {
+	// Go cannot set the resource limits of a child process. The units are KiB for -d and 512 bytes for
+	// -f. Setting -d can fail on macOS, or if the limit is already lower.
+	script := fmt.Sprintf(`ulimit -d %d 2>/dev/null; `, heap>>10)
+	if c.maxFileSize > 0 {
 		script += fmt.Sprintf(`trap "" XFSZ; ulimit -f %d && `, c.maxFileSize/512)
 	}
-	args := append([]string{"-c", script + `exec git "$@"`, "sh"}, c.args...)
-	var stderr truncatingBuffer
-	ctx, kill := context.WithCancelCause(ctx)
-	defer kill(nil)
+	// Git fills its caches whenever it can, so they must leave room for what it needs.
+	script += fmt.Sprintf(`exec git -c core.deltaBaseCacheLimit=%d -c pack.windowMemory=%[1]d`, heap/4)
+	script += fmt.Sprintf(` -c pack.deltaCacheSize=%d "$@"`, heap/16)
+	args := append([]string{"-c", script, "sh"}, c.args...)
+	var messages truncatingBuffer
+	stdout := &monitor{next: c.stdout}
+	stderr := &monitor{next: &messages}
 	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
 	cmd.Dir = d.path
-	cmd.Stdin = c.stdin
-	cmd.Stdout = c.stdout
-	cmd.Stderr = &stderr
+	cmd.Stdin = bytes.NewReader(c.input)
+	if c.pack != nil {
+		cmd.Stdin = io.MultiReader(cmd.Stdin, c.pack.Reader())
+	}
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	//nolint:forbidigo // git needs the PATH
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "GIT_DIR=.", "GIT_CONFIG_NOSYSTEM=1"}, c.env...)
 	// Cancellation must also stop git's children.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	err := cmd.Start()
-	if err == nil {
-		defer d.cache.memory.watch(ctx, cmd.Process.Pid, processGroup{d.community, kill})()
-		err = cmd.Wait()
+	err := cmd.Run()
+	diagnostics := strings.ReplaceAll(string(messages), d.path, "")
+	// If a child fails, receive-pack succeeds, and upload-pack reports it among the repository's data.
+	if stderr.outOfMemory || stdout.outOfMemory && err != nil {
+		err = errOutOfMemory
 	}
-	diagnostics := strings.ReplaceAll(string(stderr), d.path, "")
 	if err != nil {
-		err = fmt.Errorf("git %s: %w: %s", strings.Join(c.args, " "), cmp.Or(context.Cause(ctx), err), diagnostics)
+		cause := cmp.Or(context.Cause(ctx), stdout.err, err)
+		err = fmt.Errorf("git %s: %w: %s", strings.Join(c.args, " "), cause, diagnostics)
 	}
 	return diagnostics, err
+}
+
+// outputBuffer is an Output in memory, for commands that write no more than a line per ref.
+type outputBuffer []byte
+
+func (b *outputBuffer) Write(p []byte) (int, error) {
+	*b = append(*b, p...)
+	return len(p), nil
+}
+
+func (b *outputBuffer) Reset() error {
+	*b = nil
+	return nil
 }
 
 // truncatingBuffer keeps the first maxStderr bytes that are written to it.

@@ -32,9 +32,7 @@ const config = `
 	fsync = none           # only the object store is durable
 	useReplaceRefs = false # they could disguise a force push
 [pack]
-	threads = 2
-	windowMemory = 64m
-	deltaCacheSize = 64m
+	threads = 1 # the stack of each further thread counts toward the memory limit
 	writeReverseIndex = false
 [uploadpack]
 	allowReachableSHA1InWant = true
@@ -231,6 +229,17 @@ func (f *TempFile) Write(p []byte) (int, error) {
 	}
 	f.size += int64(len(p))
 	return f.file.Write(p)
+}
+
+// Size returns the number of bytes written.
+func (f *TempFile) Size() int64 { return f.size }
+
+// Reset empties the file.
+func (f *TempFile) Reset() error {
+	f.cache.release(f.community, f.size)
+	f.size = 0
+	_, err := f.file.Seek(0, io.SeekStart)
+	return errors.Join(err, f.file.Truncate(0))
 }
 
 // Reader returns a new reader for the file's contents.

@@ -3,12 +3,15 @@ package gitdir
 import (
 	"context"
 	"log/slog"
-	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -45,26 +48,35 @@ func TestCache_LimitsCommunityToHalf(t *testing.T) {
 	require.Empty(t, c.usedBy)
 }
 
-func TestWatchdog_KillsInHeaviestCommunity(t *testing.T) {
-	var killed []int
-	groups := map[int]processGroup{}
-	for id, community := range []tenant.ID{1, 2, 2, 2, 2} {
-		groups[id] = processGroup{community, func(error) { killed = append(killed, id) }}
-	}
-	newWatchdog(100, nil).enforce(groups, map[int]int64{0: 50, 1: 20, 2: 40, 3: 35, 4: 30})
-	require.Equal(t, []int{2, 3}, killed)
-}
-
-func TestDir_CountsMemoryOfGitChildren(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux enforces the limit")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	dir, err := newCache(t, Limits{Memory: 16 << 20}).Open(ctx, catalog.Snapshot{Head: "refs/heads/main"})
-	require.NoError(t, err)
-	defer dir.Close()
-	// dd holds its buffer while it blocks on the pipe.
-	_, err = dir.run(ctx, command{args: []string{"-c", "alias.hog=!dd if=/dev/zero bs=32M count=1 | sleep 90", "hog"}})
-	require.ErrorContains(t, err, "max-memory")
+func TestTiers_FitTheLimitAndLeaveSlotsForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const shared = 2 << 30
+		tiers := newTiers(shared)
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var used atomic.Int64
+		flood := func(in *tier, community tenant.ID, key byte) (admitted int64) {
+			before := used.Load()
+			ctx := httpauth.WithCaller(ctx, httpauth.Caller{PubKey: nostr.PubKey{key}})
+			for range 10 {
+				running.Go(func() {
+					_ = in.withSlot(ctx, community, func() error {
+						used.Add(commandProcesses * in.heap)
+						<-ctx.Done()
+						return nil
+					})
+				})
+			}
+			synctest.Wait()
+			return (used.Load() - before) / (commandProcesses * in.heap)
+		}
+		require.EqualValues(t, 2, flood(tiers[1], 1, 1))
+		require.EqualValues(t, 1, flood(tiers[1], 1, 2))
+		require.EqualValues(t, 1, flood(tiers[1], 2, 1))
+		require.EqualValues(t, 1, flood(tiers[2], 1, 1))
+		require.Zero(t, flood(tiers[2], 2, 1))
+		require.EqualValues(t, shared, used.Load())
+	})
 }

@@ -1,121 +1,109 @@
 package gitdir
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"log/slog"
-	"maps"
-	"os"
+	"io"
 	"slices"
-	"strconv"
-	"sync"
-	"syscall"
-	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// sampleInterval bounds how far git can overshoot the memory limit.
-const sampleInterval = 50 * time.Millisecond
+// The kernel limits the heap of each git process (RLIMIT_DATA). A limit on all of them together would
+// need a cgroup, which an unprivileged container cannot create. So a command starts with a small limit,
+// and runs again with a larger one if it fails for lack of memory. The larger limits have few slots,
+// which bounds the sum.
 
-var errOutOfMemory = fault.Wrap(fault.Overloaded, "git ran out of memory; try again, or with fewer commits",
-	errors.New("git processes exceeded --media.git.max-memory"))
+const (
+	// OperationMemory is the memory that each open Dir may use in addition to Limits.Memory, in bytes.
+	OperationMemory = 32 << 20
+	// MinMemory is the least Limits.Memory, in bytes.
+	MinMemory = 512 << 20
+	// commandProcesses is the number of git processes that one command runs at a time, such as
+	// receive-pack and index-pack. Each has its own limit.
+	commandProcesses = 2
+	// mediumSlots is the number of commands that can have the second limit.
+	mediumSlots = 4
+)
 
-// watchdog limits the combined memory of git processes. It measures their use, because reserving
-// the worst case would allow only one request at a time. It is safe for concurrent use.
-type watchdog struct {
-	limit int64 // in bytes
-	log   *slog.Logger
+var errOutOfMemory = fault.Wrap(fault.Invalid, "git ran out of memory; try fewer commits or smaller files",
+	errors.New("a git process exceeded its share of --media.git.max-memory"))
 
-	mu      sync.Mutex
-	groups  map[int]processGroup // by ID
-	running bool
+// tier is a memory limit and the commands that have it. It is safe for concurrent use.
+type tier struct {
+	heap int64 // per process, in bytes
+
+	// These are nil if any number of commands may run.
+	slots       *limit.FairSemaphore
+	communities *limit.KeyedSemaphore[tenant.ID]
+	people      *limit.KeyedSemaphore[person]
 }
 
-type processGroup struct {
+type person struct {
 	community tenant.ID
-	kill      context.CancelCauseFunc
+	key       nostr.PubKey
 }
 
-func newWatchdog(limit int64, log *slog.Logger) *watchdog {
-	return &watchdog{limit: limit, log: log, groups: map[int]processGroup{}}
+// newTiers returns the limits in ascending order. Three eighths of shared go to the medium slots, and
+// the rest to one large slot.
+func newTiers(shared int64) []*tier {
+	newTier := func(total int64, slots int) *tier {
+		return &tier{
+			heap: total / int64(slots*commandProcesses), slots: limit.NewFairSemaphore(slots, nil),
+			communities: limit.NewKeyedSemaphore[tenant.ID](int64(slots - 1)),
+			people:      limit.NewKeyedSemaphore[person](int64(slots / 2)),
+		}
+	}
+	return []*tier{{heap: OperationMemory / commandProcesses}, newTier(shared/8*3, mediumSlots), newTier(shared/8*5, 1)}
 }
 
-// watch counts a process group against the limit until stop is called.
-func (w *watchdog) watch(ctx context.Context, id int, g processGroup) (stop func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.groups[id] = g
-	if !w.running {
-		w.running = true
-		time.AfterFunc(sampleInterval, func() { w.sample(ctx) })
+// withSlot calls fn once the caller in ctx has a slot. Communities take turns, and so do their people.
+func (t *tier) withSlot(ctx context.Context, community tenant.ID, fn func() error) error {
+	if t.slots == nil {
+		return fn()
 	}
-	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		delete(w.groups, id)
+	caller := person{community, httpauth.CallerFrom(ctx).Person()}
+	if err := t.people.Acquire(ctx, caller, 1); err != nil {
+		return err
 	}
+	defer t.people.Release(caller, 1)
+	if err := t.communities.Acquire(ctx, community, 1); err != nil {
+		return err
+	}
+	defer t.communities.Release(community, 1)
+	if err := t.slots.Acquire(ctx, 1, community, caller); err != nil {
+		return err
+	}
+	defer t.slots.Release(1)
+	return fn()
 }
 
-// sample enforces the limit, and repeats until no group is left. ctx is used only for logging.
-func (w *watchdog) sample(ctx context.Context) {
-	w.mu.Lock()
-	groups := maps.Clone(w.groups)
-	w.running = len(groups) > 0
-	w.mu.Unlock()
-	if len(groups) == 0 {
-		return
-	}
-	_ = panics.Catch(ctx, w.log, func() error {
-		w.enforce(groups, measure(groups))
-		return nil
-	})
-	time.AfterFunc(sampleInterval, func() { w.sample(ctx) })
+// allocationErrors are the parts that git's, zlib's and the C libraries' messages have in common.
+var allocationErrors = [][]byte{[]byte("ut of memory"), []byte("annot allocate memory")}
+
+// maxAllocationError is at least the length of each of allocationErrors.
+const maxAllocationError = 32
+
+// monitor passes git's output on, and notices a failed allocation. Git has no exit code for that.
+type monitor struct {
+	next io.Writer
+	// err is the error from next.
+	err         error
+	outOfMemory bool
+	recent      []byte
 }
 
-// enforce kills the largest group of the community that uses the most memory, until the rest fit.
-func (w *watchdog) enforce(groups map[int]processGroup, sizes map[int]int64) {
-	for {
-		var total int64
-		used := map[tenant.ID]int64{}
-		for id, size := range sizes {
-			total += size
-			used[groups[id].community] += size
-		}
-		if total <= w.limit {
-			return
-		}
-		victim := slices.MaxFunc(slices.Collect(maps.Keys(sizes)), func(a, b int) int {
-			return cmp.Or(cmp.Compare(used[groups[a].community], used[groups[b].community]), cmp.Compare(sizes[a], sizes[b]))
-		})
-		groups[victim].kill(errOutOfMemory)
-		delete(sizes, victim)
+func (m *monitor) Write(p []byte) (n int, err error) {
+	m.recent = append(m.recent[:0], m.recent[max(len(m.recent)-maxAllocationError, 0):]...)
+	m.recent = append(m.recent, p...)
+	if slices.ContainsFunc(allocationErrors, func(text []byte) bool { return bytes.Contains(m.recent, text) }) {
+		m.outOfMemory = true
 	}
-}
-
-// measure returns the resident memory of each group in bytes. It excludes mapped files, which the
-// kernel can reclaim. See proc_pid_statm(5).
-func measure(groups map[int]processGroup) map[int]int64 {
-	sizes := map[int]int64{}
-	entries, _ := os.ReadDir("/proc") // only Linux has it
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err != nil {
-			continue
-		}
-		id, err := syscall.Getpgid(pid)
-		if _, ok := groups[id]; err != nil || !ok {
-			continue
-		}
-		statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // the process may have exited
-		var virtual, resident, mapped int64
-		if _, err := fmt.Sscan(string(statm), &virtual, &resident, &mapped); err == nil {
-			sizes[id] += (resident - mapped) * int64(os.Getpagesize())
-		}
-	}
-	return sizes
+	n, m.err = m.next.Write(p)
+	return n, m.err
 }

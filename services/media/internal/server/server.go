@@ -32,8 +32,8 @@ type Config struct {
 	MaxBlobSize int64         `help:"Maximum size of an uploaded file, up to 5GiB." default:"500MiB" type:"size"`
 	AllowTypes  []string      `help:"Media types to accept, such as image/* or application/pdf." default:"*/*" advanced:""`
 	DenyTypes   []string      `help:"Media types to reject even if they are allowed. The default lists executables and installers." default:"application/vnd.microsoft.portable-executable,application/x-elf,application/x-executable,application/x-sharedlib,application/x-mach-binary,application/x-ms-installer,application/vnd.android.package-archive" advanced:""`
-	MaxUploads  int           `help:"Maximum number of concurrent uploads per replica. A community may use half, an IP address a quarter, and a key an eighth." default:"128" min:"8" advanced:""`
-	UploadRate  int           `help:"Maximum uploads per minute for each key, per replica. 0 disables the limit." default:"120" min:"0" advanced:""`
+	MaxUploads  int           `help:"Maximum number of concurrent uploads per replica. A community may use half, an IP address a quarter, and a person an eighth." default:"128" min:"8" advanced:""`
+	UploadRate  int           `help:"Maximum uploads per minute for each person with their agents, per replica. 0 disables the limit." default:"120" min:"0" advanced:""`
 	MirrorAllow []string      `help:"Internal host names, IP addresses and CIDR prefixes that PUT /mirror may fetch from, in addition to public addresses." advanced:""`
 	RedirectTTL time.Duration `help:"Redirect downloads to signed S3 URLs that are valid for this long. 0 serves downloads directly." default:"0s" min:"0" advanced:""`
 }

@@ -18,11 +18,11 @@ import (
 var shareLimits = [...]struct {
 	scope   string
 	divisor int
-}{{"key", 8}, {"IP address", 4}, {"community", 2}}
+}{{"person", 8}, {"IP address", 4}, {"community", 2}}
 
 // Indexes of shareLimits.
 const (
-	keyShare = iota
+	personShare = iota
 	addressShare
 	communityShare
 )
@@ -41,7 +41,7 @@ func tooManyUploads(limit int, scope string) error {
 	return fault.New(fault.RateLimited, message).After(time.Second)
 }
 
-// uploadSlots limits concurrent uploads so that no key, IP address or community can monopolize the
+// uploadSlots limits concurrent uploads so that no person, IP address or community can monopolize the
 // slots, the spool or the image decoder.
 type uploadSlots struct {
 	maxUploads int
@@ -54,7 +54,7 @@ type uploadSlots struct {
 	shares  map[any]*share
 }
 
-// share is the usage of one key, IP address or community.
+// share is the usage of one person, IP address or community.
 type share struct {
 	owner    any
 	uploads  int
@@ -69,14 +69,14 @@ type slot struct {
 	bytes  int64
 }
 
-func (s *uploadSlots) acquire(u catalog.User, network netip.Prefix) (*slot, error) {
+func (s *uploadSlots) acquire(person catalog.User, network netip.Prefix) (*slot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.uploads >= s.maxUploads {
 		return nil, tooManyUploads(s.maxUploads, "server")
 	}
 	sl := &slot{slots: s}
-	for i, owner := range []any{u, network, u.Community} {
+	for i, owner := range []any{person, network, person.Community} {
 		sh := s.shares[owner]
 		if sh == nil {
 			sh = &share{owner: owner, decoding: semaphore.NewWeighted(1)}
@@ -88,8 +88,8 @@ func (s *uploadSlots) acquire(u catalog.User, network netip.Prefix) (*slot, erro
 	}
 	busy := s.uploads >= unreserved(s.maxUploads) ||
 		sl.shares[communityShare].uploads >= unreserved(s.maxUploads/shareLimits[communityShare].divisor)
-	if busy && sl.shares[keyShare].uploads+sl.shares[addressShare].uploads > 0 {
-		return nil, tooManyUploads(1, "key and IP address while the server is busy")
+	if busy && sl.shares[personShare].uploads+sl.shares[addressShare].uploads > 0 {
+		return nil, tooManyUploads(1, "person and IP address while the server is busy")
 	}
 	s.uploads++
 	for _, sh := range sl.shares {
@@ -138,7 +138,7 @@ func (sl *slot) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// decode runs fn once no other upload of the same key, IP address or community is decoding. Each
+// decode runs fn once no other upload of the same person, IP address or community is decoding. Each
 // therefore has at most one image in the next queue, and its backlog cannot starve the others.
 func (sl *slot) decode(ctx context.Context, fn func() error) error {
 	for _, sh := range sl.shares {

@@ -30,7 +30,7 @@ func TestSlot_LimitsShareOfSpool(t *testing.T) {
 		return err
 	}
 	require.NoError(t, write(1, 1, 1))
-	require.ErrorContains(t, write(1, 2, 1), "B per key)")
+	require.ErrorContains(t, write(1, 2, 1), "B per person)")
 	require.NoError(t, write(1, 1, 2))
 	require.ErrorContains(t, write(2, 1, 3), "B per IP address)")
 	require.NoError(t, write(1, 2, 4))

@@ -107,11 +107,11 @@ func (s *server) upload(rt route) handler {
 		if err != nil {
 			return err
 		}
-		if wait, ok := s.uploadRate.Allow(u.User, 1, time.Now()); !ok {
+		if wait, ok := s.uploadRate.Allow(u.access.Person, 1, time.Now()); !ok {
 			message := fmt.Sprintf("too many uploads (maximum %d per minute)", s.cfg.UploadRate)
 			return fault.New(fault.RateLimited, message).After(wait + time.Second)
 		}
-		if u.slot, err = s.slots.acquire(u.User, httpauth.CallerFrom(ctx).Network()); err != nil {
+		if u.slot, err = s.slots.acquire(u.access.Person, httpauth.CallerFrom(ctx).Network()); err != nil {
 			return err
 		}
 		defer u.slot.release()

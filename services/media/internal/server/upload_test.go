@@ -114,14 +114,14 @@ func TestUpload_StalledClientCannotFillSpool(t *testing.T) {
 		mallory.startPut(data)
 		resp = mallory.put(data)
 	}
-	resp.fails(429, "too much data in concurrent uploads (maximum 128 KiB per key)")
+	resp.fails(429, "too much data in concurrent uploads (maximum 128 KiB per person)")
 	f.user(openHost, "alice").put(data[1:]).is(200)
 }
 
 func TestUpload_StalledClientCannotTakeEverySlot(t *testing.T) {
 	f := newFixture(t, func(f *fixture) { f.cfg.MaxUploads = 8 })
 	finish := f.user(openHost, "mallory").startPut("slow")
-	f.user(openHost, "mallory").put("more").fails(429, "concurrent uploads (maximum 1 per key)")
+	f.user(openHost, "mallory").put("more").fails(429, "concurrent uploads (maximum 1 per person)")
 	f.user(openHost, "sock puppet").startPut("slow too")
 	f.user(closedHost, "alice").put("same IP address").fails(429, "concurrent uploads (maximum 2 per IP address)")
 	finish(nil).is(200)
@@ -228,4 +228,21 @@ func TestUpload_UsesQuotaOverride(t *testing.T) {
 	f.user(openHost, "alice").put("first").is(200)
 	f.user(openHost, "alice").put("second").fails(429, "quota of 4.0 KiB")
 	f.user(closedHost, "alice").put("first").fails(429, "quota of 1 B")
+}
+
+func TestUpload_ChargesAgentsToTheirOwner(t *testing.T) {
+	for reason, limit := range map[string]option{
+		"too many uploads": func(f *fixture) { f.cfg.UploadRate = 1 },
+		"storage quota":    func(f *fixture) { f.catalog.KeyQuota = 4 << 10 },
+	} {
+		t.Run(reason, func(t *testing.T) {
+			f := newFixture(t, limit)
+			f.exec(`INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES (1, $1, $3), (1, $2, $3)`,
+				key("bot"), key("other bot"), key("alice"))
+			f.user(openHost, "bot").put("1").is(200)
+			f.user(openHost, "other bot").put("2").fails(429, reason)
+			f.user(openHost, "alice").put("2").fails(429, reason)
+			f.user(openHost, "bob").put("2").is(200)
+		})
+	}
 }
