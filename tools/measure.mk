@@ -95,6 +95,9 @@ chaos/upgrade: postgres build nats-server #: Migrate, mix two builds, roll back 
 		go -C "$$dir" build -o $(CURDIR)/bin/base/ $(foreach s,$(SERVICES) apiary,./services/$(s)/cmd/$(s))
 	@bin/chaos --from bin/base --bin bin --nats-server .bin/nats-server --gateways 2 --fanouts 2 --spares 0 --seconds $(SECONDS) $(ARGS)
 
+chaos/tenants: postgres build nats-server #: Abuse each feature while bystanders use them all (needs Linux; ONLY)
+	@bin/chaos tenants --only '$(ONLY)' $(ARGS)
+
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 

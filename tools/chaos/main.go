@@ -8,6 +8,7 @@
 //	chaos alerts
 //	chaos move [--events 200000]
 //	chaos stalls [--only NAME]
+//	chaos tenants [--only NAME] [--duration 15s]
 //	chaos workflow [--runs 500] [--burst]
 //	chaos huddle [--seconds 60] [--speakers 5]
 //
@@ -25,6 +26,8 @@
 // "chaos move" moves a busy community between two clusters; see package moveload.
 //
 // "chaos stalls" freezes dependencies and fills the disk; see package stalls.
+//
+// "chaos tenants" runs abusive members against bystanders; see package tenants.
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
 //
@@ -81,6 +84,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		do, err = alertsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "stalls":
 		do, err = stallsCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "tenants":
+		do, err = tenantsCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "watch":
 		var opts watchOptions
 		opts, err = parseWatch(args[1:], stderr)
