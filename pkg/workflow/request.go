@@ -44,7 +44,8 @@ func ParseChain(header string) (c Chain, err error) {
 	c.Caller, errs[0] = uuid.Parse(fields[0])
 	c.ID, errs[1] = uuid.Parse(fields[1])
 	c.Depth, errs[2] = strconv.Atoi(fields[2])
-	if c.AgentReply = fields[3]; c.AgentReply != "" {
+	c.AgentReply = fields[3]
+	if c.AgentReply != "" {
 		_, errs[3] = nostr.ParseID(c.AgentReply)
 	}
 	if errors.Join(errs[:]...) != nil || c.Depth < 1 {
