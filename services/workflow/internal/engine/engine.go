@@ -81,6 +81,8 @@ type Engine struct {
 	// filterTime limits each person's share of that time. It runs on the clock of the events, so that
 	// catching up after an outage does not exhaust it.
 	filterTime *limit.Keyed[budget.Person]
+	// eventClocks holds that clock for each community. It does not go back when events are read again.
+	eventClocks *lru.Cache[int64, time.Time]
 	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
 	// would otherwise queue behind every executing run for each of their statements.
 	connections *limit.FairSemaphore
@@ -106,6 +108,9 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 		return nil, fmt.Errorf("--workflow.webhook-allow: %w", err)
 	}
 	if e.versions, err = lru.New[string, *workflow.Definition](cachedVersions); err != nil {
+		return nil, err
+	}
+	if e.eventClocks, err = lru.New[int64, time.Time](trackedPeople); err != nil {
 		return nil, err
 	}
 	if e.metrics, err = newMetrics(deps.Meter, deps.DB); err != nil {

@@ -243,7 +243,11 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if err != nil {
 		return err
 	}
-	s.eventTime = m.Time
+	s.eventTime, _ = s.eventClocks.Get(src.community)
+	if m.Time.After(s.eventTime) {
+		s.eventTime = m.Time
+		s.eventClocks.Add(src.community, m.Time)
+	}
 	origin, _ := ev.Tags.First(kind.WorkflowTag)
 	for _, w := range listeners {
 		reason := loopReason(w, t, origin, chainRuns)

@@ -145,3 +145,12 @@ func TestHandleEvents_SkipsOnlyPersonWithSlowFilters(t *testing.T) {
 	require.Equal(t, 1, f.runsOf(other))
 	require.Equal(t, []string{"slow_filters"}, column[string](f, `SELECT reason FROM workflow.skips`))
 }
+
+// A batch is handled again if its transaction fails, and it can span hours after an outage.
+func TestHandleEvents_AcceptsEarlierEventsAgain(t *testing.T) {
+	f := newFixture(t)
+	hook := f.create("on: message_posted", postStep)
+	f.deliver(hook.Community, "alice", time.Now().Add(time.Hour))
+	f.deliver(hook.Community, "bob", time.Now())
+	require.Equal(t, 2, f.runsOf(hook))
+}

@@ -113,7 +113,7 @@ var (
 type starter struct {
 	*Engine
 	tx          pgx.Tx         // of the cursor move, if the triggers are events
-	eventTime   time.Time      // when the current trigger was committed, if it is an event
+	eventTime   time.Time      // the community's event clock, if the triggers are events
 	communities map[int64]bool // have new pending runs
 	skips       map[skipKey]workflow.Skip
 	backlogs    map[budget.Person]int // the weight of pending runs, once it has been read
