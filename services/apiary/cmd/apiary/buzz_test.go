@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -367,4 +368,34 @@ func TestImportBuzz(t *testing.T) {
 	body, ok := b.request(http.MethodPost, "/hooks/"+uid("hook"), nil, "{}", "X-Webhook-Secret", "s3cret")
 	require.True(t, ok, body)
 	require.NoError(t, b.publish(buzzHost, "stranger", 28934, "", "-", "claim v2.code"))
+	b.testLocalDecisionsStay(commit, packs)
+}
+
+// testLocalDecisionsStay changes the same items on the relay and in Buzz, and imports once more.
+func (b *buzzTest) testLocalDecisionsStay(commit string, packs []string) {
+	require.NoError(b, b.publish(buzzHost, "owner", 9040, "", "p "+hexKey("dave")))
+	require.NoError(b, b.publish(buzzHost, "alice", 9001, "", "h "+uid("secret"), "p "+hexKey("newbie")))
+	require.NoError(b, b.publish(buzzHost, "alice", 9008, "", "h "+uid("lobby")))
+	b.exec(`UPDATE media.repositories SET pusher = owner`)
+	b.sql(`DELETE FROM community_bans;
+		UPDATE channel_members SET role = 'admin' WHERE pubkey = @newbie;
+		UPDATE channels SET topic = 'new', visibility = 'open' WHERE name IN ('lobby', 'turning')`)
+	b.push(&packs)
+	b.share("secret", "alice", "damaged file")
+	b.put(b.files["damaged file"]+".txt", []byte("other bytes"))
+	b.move("--final")
+
+	for _, user := range []string{"dave", "newbie"} {
+		messages, _, _ := b.reads(user)
+		require.Subset(b, []string{"note"}, messages, user)
+	}
+	b.requireRows("ingest.banned_pubkeys", "encode(pubkey, 'hex')", hexKey("dave"))
+	_, files, refs := b.reads("alice")
+	require.ElementsMatch(b, []string{"private file", "late file"}, files)
+	require.Contains(b, refs, commit+" refs/heads/trunk")
+	report, err := os.ReadFile(filepath.Join(b.dir, buzzHost+".skipped.jsonl"))
+	require.NoError(b, err)
+	for _, reason := range []string{"removed here", "stays private", "has pushed", "does not match its SHA-256"} {
+		require.Contains(b, string(report), reason)
+	}
 }
