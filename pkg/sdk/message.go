@@ -29,6 +29,8 @@ type Message struct {
 	ID      nostr.ID     `json:"id"`
 	Channel string       `json:"channel"`
 	Author  nostr.PubKey `json:"author"`
+	// CurrentKey is the key that has replaced Author, or zero.
+	CurrentKey nostr.PubKey `json:"current_key,omitzero"`
 	// AuthorName is empty if the author has no profile.
 	AuthorName string `json:"author_name,omitempty"`
 	// Webhook is the name of the incoming webhook that posted the message, if one did.
@@ -214,7 +216,7 @@ func (c *Client) Feed(ctx context.Context, limit int, types ...string) ([]Messag
 
 // render converts events to messages, in the same order.
 func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) {
-	names, err := c.Names(ctx, convert(events, func(e Event) nostr.PubKey { return e.PubKey })...)
+	authors, err := c.authors(ctx, convert(events, func(e Event) nostr.PubKey { return e.PubKey }))
 	if err != nil {
 		return nil, err
 	}
@@ -222,8 +224,11 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 	byID := map[string]*Message{}
 	for i, e := range events {
 		messages[i] = Message{
-			ID: e.ID, Author: e.PubKey, AuthorName: names[e.PubKey], Time: time.Unix(e.CreatedAt, 0).UTC(),
+			ID: e.ID, Author: e.PubKey, AuthorName: authors[e.PubKey].name, Time: time.Unix(e.CreatedAt, 0).UTC(),
 			Text: textOf(e), ReplyTo: Parent(e.Event), Reactions: map[string]int{}, Webhook: WebhookName(e.Event),
+		}
+		if current := authors[e.PubKey].key; current != e.PubKey {
+			messages[i].CurrentKey = current
 		}
 		messages[i].Channel, _ = e.Channel()
 		byID[e.ID.String()] = &messages[i]

@@ -55,12 +55,12 @@ func (c *Client) Profiles(ctx context.Context, users ...nostr.PubKey) ([]Profile
 	return convert(users, func(user nostr.PubKey) Profile { return profiles[user] }), err
 }
 
-// Names returns each user's [Profile.Label].
+// Names returns each user's [Profile.Label]. For a replaced key, it is that of the person's current key.
 func (c *Client) Names(ctx context.Context, users ...nostr.PubKey) (map[nostr.PubKey]string, error) {
-	profiles, err := c.Profiles(ctx, users...)
+	authors, err := c.authors(ctx, users)
 	names := map[nostr.PubKey]string{}
-	for _, p := range profiles {
-		names[p.PubKey] = p.Label()
+	for _, user := range users {
+		names[user] = authors[user].name
 	}
 	return names, err
 }

@@ -50,7 +50,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)
 	})
 	s.huddles = &huddle.Server{DB: s.store}
-	s.identities = identity.New(s.store, commands)
+	s.identities = identity.New(s.store, s.people, commands)
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}

@@ -2,6 +2,7 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -139,6 +140,9 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 			matches[p.PubKey] = p.PubKey.String()
 		}
 	}
+	if matches, err = current(ctx, c, matches); err != nil {
+		return nostr.PubKey{}, err
+	}
 	if IsShortID(text) {
 		active, err := activeKeys(ctx, c)
 		if err != nil {
@@ -151,6 +155,23 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 		}
 	}
 	return only("user", text, matches)
+}
+
+// current exchanges the replaced keys among matches for their replacements. It drops unclaimed
+// imported authors, unless nobody else matches.
+func current(ctx context.Context, c *sdk.Client, matches map[nostr.PubKey]string) (map[nostr.PubKey]string, error) {
+	retired, err := c.RetiredKeys(ctx, slices.Collect(maps.Keys(matches))...)
+	people := map[nostr.PubKey]string{}
+	for key := range matches {
+		if entry, ok := retired[key]; !ok || !entry.ReplacedBy.IsZero() {
+			person := cmp.Or(entry.ReplacedBy, key)
+			people[person] = person.String()
+		}
+	}
+	if len(people) == 0 {
+		return matches, err
+	}
+	return people, err
 }
 
 // activeKeys returns the community's members and the authors of its latest events.

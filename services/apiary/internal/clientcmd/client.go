@@ -49,6 +49,7 @@ type Commands struct {
 	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
 	Leave     leaveCmd         `cmd:"" help:"Leave the community."`
 	Role      roleCmd          `cmd:"" help:"Change a member's role in the community."`
+	Identity  identityCommands `cmd:"" help:"Replace lost keys, and assign imported authors to members."`
 	Ban       banCmd           `cmd:"" help:"Ban a user from the community."`
 	Unban     unbanCmd         `cmd:"" help:"Lift a ban."`
 	Timeout   timeoutCmd       `cmd:"" help:"Temporarily prevent a user from posting."`

@@ -212,5 +212,5 @@ func formatAuthor(m sdk.Message) string {
 	if m.Webhook != "" {
 		return "[bot] " + abbreviate(m.Webhook)
 	}
-	return formatUser(m.Author, m.AuthorName)
+	return formatUser(cmp.Or(m.CurrentKey, m.Author), m.AuthorName)
 }

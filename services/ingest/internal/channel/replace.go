@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -91,7 +92,7 @@ const maxKeyNotices = 32
 // It requires the community lock, and the old key must still own its agents.
 func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
 	var conversations []int64
-	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices, tx.Community, k.Old[:], k.New[:], tx.Actor[:], k.Imported, former).
+	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices, tx.Community, k.Old[:], k.New[:], k.Moderator[:], k.Imported, former).
 		Scan(&conversations)
 	if err != nil {
 		return fmt.Errorf("queue key notices: %w", err)
@@ -115,8 +116,10 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 	rows, _ := tx.Conn.Query(ctx, sqlTakeKeyNotices, tx.Community, ch.ID, maxKeyNotices) // rows reports the error
 	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported}, func() error {
 		n := notice{
-			Type: "key_replaced", Actor: nostr.PubKey(actor).String(),
-			Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
+			Type: "key_replaced", Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
+		}
+		if moderator := nostr.PubKey(actor); !moderator.IsZero() {
+			n.Actor = moderator.String()
 		}
 		if imported {
 			n.Type = "history_claimed"
@@ -124,7 +127,8 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 		tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
 			{"h", ch.H}, {"p", n.Target}, {"replaced-by", n.Replacement}, {"transfer"},
 		}})
-		tx.Emit(notification(ch, nostr.KindMemberAdded, nostr.PubKey(replacement), nostr.PubKey(actor)))
+		added := nostr.PubKey(replacement)
+		tx.Emit(notification(ch, nostr.KindMemberAdded, added, cmp.Or(nostr.PubKey(actor), added)))
 		return nil
 	})
 	if err != nil {

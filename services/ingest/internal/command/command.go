@@ -167,6 +167,8 @@ type Replacement struct {
 	Old, New nostr.PubKey
 	// Imported is true if Old stands for an imported author.
 	Imported bool
+	// Moderator requested the replacement. It is zero for a claim through a verified email address.
+	Moderator nostr.PubKey
 }
 
 // OnReplace registers fn to move a feature's per-user state to a replacement key, which may have

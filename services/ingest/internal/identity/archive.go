@@ -51,7 +51,8 @@ const (
 // request is the payload of kinds 9035 and 9036.
 type request struct {
 	target nostr.PubKey
-	// transfer asks the relay to retire target and give its access to successor.
+	// transfer asks the relay to retire target and give its access to successor. A zero successor
+	// stands for a new key in escrow.
 	transfer  bool
 	successor nostr.PubKey
 }
@@ -88,8 +89,8 @@ func parseArchive(c *policy.Candidate) (request, policy.Verdict) {
 		v = policy.Invalid("replaced-by applies only to archive requests")
 	case replaced && (err != nil || successor == target || successor.IsZero() || tags.Count("replaced-by") > 1):
 		v = policy.Invalid("replaced-by must be one public key other than the target")
-	case r.transfer && (!replaced || !hasFlag(tags, "transfer") || target.IsZero()):
-		v = policy.Invalid(`a transfer needs the tags ["transfer"] and replaced-by`)
+	case r.transfer && (c.Event.Kind != nostr.KindIdentityArchiveRequest || !hasFlag(tags, "transfer") || target.IsZero()):
+		v = policy.Invalid(`a transfer must be an archive request with the tag ["transfer"] and no value`)
 	}
 	return r, cmp.Or(v, policy.CheckOptionalTag(tags, "reason", maxArchiveTextBytes))
 }
@@ -110,6 +111,9 @@ func setArchived(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (policy.V
 		return policy.Restricted("only the key itself, its attested owner or a moderator may archive or unarchive it"), nil
 	}
 	announcement := answer(tx, target, consent)
+	if successor, ok := tx.Event.Tags.First("replaced-by"); ok {
+		announcement.Tags = append(announcement.Tags, nostr.Tag{"replaced-by", successor})
+	}
 	switch st, err := readKey(ctx, tx, target); {
 	case err != nil:
 		return policy.Verdict{}, err
@@ -162,10 +166,8 @@ func answer(tx *txn.Tx, target nostr.PubKey, consent string) txn.Draft {
 	d := txn.Draft{Kind: nostr.KindIdentityArchived, Content: tx.Event.Content, Tags: nostr.Tags{
 		{"-"}, {"p", target.String()}, {"consent", consent, tx.Actor.String()}, {"e", tx.Event.ID.String()},
 	}}
-	for _, name := range []string{"reason", "replaced-by"} {
-		if value, ok := tx.Event.Tags.First(name); ok {
-			d.Tags = append(d.Tags, nostr.Tag{name, value})
-		}
+	if reason, ok := tx.Event.Tags.First("reason"); ok {
+		d.Tags = append(d.Tags, nostr.Tag{"reason", reason})
 	}
 	return d
 }

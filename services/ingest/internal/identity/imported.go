@@ -139,9 +139,7 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, author, user nostr.PubKey
 	if sanctions, err := moderation.SanctionsOf(ctx, tx.Reader, author); err != nil || sanctions.Any() {
 		return false, err
 	}
-	announcement := announce(author)
-	announcement.Tags = append(announcement.Tags, nostr.Tag{"replaced-by", user.String()})
-	return true, s.transfer(ctx, tx, k, announcement)
+	return true, s.transfer(ctx, tx, k, announce(author))
 }
 
 // announce returns the announcement (kind 8002) of an imported author.

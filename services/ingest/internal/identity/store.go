@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -33,19 +34,24 @@ LEFT JOIN ingest.archived_identities i ON i.community_id = $1 AND i.pubkey = $2`
 // Store provides the identity operations. It is safe for concurrent use.
 type Store struct {
 	db       *events.Store
+	people   *people.Store
 	features *command.Registry
 }
 
 // New returns a Store that writes through db. A transfer calls the OnReplace hooks of features.
-func New(db *events.Store, features *command.Registry) *Store {
-	return &Store{db: db, features: features}
+func New(db *events.Store, accounts *people.Store, features *command.Registry) *Store {
+	return &Store{db: db, people: accounts, features: features}
 }
 
-// Register adds the archive commands to r.
+// Register adds the archive commands to r, and makes a sign-in claim the authors that have its address.
 func (s *Store) Register(r *command.Registry) {
 	command.Register(r, s.archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
 	command.Register(r, s.archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error { return forgetEmails(ctx, tx, tx.Actor) })
+	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p people.Person) error {
+		_, err := s.ClaimByEmail(ctx, tx, p.PubKey, p.VerifiedEmail)
+		return err
+	})
 }
 
 // keyState is what a transfer needs to know about either key.

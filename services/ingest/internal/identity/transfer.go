@@ -1,8 +1,8 @@
 package identity
 
 import (
-	"bytes"
 	"context"
+	"errors"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -10,6 +10,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -35,9 +36,16 @@ var (
 	AgentKey = policy.Invalid("an agent's key cannot replace or be replaced; attest a new agent instead")
 	// SuccessorBarred rejects a transfer to a key that could not use it.
 	SuccessorBarred = policy.Invalid("the new key is banned or retired")
+	// SuccessorRequired rejects a transfer that names no new key, if the relay cannot keep one.
+	SuccessorRequired = policy.Invalid("name the new key: this person cannot get one through company sign-in")
 	// ClaimantNotMember rejects giving an imported author to a key without access.
 	ClaimantNotMember = policy.Invalid("only a member can claim an imported author")
 )
+
+// Transferred returns the OK response for a transfer to successor.
+func Transferred(successor nostr.PubKey) policy.Verdict {
+	return policy.Response(map[string]any{"replaced_by": successor.String()})
+}
 
 // executeTransfer applies a kind 9035 request that has a transfer tag.
 func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r request) (policy.Verdict, error) {
@@ -48,30 +56,64 @@ func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r request) (pol
 	switch {
 	case err != nil:
 		return policy.Verdict{}, err
-	case bytes.Equal(old.ReplacedBy, r.successor[:]):
-		return policy.Verdict{}, nil
+	case old.ReplacedBy != nil && (r.successor.IsZero() || r.successor == nostr.PubKey(old.ReplacedBy)):
+		return Transferred(nostr.PubKey(old.ReplacedBy)), nil
 	case old.ReplacedBy != nil:
 		return AlreadyReplaced, nil
 	case old.Agent:
 		return AgentKey, nil
 	}
-	k := command.Replacement{Old: r.target, New: r.successor, Imported: old.Imported}
+	k := command.Replacement{Old: r.target, New: r.successor, Imported: old.Imported, Moderator: tx.Actor}
 	if v, err := checkSuccessor(ctx, tx, k); err != nil || !v.Accepted() {
 		return v, err
 	}
 	if allowed, err := outranks(ctx, tx, k); err != nil || !allowed {
 		return Outranked, err
 	}
-	if err := s.transfer(ctx, tx, k, answer(tx, k.Old, "admin")); err != nil || old.Archived {
+	k.New, err = s.rebind(ctx, tx, k)
+	switch {
+	case errors.Is(err, people.ErrNoEscrow):
+		return SuccessorRequired, nil
+	case errors.Is(err, people.ErrKeyInUse):
+		return policy.Invalid("the emergency key cannot belong to an account"), nil
+	case err != nil:
 		return policy.Verdict{}, err
 	}
-	return policy.Verdict{}, emitList(ctx, tx)
+	if err := s.transfer(ctx, tx, k, answer(tx, k.Old, "admin")); err != nil || old.Archived {
+		return Transferred(k.New), err
+	}
+	return Transferred(k.New), emitList(ctx, tx)
+}
+
+// rebind moves the old key's account at the provider, if it has one, and returns the new key. If k.New
+// is zero, that is a new key in escrow. It writes nothing if it returns people.ErrNoEscrow or
+// people.ErrKeyInUse.
+func (s *Store) rebind(ctx context.Context, tx *txn.Tx, k command.Replacement) (nostr.PubKey, error) {
+	person, err := people.ByKey(ctx, tx.Reader, k.Old)
+	switch {
+	case errors.Is(err, people.ErrNotFound) && k.New.IsZero():
+		return k.New, people.ErrNoEscrow
+	case errors.Is(err, people.ErrNotFound):
+		return k.New, nil
+	case err != nil:
+		return k.New, err
+	case k.New.IsZero():
+		return s.people.RebindEscrowed(ctx, tx, person)
+	}
+	switch _, err := people.ByKey(ctx, tx.Reader, k.New); {
+	case errors.Is(err, people.ErrNotFound):
+		return k.New, s.people.Rebind(ctx, tx, person, k.New)
+	case err != nil:
+		return k.New, err
+	}
+	// The person has a second account. The first keeps the retired key, so it cannot sign in.
+	return k.New, people.EndLease(ctx, tx, person, people.KeyReplaced)
 }
 
 // checkSuccessor checks that k.New can receive a transfer.
 func checkSuccessor(ctx context.Context, tx *txn.Tx, k command.Replacement) (policy.Verdict, error) {
 	switch st, err := readKey(ctx, tx, k.New); {
-	case err != nil:
+	case err != nil, k.New.IsZero():
 		return policy.Verdict{}, err
 	case st.Agent:
 		return AgentKey, nil
@@ -94,7 +136,7 @@ func outranks(ctx context.Context, tx *txn.Tx, k command.Replacement) (bool, err
 	if err != nil {
 		return false, err
 	}
-	if !sanctions.Any() && (k.Imported || k.New == tx.Actor) {
+	if !sanctions.Any() && (k.Imported || k.New == tx.Actor) || k.New.IsZero() {
 		return true, nil
 	}
 	return moderation.Outranks(ctx, tx, k.New)
@@ -129,8 +171,7 @@ func (s *Store) transfer(ctx context.Context, tx *txn.Tx, k command.Replacement,
 		}
 	}
 	tx.Audit(action, audit.User(k.Old).With("replaced_by", k.New.String()))
-	// The P tag lets a client find the keys that its own has replaced.
-	announcement.Tags = append(announcement.Tags, nostr.Tag{"transfer"}, nostr.Tag{"P", k.New.String()})
+	announcement.Tags = append(announcement.Tags, nostr.Tag{"replaced-by", k.New.String()}, nostr.Tag{"transfer"})
 	tx.Emit(announcement)
 	return tx.BumpACL(ctx)
 }

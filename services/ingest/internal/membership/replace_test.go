@@ -37,6 +37,8 @@ func newTeam(t *testing.T) *team {
 
 func hexKey(name string) string { return nostrtest.PubKey(name).String() }
 
+func transferred(name string) policy.Verdict { return identity.Transferred(nostrtest.PubKey(name)) }
+
 func (f *team) send(author string, k nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
 	f.T.Helper()
 	f.sent++
@@ -116,8 +118,8 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	require.Equal(t, identity.AgentKey, f.replace("admin", "carol", "bot"))
 	require.Equal(t, identity.SuccessorBarred, f.replace("admin", "bob", "relay"))
 
-	require.Zero(t, f.replace("admin", "bob", "new"))
-	require.Zero(t, f.replace("admin", "bob", "new"), "a retry")
+	require.Equal(t, transferred("new"), f.replace("admin", "bob", "new"))
+	require.Equal(t, transferred("new"), f.replace("admin", "bob", "new"), "a retry")
 	require.Equal(t, identity.AlreadyReplaced, f.replace("admin", "bob", "other"))
 	require.Equal(t, identity.SuccessorBarred, f.replace("admin", "carol", "bob"))
 	require.Len(t, *revoked, 2, "the old key and its agent")
@@ -163,11 +165,11 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	// Sanctions follow the person, also when they name an earlier key.
 	f.must("admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(time.Now().Add(time.Hour)))
 	require.Equal(t, identity.Outranked, f.replace("admin", "new", "admin"), "it would time out a moderator")
-	require.Zero(t, f.replace("admin", "new", "newer"))
+	require.Equal(t, transferred("newer"), f.replace("admin", "new", "newer"))
 	require.Contains(t, f.post("newer", "secret").Message, "timed out")
 	f.must("admin", nostr.KindBan, storetest.P("bob"))
 	require.Equal(t, policy.Banned, f.post("newer", dm))
-	require.Zero(t, f.replace("owner", "newer", "second"))
+	require.Equal(t, transferred("second"), f.replace("owner", "newer", "second"))
 	require.Equal(t, policy.Banned, f.post("second", dm))
 	require.NotContains(t, f.MemberList(f.Community), hexKey("second"))
 
@@ -239,10 +241,12 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	require.Zero(t, f.post("bob", "plans"))
 	require.Zero(t, f.post("bob", "chat"))
 	require.Equal(t, live, f.conversation("carol", "bob"))
-	require.Len(t, f.stored(nostr.KindSystemMessage, "plans", "transfer"), 2)
+	notices := f.stored(nostr.KindSystemMessage, "plans", "transfer")
+	require.Len(t, notices, 2)
+	require.NotContains(t, notices[0].Content, "actor", "no moderator took part")
 
 	require.Equal(t, identity.ClaimantNotMember, f.replace("admin", "old admin", "stranger"))
-	require.Zero(t, f.replace("admin", "old admin", "second"))
+	require.Equal(t, transferred("second"), f.replace("admin", "old admin", "second"))
 	require.Zero(t, f.post("second", "other"))
 	require.Equal(t, "admin", f.MemberList(f.Community)[hexKey("second")])
 	f.must("admin", nostr.KindBan, storetest.P("old kim"))

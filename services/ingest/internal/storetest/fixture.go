@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -78,7 +79,7 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
-	f.Identities = identity.New(f.Events, f.Commands)
+	f.Identities = identity.New(f.Events, people.New(f.Events, nil), f.Commands)
 	f.Identities.Register(f.Commands)
 	conversation.Register(f.Commands, f.cfg.Conversations)
 }
@@ -96,7 +97,7 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
 	register(r, channel.New(nil, channelquota.Quota{}), membership.New(nil, nil), &repos.Store{})
-	identity.New(nil, r).Register(r)
+	identity.New(nil, people.New(nil, nil), r).Register(r)
 	conversation.Register(r, channelquota.Quota{})
 	return r
 }
