@@ -2,6 +2,7 @@ import { lazy } from "react";
 import { useRoute } from "wouter";
 import { Join } from "./account/Join";
 import { SignIn } from "./account/SignIn";
+import { PairingPage } from "./pairing";
 import { useSession } from "./relay/session";
 import { type Community, useCommunity } from "./state/community";
 import { Async } from "./ui/states";
@@ -15,7 +16,9 @@ export function App() {
 
 function Screen({ community }: { community: Community | null }) {
   const signedIn = useSession((session) => Boolean(session.pubkey));
+  const [pairing] = useRoute("/pair/*");
   const [invited, invite] = useRoute("/invite/:code");
+  if (!signedIn && pairing) return <PairingPage />;
   if (!signedIn) return <SignIn community={community} invited={invited} />;
   if (!community) return <Operator />;
   if (invite) return <Join code={invite.code} />;

@@ -1,6 +1,7 @@
 import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
-import { BotOff, ChevronsUpDown, KeyRound, LogOut, SunMoon, UserPen } from "lucide-react";
+import { BotOff, ChevronsUpDown, KeyRound, LogOut, QrCode, SunMoon, UserPen } from "lucide-react";
 import type { PropsWithChildren } from "react";
+import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm } from "../ui/actions";
 import { KeyBackup } from "./KeyBackup";
@@ -52,6 +53,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
             onClick={() => openDialog("Back up your key", <KeyBackup secret={credentials.secret} />)}
           >
             Back up key
+          </Menu.Item>
+        )}
+        {onEditProfile && credentials?.type === "key" && (
+          <Menu.Item leftSection={<QrCode />} onClick={() => openPairing(credentials.secret)}>
+            Pair a device
           </Menu.Item>
         )}
         <Menu.Item leftSection={<SunMoon />} onClick={() => setColorScheme(otherScheme)}>

@@ -9,8 +9,8 @@ export function KeyBackup({ secret }: { secret: string }) {
   return (
     <Stack>
       <Text>
-        This key is stored only in this browser and cannot be reset. Keep a copy in your password manager.
-        Anyone who has it can act as you.
+        This key is stored only in this browser. Keep a copy in your password manager, because only an admin
+        can replace it. Anyone who has it can act as you.
       </Text>
       <CopyField label="Secret key" value={nsec} />
       <Button

@@ -1,8 +1,9 @@
 import { Button, Checkbox, Divider, TextInput } from "@mantine/core";
-import { KeyRound, Puzzle } from "lucide-react";
+import { KeyRound, Puzzle, QrCode } from "lucide-react";
 import { generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex } from "nostr-tools/utils";
 import { useState } from "react";
+import { openPairing } from "../pairing";
 import { parseCredentials, signIn } from "../relay/session";
 import { type Community, useCommunityName } from "../state/community";
 import { ActionButton, Form, openForm } from "../ui/actions";
@@ -46,6 +47,9 @@ export function SignIn({ community, invited }: { community: Community | null; in
       </Form>
       <Divider label="or sign in with" />
       <ExistingAccount />
+      <Button variant="default" mt={-6} leftSection={<QrCode />} onClick={() => openPairing()}>
+        Another device
+      </Button>
     </Welcome>
   );
 }

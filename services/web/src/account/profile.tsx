@@ -7,7 +7,7 @@ import { upload } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
-import { saveProfile, useIsGuest, usePeople, useProfile } from "../state/people";
+import { currentKey, saveProfile, useIsGuest, usePeople, useProfile } from "../state/people";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
@@ -46,15 +46,17 @@ export function openEditProfile() {
   });
 }
 
-export const openProfile = (pubkey: string) => openDialog("Profile", <ProfileCard pubkey={pubkey} />);
+export const openProfile = (pubkey: string) =>
+  openDialog("Profile", <ProfileCard pubkey={currentKey(pubkey)} />);
 
 function ProfileCard({ pubkey }: { pubkey: string }) {
   const { name, about } = useProfile(pubkey);
-  const { roles, online, relayKey } = usePeople();
+  const { roles, online, relayKey, retired } = usePeople();
   const owner = useOwner(pubkey);
   // The role is unknown for a non-member, and to a guest, who cannot read the member list.
   const role = roles[pubkey];
-  const presence = online[pubkey] ? "Online" : "Offline";
+  const imported = retired[pubkey]?.imported;
+  const presence = imported ? "Imported author" : online[pubkey] ? "Online" : "Offline";
   const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
   const isGuest = useIsGuest();
   const openConversation = async () => {
@@ -84,7 +86,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </Group>
       )}
       <CopyField label="Public key" value={npubEncode(pubkey)} />
-      {pubkey !== me() && pubkey !== relayKey && !isGuest && (
+      {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && (
         <ActionButton size="sm" variant="filled" action={openConversation}>
           Send a message
         </ActionButton>

@@ -4,7 +4,8 @@ import { isHex32, Kind } from "../relay/events";
 import { publish } from "../relay/socket";
 import { openForm, showSuccess, showWarning } from "../ui/actions";
 
-function parseKey(text: string): string {
+/** Parses a public key, in hex or as npub. */
+export function parseKey(text: string): string {
   if (isHex32(text)) return text;
   // The decoder's message would display a secret key that was pasted by mistake.
   const decoded = text.startsWith("npub1") ? decode(text) : undefined;

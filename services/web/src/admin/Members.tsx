@@ -23,7 +23,9 @@ import { NameFilter } from "../ui/NameFilter";
 import { AgentBadge, Person } from "../ui/people";
 import { Empty, Status } from "../ui/states";
 import { durations } from "./durations";
+import { ImportedAuthors } from "./ImportedAuthors";
 import { Invites, openInvite } from "./Invites";
+import { openReplaceKey } from "./transfer";
 
 const maxRows = 100;
 
@@ -38,9 +40,16 @@ export function Members() {
   return (
     <Page title="Members" subtitle={plural(count, "member")} actions={invite}>
       <Group>
-        <SegmentedControl aria-label="View" data={["People", "Open invites"]} value={tab} onChange={setTab} />
+        <SegmentedControl
+          aria-label="View"
+          data={["People", "Open invites", "Imported authors"]}
+          value={tab}
+          onChange={setTab}
+        />
       </Group>
-      {tab === "People" ? <MemberTable /> : <Invites />}
+      {tab === "People" && <MemberTable />}
+      {tab === "Open invites" && <Invites />}
+      {tab === "Imported authors" && <ImportedAuthors />}
     </Page>
   );
 }
@@ -97,6 +106,7 @@ function MissingProfile({ role }: { role?: string }) {
 function MemberMenu({ person }: { person: Profile }) {
   const role = usePeople((people) => people.roles[person.pubkey]);
   const isOwner = useMyRole() === "owner";
+  const isAgent = Boolean(useOwner(person.pubkey));
   if (role === "owner" || (role === "admin" && !isOwner)) return null;
   const assignable = isOwner ? ["admin", "member", "guest"] : ["member", "guest"];
   const assign = (nextRole: string) =>
@@ -118,6 +128,7 @@ function MemberMenu({ person }: { person: Profile }) {
             </Menu.Item>
           ))}
         <Menu.Item onClick={() => openTimeout(person)}>Time out</Menu.Item>
+        {!isAgent && <Menu.Item onClick={() => openReplaceKey(person)}>Replace key</Menu.Item>}
         {role && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
         <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
           Ban

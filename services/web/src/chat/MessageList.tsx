@@ -9,10 +9,12 @@ import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { useHistory } from "../state/pages";
 import { Reading } from "../state/reading";
+import { isKeyNotice } from "../state/retired";
 import { isPlaceholder } from "../state/timeline";
 import { isHeld, markSeen, release, unreadIn, useUnreadScopes } from "../state/unread";
 import { formatDay } from "../ui/format";
 import { Async, Empty, Loading } from "../ui/states";
+import { KeyNotice } from "./KeyNotice";
 import { Message } from "./Message";
 import { UnreadBar } from "./UnreadBar";
 import { useStickToBottom } from "./useStickToBottom";
@@ -72,6 +74,7 @@ function layOut(rows: Event[], headings: Set<string>, thread?: string, divider?:
     const continued =
       !(newDay || firstReply || headings.has(row.id) || row.id === divider) &&
       first.pubkey === row.pubkey &&
+      !isKeyNotice(first) &&
       webhookName(first) === webhookName(row) &&
       index - heading < groupRows &&
       Math.abs(row.created_at - first.created_at) < groupSeconds;
@@ -167,6 +170,8 @@ function Rows({
       <div data-row={row.id} aria-current={row.id === target || undefined}>
         {isPlaceholder(row) ? (
           <DeletedMessage thread={thread ? undefined : channelPath(channel.id, row.id)} />
+        ) : isKeyNotice(row) ? (
+          <KeyNotice event={row} />
         ) : (
           <Message event={row} channel={channel} inThread={Boolean(thread)} continued={continued} />
         )}

@@ -1,3 +1,4 @@
+import type { Filter } from "nostr-tools/filter";
 import { useEffect, useMemo } from "react";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
@@ -7,6 +8,7 @@ import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
 import { useCommunity } from "./community";
 import { tellApart } from "./namesakes";
+import { type RetiredKeys, succession, withRetired } from "./retired";
 
 /** The relay's limit on keys per presence query. */
 const maxLookupKeys = 500;
@@ -36,6 +38,7 @@ interface People {
   online: Record<string, boolean>;
   /** Community roles by public key. */
   roles: Record<string, string>;
+  retired: RetiredKeys;
 }
 
 export const usePeople = create<People>(() => ({
@@ -45,6 +48,7 @@ export const usePeople = create<People>(() => ({
   profiles: {},
   online: {},
   roles: {},
+  retired: {},
 }));
 
 export const isManager = (role?: string) => role === "owner" || role === "admin";
@@ -73,9 +77,20 @@ function placeholder(pubkey: string): Profile {
   return placeholders.get(key) as Profile;
 }
 
-/** Returns the profile that is known now, or a placeholder. It loads nothing. */
-export const profileOf = (pubkey: string) =>
-  (isHex32(pubkey) && usePeople.getState().profiles[pubkey]) || placeholder(pubkey);
+/** Returns the key that has replaced a key, or else the key itself. It loads nothing. */
+export const currentKey = (pubkey: string) =>
+  succession(usePeople.getState().retired, pubkey).at(-1) as string;
+
+/**
+ * Returns the profile that is known now, or a placeholder. It loads nothing. For a replaced key, it is
+ * the profile of the person's latest key that has one.
+ */
+export function profileOf(pubkey: string): Profile {
+  if (!isHex32(pubkey)) return placeholder(pubkey);
+  const { profiles, retired } = usePeople.getState();
+  const named = succession(retired, pubkey).findLast((key) => profiles[key]) ?? pubkey;
+  return profiles[named] ?? placeholder(currentKey(pubkey));
+}
 
 function parseProfile(event: Event): Profile {
   const fields = parseObject(event.content);
@@ -113,7 +128,11 @@ function receive(events: Event[]) {
       profiles[event.pubkey] = parseProfile(event);
     }
   }
-  usePeople.setState({ profiles, online, roles });
+  const retired = withRetired(state.retired, events);
+  usePeople.setState({ profiles, online, roles, retired });
+  if (retired === state.retired) return;
+  for (const [pubkey, { replacedBy }] of Object.entries(retired))
+    if (replacedBy && requested.has(pubkey)) lookUp(replacedBy);
 }
 
 const arrived: Event[] = [];
@@ -131,13 +150,26 @@ function lookUp(pubkey: string) {
 
 let lookups: Promise<unknown> = Promise.resolve();
 
+const announcements = (pubkeys: string[]) => ({ kinds: [Kind.IdentityArchived], "#p": pubkeys });
+
+async function fetchPeople(authors: string[]) {
+  receive(
+    await queryStored(
+      { kinds: [Kind.Profile], authors },
+      { kinds: [Kind.Presence], authors },
+      announcements(authors),
+    ),
+  );
+  // A guest reads neither a replaced key's profile nor its announcement, only the notices in its channels.
+  const { profiles, retired, roles } = usePeople.getState();
+  const unknown = authors.filter((pubkey) => !profiles[pubkey] && !retired[pubkey] && !roles[pubkey]);
+  if (unknown.length > 0) receive(await queryStored({ kinds: [Kind.SystemMessage], "#p": unknown }));
+}
+
 function flushLookups() {
   while (queued.length > 0) {
-    const authors = queued.splice(0, maxLookupKeys);
-    const lookup = queryStored({ kinds: [Kind.Profile], authors }, { kinds: [Kind.Presence], authors }).then(
-      receive,
-      console.warn, // the lookup is repeated after the next reconnect
-    );
+    // A failed lookup is repeated after the next reconnect.
+    const lookup = fetchPeople(queued.splice(0, maxLookupKeys)).catch(console.warn);
     lookups = lookups.then(() => lookup);
   }
 }
@@ -158,10 +190,37 @@ export function useProfiles(pubkeys: string[]): Profile[] {
 
 export const useProfile = (pubkey: string) => useProfiles([pubkey])[0] as Profile;
 
+/** Returns the name that a key itself has given, even if the key was replaced. */
+export function useOwnName(pubkey: string): string {
+  useEffect(() => lookUp(pubkey), [pubkey]);
+  return usePeople(({ profiles }) => (profiles[pubkey] ?? placeholder(pubkey)).name);
+}
+
+/** Queries the keys in groups that fit one filter, and applies the results. */
+async function loadInGroups(pubkeys: string[], filter: (pubkeys: string[]) => Filter) {
+  for (let i = 0; i < pubkeys.length; i += maxLookupKeys)
+    receive(await queryStored(filter(pubkeys.slice(i, i + maxLookupKeys))));
+}
+
+/** Loads all replaced keys and imported authors with their profiles, and returns their number. */
+export async function loadRetiredKeys(): Promise<number> {
+  const filter = { kinds: [Kind.IdentityArchived], limit: maxResults };
+  let page = await query(filter);
+  for (let last = page.at(-1); last; last = page.at(-1)) {
+    receive(page);
+    page = await query({ ...filter, until: last.created_at, before_id: last.id });
+  }
+  const pubkeys = Object.keys(usePeople.getState().retired);
+  await loadInGroups(pubkeys, (authors) => ({ kinds: [Kind.Profile], authors }));
+  return pubkeys.length;
+}
+
 let directoryRequested = false;
 
 async function loadDirectory() {
   const events = await queryStored({ kinds: [Kind.Profile], limit: maxResults });
+  const outsiders = events.map(({ pubkey }) => pubkey).filter((key) => !usePeople.getState().roles[key]);
+  await loadInGroups(outsiders, announcements);
   receive(events);
   usePeople.setState({ directoryLoaded: true });
   if (events.length < maxResults) return;
@@ -175,11 +234,12 @@ export const byName = (a: { name: string }, b: { name: string }) => a.name.local
 /**
  * Returns all members and all other users with a profile, sorted by name. That loads every profile
  * in the community, so leave enabled false until the list is shown. The result is empty until then.
- * Names that look alike are qualified.
+ * Names that look alike are qualified. Replaced keys and imported authors are left out.
  */
 export function useDirectory(enabled = true): Profile[] {
   const profiles = usePeople((state) => enabled && state.profiles);
   const roles = usePeople((state) => enabled && state.roles);
+  const retired = usePeople((state) => enabled && state.retired);
   useEffect(() => {
     if (!enabled || directoryRequested) return;
     directoryRequested = true;
@@ -187,10 +247,10 @@ export function useDirectory(enabled = true): Profile[] {
       directoryRequested = false;
     });
   }, [enabled]);
-  return useMemo(
-    () => tellApart(Object.keys({ ...roles, ...profiles }).map(profileOf)).sort(byName),
-    [profiles, roles],
-  );
+  return useMemo(() => {
+    const active = Object.keys({ ...roles, ...profiles }).filter((pubkey) => !(pubkey in (retired || {})));
+    return tellApart(active.map(profileOf)).sort(byName);
+  }, [profiles, roles, retired]);
 }
 
 /** Updates the user's profile, keeping the fields that other clients have set. */
@@ -209,7 +269,10 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
 export function syncPeople(relayKey: string) {
   usePeople.setState({ relayKey });
   subscribe({
-    filters: [{ kinds: [Kind.Members] }, { kinds: [Kind.Profile, Kind.Presence], limit: 0 }],
+    filters: [
+      { kinds: [Kind.Members] },
+      { kinds: [Kind.Profile, Kind.Presence, Kind.IdentityArchived], limit: 0 },
+    ],
     onEvent: (event) => arrived.push(event) === 1 && setTimeout(flushArrived, batchDelayMs),
     onGap: () => {
       directoryRequested = false;

@@ -9,6 +9,8 @@ export const explanations: [RegExp, string][] = [
   [/^target is not an active member/, "This person is no longer in the channel."],
   [/^target is banned/, "This person is banned. Lift the ban under Moderation first."],
   [/^target's owner is banned/, "This agent's owner is banned. Lift the ban under Moderation first."],
+  [/^name the new key/, "This person cannot get a key through company sign-in. Enter their new public key."],
+  [/^you are banned from this community/, "You are banned from this community, or this key was replaced."],
   [/^target event not found/, "The message no longer exists, or you cannot delete it."],
   [/^(not a (channel )?member|actor is not an active member)$/, "You are not a member of this channel."],
   [/^actor not authorized$/, "Only the channel's owners and admins can do this."],

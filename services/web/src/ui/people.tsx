@@ -17,8 +17,8 @@ export function Avatar({
   size?: number;
   presence?: boolean;
 }) {
-  const { name, picture } = useProfile(pubkey);
-  const online = usePeople((people) => people.online[pubkey]);
+  const { name, picture, pubkey: current } = useProfile(pubkey);
+  const online = usePeople((people) => people.online[current]);
   const isRelay = usePeople((people) => people.relayKey === pubkey);
   const image = useImage(picture).data;
   if (isRelay) return <img src={logo} alt="" width={size} height={size} />;
@@ -26,7 +26,7 @@ export function Avatar({
     .split(/\s+/, size < 28 ? 1 : 2)
     .map(([letter]) => letter)
     .join("");
-  const background = `oklch(0.54 0.12 ${Number.parseInt(pubkey.slice(0, 4), 16) % 360})`;
+  const background = `oklch(0.54 0.12 ${Number.parseInt(current.slice(0, 4), 16) % 360})`;
   return (
     <span
       className="avatar"

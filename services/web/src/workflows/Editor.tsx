@@ -9,7 +9,7 @@ import { api } from "../relay/http";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useAllChannels, useChannel, useManages } from "../state/channels";
-import { isManager } from "../state/people";
+import { isManager, useProfile } from "../state/people";
 import { CopyField, type Fields, Form, openDialog, openForm, showWarning } from "../ui/actions";
 import { describeError, humanize } from "../ui/format";
 import { Page } from "../ui/layout";
@@ -45,6 +45,7 @@ async function validate({ source }: { source: string }) {
 export default function Editor({ workflow }: { workflow?: Workflow }) {
   const channel = useChannel(workflow?.channel ?? "");
   const manages = useManages(channel);
+  const owner = useProfile(workflow?.event.pubkey ?? "").pubkey; // follows a replaced key
   const [copying, setCopying] = useState(false);
   const remove = workflow && (
     <Button size="xs" variant="default" onClick={() => confirmDelete(workflow)}>
@@ -58,7 +59,7 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
       </Page>
     );
   }
-  if (workflow && workflow.event.pubkey !== me()) {
+  if (workflow && owner !== me()) {
     return (
       <Page title={workflow.name} actions={manages && remove}>
         <Group justify="space-between">
@@ -76,8 +77,14 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
   }
   return (
     <Page title={workflow ? `Edit ${workflow.name}` : "New workflow"} actions={remove}>
+      {workflow && workflow.event.pubkey !== me() && (
+        <Text data-tone="warn">
+          This workflow stopped when your key was replaced. Check it, and save it to start it with new
+          secrets.
+        </Text>
+      )}
       <DefinitionForm workflow={workflow} />
-      {workflow && isManager(channel?.members[me()]) && <Secrets id={workflow.id} />}
+      {workflow?.event.pubkey === me() && isManager(channel?.members[me()]) && <Secrets id={workflow.id} />}
     </Page>
   );
 }
@@ -102,7 +109,8 @@ function DefinitionForm({ workflow, original }: { workflow?: Workflow; original?
       ["d", id],
       ["h", channel],
     ];
-    if (revision) tags.push(["expected-revision", revision.id]);
+    // Saving the workflow of a replaced key creates a new one.
+    if (revision?.pubkey === me()) tags.push(["expected-revision", revision.id]);
     const createdAt = Math.max(now(), (revision?.created_at ?? 0) + 1);
     const response = await publish(Kind.Workflow, tags, source, createdAt);
     showSecrets(response);

@@ -2,6 +2,7 @@ import { Button, Group, Loader, Text } from "@mantine/core";
 import { lazy, useEffect } from "react";
 import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
+import { OwnKey } from "../account/OwnKey";
 import { ChannelView } from "../chat/ChannelView";
 import { Permalink } from "../chat/Permalink";
 import { Search } from "../chat/Search";
@@ -104,6 +105,7 @@ function NoAccess({ reason }: { reason: unknown }) {
     <Welcome title="You don't have access" subtitle={describeError(reason)}>
       <Text ta="center">If you have an invite link, open it in this browser.</Text>
       <Button onClick={() => location.reload()}>Try again</Button>
+      <OwnKey />
       <Button variant="default" onClick={confirmSignOut}>
         Sign out
       </Button>

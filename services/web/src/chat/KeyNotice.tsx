@@ -1,0 +1,46 @@
+import { Text } from "@mantine/core";
+import { KeyRound } from "lucide-react";
+import { type Event, parseObject } from "../relay/events";
+import { keySuffix } from "../state/namesakes";
+import { useOwnName } from "../state/people";
+import { formatDateTime, formatTime } from "../ui/format";
+
+/** Names the holder of one key. Following replacements would show both sides under the same name. */
+function Holder({ pubkey }: { pubkey: string }) {
+  return (
+    <Text span inherit fw={600} c="var(--mantine-color-text)">
+      <bdi>{useOwnName(pubkey)}</bdi> ({keySuffix(pubkey)})
+    </Text>
+  );
+}
+
+/** Tells a channel that another key can now read it. */
+export function KeyNotice({ event }: { event: Event }) {
+  const { type, actor, target = "", replacement = "" } = parseObject<Record<string, string>>(event.content);
+  const from = <Holder pubkey={target} />;
+  const to = <Holder pubkey={replacement} />;
+  const moderator = actor && <Holder pubkey={actor} />;
+  return (
+    <article className="message" tabIndex={-1}>
+      <span className="deleted-icon">
+        <KeyRound />
+      </span>
+      <Text c="dimmed" style={{ alignSelf: "center" }}>
+        {type === "key_replaced" && (
+          <>
+            {moderator} replaced the key of {from}. {to} now has their place here.
+          </>
+        )}
+        {type === "history_claimed" && (
+          <>
+            {to} now has the place of the imported author {from},{" "}
+            {moderator ? <>as assigned by {moderator}</> : "after verifying their email address"}.
+          </>
+        )}{" "}
+        <Text span size="xs" title={formatDateTime(event.created_at)}>
+          {formatTime(event.created_at)}
+        </Text>
+      </Text>
+    </article>
+  );
+}
