@@ -106,8 +106,16 @@ func (s *Store) rebind(ctx context.Context, tx *txn.Tx, k command.Replacement) (
 	case err != nil:
 		return k.New, err
 	}
-	// The person has a second account. The first keeps the retired key, so it cannot sign in.
-	return k.New, people.EndLease(ctx, tx, person, people.KeyReplaced)
+	// The new key has an account of its own. The old account can start afresh, unless that would escape
+	// a sanction: with the retired key, it cannot sign in.
+	sanctions, err := moderation.SanctionsOf(ctx, tx.Reader, k.Old)
+	switch {
+	case err != nil:
+		return k.New, err
+	case sanctions.Any():
+		return k.New, people.EndLease(ctx, tx, person, people.KeyReplaced)
+	}
+	return k.New, people.Detach(ctx, tx, person)
 }
 
 // checkSuccessor checks that k.New can receive a transfer.

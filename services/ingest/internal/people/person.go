@@ -204,6 +204,14 @@ func (s *Store) RebindEscrowed(ctx context.Context, tx *txn.Tx, p Person) (nostr
 	return key.PubKey(), rebind(ctx, tx, p, key.PubKey(), sealed, true)
 }
 
+// Detach ends a person's lease and takes their key away. The next sign-in starts with a new one.
+func Detach(ctx context.Context, tx *txn.Tx, p Person) error {
+	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
+		return err
+	}
+	return tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, p.ID, nil, nil)
+}
+
 // rebind replaces p's key. leased is false in a community whose provider has been removed.
 func rebind(ctx context.Context, tx *txn.Tx, p Person, key nostr.PubKey, sealed []byte, leased bool) error {
 	if err := EndLease(ctx, tx, p, KeyReplaced); err != nil {
