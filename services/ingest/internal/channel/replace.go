@@ -11,6 +11,8 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -82,6 +84,12 @@ RETURNING pubkey, replacement, actor, imported`
 	sqlCurrentKeys = `SELECT q.key, ` + access.CurrentKey("$1", "q.key") + ` FROM unnest($2::bytea[]) AS q (key)`
 )
 
+// The types of key notices.
+const (
+	keyReplaced    = "key_replaced"
+	historyClaimed = "history_claimed"
+)
+
 // maxKeyNotices keeps one transaction's notices and member lists within policy.MaxEmitBytes.
 const maxKeyNotices = 32
 
@@ -116,17 +124,21 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 	rows, _ := tx.Conn.Query(ctx, sqlTakeKeyNotices, tx.Community, ch.ID, maxKeyNotices) // rows reports the error
 	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported}, func() error {
 		n := notice{
-			Type: "key_replaced", Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
+			Type: keyReplaced, Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
 		}
 		if moderator := nostr.PubKey(actor); !moderator.IsZero() {
 			n.Actor = moderator.String()
 		}
 		if imported {
-			n.Type = "history_claimed"
+			n.Type = historyClaimed
 		}
 		tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
 			{"h", ch.H}, {"p", n.Target}, {"replaced-by", n.Replacement}, {"transfer"},
 		}})
+		// Every member of a large team claims a place in its open channels, which reveals nothing.
+		if ch.Private || !imported {
+			tx.Emit(keyMessage(ch, n))
+		}
 		added := nostr.PubKey(replacement)
 		tx.Emit(notification(ch, nostr.KindMemberAdded, added, cmp.Or(nostr.PubKey(actor), added)))
 		return nil
@@ -135,6 +147,31 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 		return false, fmt.Errorf("take key notices: %w", err)
 	}
 	return tag.RowsAffected() > 0, nil
+}
+
+// keyMessage returns a key notice as an ordinary message, which every client shows and counts as
+// unread. NIP-27 links without p tags notify nobody.
+func keyMessage(ch *Channel, n notice) txn.Draft {
+	link := func(hex string) string {
+		key, _ := nostr.ParsePubKey(hex)
+		npub, _ := nip19.Ref{Type: nip19.PubKey, PubKey: key}.Encode() // a key always encodes
+		return "nostr:" + npub
+	}
+	d := txn.Draft{Kind: nostr.KindChat, Channel: ch.H, Tags: nostr.Tags{
+		{"h", ch.H}, {kind.NoticeTag, n.Type}, {"target", n.Target}, {"replacement", n.Replacement},
+	}}
+	d.Content = link(n.Replacement) + " now has the place of " + link(n.Target) + " here. "
+	switch {
+	case n.Actor == "":
+		d.Content += "They verified the imported author's email address."
+		return d
+	case n.Type == keyReplaced:
+		d.Content += link(n.Actor) + " replaced the key."
+	default:
+		d.Content += link(n.Actor) + " assigned the imported author."
+	}
+	d.Tags = append(d.Tags, nostr.Tag{"actor", n.Actor})
+	return d
 }
 
 // currentMembers returns members with each replaced key exchanged for its replacement.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -141,9 +142,16 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 		require.Len(t, notices, 1)
 		require.JSONEq(t, `{"type":"key_replaced","actor":"`+hexKey("admin")+`","target":"`+hexKey("bob")+
 			`","replacement":"`+hexKey("new")+`"}`, notices[0].Content)
-		_, err := f.Moderation.Moderate(t.Context(),
-			moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("admin")}, moderation.BanEvent(notices[0].ID))
-		require.ErrorContains(t, err, moderation.AnnouncementProtected.Message)
+		messages := f.stored(nostr.KindChat, h, kind.NoticeTag)
+		require.Len(t, messages, 1)
+		require.Contains(t, messages[0].Content, "replaced the key")
+		for _, notice := range []*nostr.Event{notices[0], messages[0], f.stored(nostr.KindIdentityArchived, "", "p")[0]} {
+			_, err := f.Moderation.Moderate(t.Context(),
+				moderation.Request{Community: f.Community, Actor: nostrtest.PubKey("admin")}, moderation.BanEvent(notice.ID))
+			require.ErrorContains(t, err, moderation.AnnouncementProtected.Message)
+			v := f.send("new", nostr.KindDeleteEvent, nostrtest.Channel(h), nostrtest.Tag("e", notice.ID.String()))
+			require.Contains(t, v.Message, "not yours to delete")
+		}
 	}
 	require.Equal(t, dm, f.conversation("carol", "new"))
 	require.Contains(t, f.stored(nostr.KindGroupMetadata, dm, "p")[0].Tags, nostr.Tag{"p", hexKey("new")})

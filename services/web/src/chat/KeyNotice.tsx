@@ -1,6 +1,6 @@
 import { Text } from "@mantine/core";
 import { KeyRound } from "lucide-react";
-import { type Event, parseObject } from "../relay/events";
+import { type Event, tagValue } from "../relay/events";
 import { keySuffix } from "../state/namesakes";
 import { useOwnName } from "../state/people";
 import { formatDateTime, formatTime } from "../ui/format";
@@ -16,9 +16,10 @@ function Holder({ pubkey }: { pubkey: string }) {
 
 /** Tells a channel that another key can now read it. */
 export function KeyNotice({ event }: { event: Event }) {
-  const { type, actor, target = "", replacement = "" } = parseObject<Record<string, string>>(event.content);
-  const from = <Holder pubkey={target} />;
-  const to = <Holder pubkey={replacement} />;
+  const type = tagValue(event, "apiary:notice");
+  const actor = tagValue(event, "actor");
+  const from = <Holder pubkey={tagValue(event, "target")} />;
+  const to = <Holder pubkey={tagValue(event, "replacement")} />;
   const moderator = actor && <Holder pubkey={actor} />;
   return (
     <article className="message" tabIndex={-1}>

@@ -53,7 +53,7 @@ async function findOrphanedThreads(channel: string, deleted: string[]) {
  * a thread without its first message is listed where that was deleted.
  */
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
-  const kinds = thread ? rowKinds : [...rowKinds, Kind.Deletion, Kind.RemoveMessage, Kind.SystemMessage];
+  const kinds = thread ? rowKinds : [...rowKinds, Kind.Deletion, Kind.RemoveMessage];
   const request = { channel, thread, kinds, limit: pageSize, ...anchor };
   const { messages, related, has_older, has_newer } = await api<HistoryResponse>(
     "POST",

@@ -15,14 +15,15 @@ const maxReplacements = 16;
 
 const isTransfer = ({ tags }: Event) => tags.some(([name]) => name === "transfer");
 
-/** Reports whether an event tells a channel that a member's key was replaced or claimed. */
-export const isKeyNotice = (event: Event) => event.kind === Kind.SystemMessage && isTransfer(event);
+/** Reports whether a message tells a channel that a key was replaced or claimed. Only the relay can set the tag. */
+export const isKeyNotice = (event: Event) =>
+  ["key_replaced", "history_claimed"].includes(tagValue(event, "apiary:notice"));
 
-/** Adds announcements and notices, in any order. It returns keys itself if there are none. */
+/** Adds announcements and system messages, in any order. It returns keys itself if there are none. */
 export function withRetired(keys: RetiredKeys, events: Event[]): RetiredKeys {
   let result = keys;
   for (const event of events) {
-    if (event.kind !== Kind.IdentityArchived && !isKeyNotice(event)) continue;
+    if (event.kind !== Kind.IdentityArchived && event.kind !== Kind.SystemMessage) continue;
     const key = tagValue(event, "p");
     // Anyone can archive their own key with any reason and successor, which transfers nothing.
     const imported = tagValue(event, "consent") === "relay" && tagValue(event, "reason") === "imported";

@@ -11,13 +11,9 @@ import {
   tagValues,
   threadRoot,
 } from "../relay/events";
-import { isKeyNotice } from "./retired";
 
 /** Kinds that are shown as rows. */
 export const rowKinds = [...messageKinds, Kind.ApprovalRequested];
-
-/** Reports whether an event is shown as a row. A key notice is one, but never counts as unread. */
-export const isRow = (event: Event) => rowKinds.includes(event.kind) || isKeyNotice(event);
 
 /** A channel's main view, or one of its threads. Each has its own history and read position. */
 export interface Scope {
@@ -52,7 +48,7 @@ export const scopeOf = (row: Event): Scope => ({
 
 /** Reports whether an event is listed in a scope of its channel. */
 export const isRowOf = (event: Event, { thread }: Scope) =>
-  isRow(event) && (thread ? threadRoot(event) === thread : isTopLevel(event));
+  rowKinds.includes(event.kind) && (thread ? threadRoot(event) === thread : isTopLevel(event));
 
 const placeholderKind = -1;
 
