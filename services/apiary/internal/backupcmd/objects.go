@@ -18,7 +18,7 @@ type Objects struct {
 // Run implements command.Command. It fails if an object is missing.
 func (c *Objects) Run(ctx context.Context, env command.Env) error {
 	return c.with(ctx, env, false, func(relay *backup.Relay) error {
-		var mismatches []backup.Mismatch
+		mismatches := []backup.Mismatch{}
 		var orphans []string
 		stored, err := relay.CompareObjects(ctx, func(m backup.Mismatch) error {
 			mismatches = append(mismatches, m)
@@ -30,26 +30,32 @@ func (c *Objects) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		if err := command.List(env, mismatches, nil, func(m backup.Mismatch) []any {
-			if m.Missing {
-				return []any{"missing", m.Key, m.Host}
-			}
-			return []any{"orphaned", m.Key}
-		}); err != nil {
+		if err := printMismatches(env, mismatches, stored, len(orphans)); err != nil {
 			return err
 		}
-		missing := len(mismatches) - len(orphans)
-		env.Notef("%d objects stored, %d orphaned, %d missing", stored, len(orphans), missing)
 		if c.DeleteOrphans {
 			if err := deleteOrphans(ctx, env, relay, orphans, stored); err != nil {
 				return err
 			}
 		}
-		if missing > 0 {
+		if missing := len(mismatches) - len(orphans); missing > 0 {
 			return fmt.Errorf("%d objects are missing; copy them from a backup or an earlier version of the bucket", missing)
 		}
 		return nil
 	})
+}
+
+func printMismatches(env command.Env, mismatches []backup.Mismatch, stored int64, orphans int) error {
+	var rows [][]any
+	for _, m := range mismatches {
+		if m.Missing {
+			rows = append(rows, []any{"missing", m.Key, m.Host})
+		} else {
+			rows = append(rows, []any{"orphaned", m.Key})
+		}
+	}
+	summary := fmt.Sprintf("%d objects stored, %d orphaned, %d missing", stored, orphans, len(mismatches)-orphans)
+	return env.Table(command.Fields{"stored": stored, "mismatches": mismatches}, append(rows, []any{summary}))
 }
 
 func deleteOrphans(ctx context.Context, env command.Env, relay *backup.Relay, orphans []string, stored int64) error {
