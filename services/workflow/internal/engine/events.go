@@ -179,23 +179,26 @@ func (e *Engine) loadDefinitions(ctx context.Context, listeners map[source][]*li
 	return unusable, nil
 }
 
-// findListeners returns the workflows in the messages' channels, using one query.
+// findListeners returns the workflows that the messages can trigger, using one query.
 func (e *Engine) findListeners(ctx context.Context, messages []*commitlog.Message) (map[source][]*liveWorkflow, error) {
 	listeners := map[source][]*liveWorkflow{}
 	var communities, channels []int64
+	var types []string
 	for _, m := range messages {
 		src := sourceOf(m.Envelope.GetHeader())
 		if _, seen := listeners[src]; !seen && src.on != "" && src.channelID != 0 {
 			listeners[src] = nil
 			communities = append(communities, src.community)
 			channels = append(channels, src.channelID)
+			types = append(types, string(src.on))
 		}
 	}
 	if len(channels) == 0 {
 		return listeners, nil
 	}
 	found, err := e.findWorkflows(ctx,
-		`(community_id, channel_id) IN (SELECT * FROM unnest($1::bigint[], $2::bigint[]))`, communities, channels)
+		`(community_id, channel_id, trigger_type) IN (SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::text[]))`,
+		communities, channels, types)
 	for _, w := range found {
 		src := source{w.Community, w.ChannelID, w.Channel, w.On}
 		listeners[src] = append(listeners[src], w)

@@ -154,3 +154,15 @@ func TestHandleEvents_AcceptsEarlierEventsAgain(t *testing.T) {
 	f.deliver(hook.Community, "bob", time.Now())
 	require.Equal(t, 2, f.runsOf(hook))
 }
+
+// A channel's schedules must not cost the community's triggers any time.
+func TestHandleEvents_LoadsOnlyWorkflowsThatListen(t *testing.T) {
+	f := newFixture(t)
+	schedule := f.create("on: schedule, interval: 1h", postStep)
+	f.exec(`UPDATE workflow.definitions SET trigger_type = 'schedule'`)
+	listeners, err := f.findListeners(t.Context(), f.batch(schedule.Community, "alice", time.Now()).Messages)
+	require.NoError(t, err)
+	for _, workflows := range listeners {
+		require.Empty(t, workflows)
+	}
+}

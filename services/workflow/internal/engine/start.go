@@ -57,7 +57,7 @@ const (
 	// maxPendingPerPerson limits the runs of one person's workflows that wait for a slot. A run counts
 	// once more for every bytesPerRun of its trigger.
 	maxPendingPerPerson = 10_000
-	bytesPerRun         = 4 << 10
+	bytesPerRun         = 1 << 10
 	// maxFiredPerPerson limits the schedules of one person that fire in a tick. The others fire late.
 	maxFiredPerPerson = 200
 	// After minFired schedules and fireTime, a tick leaves the rest to the next one. Runs start only at its
