@@ -192,7 +192,7 @@ node:
 web-if-possible:
 	@$(MAKE) -s web || echo "continuing without building the web app" >&2
 
-$(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src) services/web/index.html services/web/vite.config.ts
+$(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public) services/web/index.html services/web/vite.config.ts
 	@echo "building the web app"
 	@$(NPM) run build
 

@@ -101,6 +101,9 @@ chaos/tenants: postgres build nats-server #: Abuse each feature while bystanders
 chaos/workflow: postgres build nats-server #: Kill a replica every 2 s during 500 workflow runs
 	@bin/chaos workflow $(ARGS)
 
+chaos/notify: postgres build nats-server #: Kill replicas and remove members during 1,000 mentions
+	@bin/chaos notify $(ARGS)
+
 chaos/huddle: postgres build nats-server #: Kill gateways and remove members in a huddle of 25 (SECONDS)
 	@bin/chaos huddle --seconds $(SECONDS) $(ARGS)
 

@@ -189,7 +189,7 @@ search:
     requests: {cpu: 250m, memory: 256Mi}
     limits: {memory: 2Gi}
 
-# -- Runs workflows. Saving a workflow requires relayKey.
+# -- Runs workflows and sends notifications. Saving a workflow requires relayKey.
 workflow:
   # -- Resource requests and limits.
   resources:
@@ -224,6 +224,14 @@ media:
     storage: 30Gi
     # -- Storage class of the volume. Empty uses the cluster's default.
     storageClassName: ""
+
+email:
+  # -- Secret with the SMTP server's URL, such as smtp://USER:PASSWORD@HOST. If empty, no email is sent.
+  existingSecret: ""
+  # -- Entry that holds the URL.
+  secretKey: url
+  # -- Sender of notifications, such as "Apiary <apiary@example.com>". Required with existingSecret.
+  from: ""
 
 # -- Communities to create. Fields: host, owner (hex or npub), and optionally name, description,
 # aliases and access (open or closed; default closed). Existing communities are never modified.
@@ -354,8 +362,10 @@ networkPolicy:
   natsTo: []
   # -- NATS port.
   natsPort: 4222
-  # -- Egress rules for the webhooks that workflows call.
+  # -- Egress rules for the webhooks that workflows call, and for push services.
   workflowEgress: [{ports: [{port: 80}, {port: 443}]}]
+  # -- Egress rules that let workflow reach the SMTP server, if email is configured.
+  smtpEgress: [{ports: [{port: 465}, {port: 587}]}]
   # -- Egress rules that let media reach S3 and the servers that it mirrors files from.
   mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Container port of the cluster's DNS pods.

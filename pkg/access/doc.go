@@ -31,7 +31,8 @@
 //
 // The SQL forms are embedded in the caller's statement, so that permissions and data come from one
 // snapshot. They depend on the views ingest.effective_members, ingest.effective_bans and
-// ingest.effective_timeouts. The function workflow.channel_role repeats them for use in views.
+// ingest.effective_timeouts. The functions workflow.channel_role and workflow.community_role repeat
+// them for the workflow service.
 //
 // The tests also disable each SQL clause in turn, and fail unless a result changes (ADR 69).
 //

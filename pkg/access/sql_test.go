@@ -215,6 +215,23 @@ var schemaProbes = []probe{
 		},
 	},
 	{
+		name:  "workflow.live_events",
+		query: forUsers(allEvents, `(mc.id, e.id) IN (SELECT community_id, id FROM workflow.live_events)`),
+		want:  func(c *community, _, name string) any { return c.isLive(events[name]) },
+	},
+	{
+		name:  "workflow.community_role",
+		query: forUsers(nothing, `workflow.community_role(mc.id, mu.key)`),
+		want: func(c *community, user, _ string) any {
+			settings := c.settings()
+			settings.Active = true
+			if !c.user(user).Admitted(settings) {
+				return nil
+			}
+			return c.roles[user]
+		},
+	},
+	{
 		name:  "workflow.channel_moderators",
 		query: forUsers(allChannels, `(mc.id, ch.id, mu.key) IN (SELECT * FROM workflow.channel_moderators)`),
 		want: func(c *community, user, h string) any {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/httpproxy"
 	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -22,6 +23,8 @@ import (
 func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairing.Server, deps Deps, log *slog.Logger) {
 	r.Handle("GET /{$}", relay.App.Page(relay.ServeRoot))
 	r.Handle("GET /assets/{file...}", relay.App.ServeAsset)
+	r.Handle("GET /sw.js", relay.App.File("sw.js", "text/javascript; charset=utf-8"))
+	r.Handle("GET /manifest.webmanifest", relay.App.File("manifest.webmanifest", "application/manifest+json"))
 	r.Handle("GET /info", relay.ServeInfo)
 	r.Handle("GET /.well-known/nostr.json", relay.ServeNames)
 
@@ -109,6 +112,18 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals",
 			api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
 		r.Handle("POST /workflows/{id}/runs/{run}/cancel", api.RequireMember(0, workflow))
+
+		r.Handle("GET /api/notifications", api.RequireMember(0, workflow))
+		r.Handle("POST /api/notifications/preferences", api.RequireMember(notification.MaxBodySize, workflow))
+		r.Handle("POST /api/notifications/devices", api.RequireMember(4<<10, workflow))
+		r.Handle("DELETE /api/notifications/devices/{id}", api.RequireMember(0, workflow))
+		r.Handle("PUT /api/notifications/email", api.RequireMember(1<<10, workflow))
+		r.Handle("POST /api/notifications/email/verify", api.RequireMember(1<<10, workflow))
+		r.Handle("DELETE /api/notifications/email", api.RequireMember(0, workflow))
+		r.Handle("PUT /api/notifications/settings", api.RequireMember(1<<10, workflow))
+		r.Handle("POST /api/notifications/activity", api.RequireMember(1<<10, workflow))
+		r.Handle("GET /unsubscribe/{token}", hooks)
+		r.Handle("POST /unsubscribe/{token}", hooks)
 	}
 
 	if deps.Media != nil {

@@ -1,6 +1,7 @@
 // Package workflow is the service that runs workflows. It starts runs from committed events,
 // schedules and incoming webhooks, executes their steps as durable jobs, and serves their history.
-// It also posts the messages of incoming webhooks that belong to no workflow.
+// It also posts the messages of incoming webhooks that belong to no workflow, and sends notifications
+// by Web Push and email.
 //
 // Ingest executes the commands that save, trigger and approve workflows. The language is in
 // pkg/workflow.
@@ -23,6 +24,8 @@ import (
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
+	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 // Role is the service's database role.
@@ -32,7 +35,7 @@ const Role = "apiary_workflow"
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
 		Name:     "workflow",
-		Summary:  "Runs workflows: triggers, steps, approvals and webhooks.",
+		Summary:  "Runs workflows and webhooks, and sends notifications.",
 		Config:   cfg,
 		Database: boot.Database{Role: Role},
 		Peers:    []string{"ingest"},
@@ -55,9 +58,25 @@ type service struct {
 func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	db := database.Pool(env)
 	relay := ingestv1.NewRelayServiceClient(env.Peers["ingest"])
+	smtp, err := cfg.mailer()
+	if err != nil {
+		return nil, err
+	}
+	if smtp != nil {
+		env.Status.Probes["smtp"] = probeSMTP(smtp)
+	}
+	env.Status.Settings["workflow.smtp-from"] = cfg.SMTPFrom
+	notifier, err := notify.New(notify.Config{PushAllow: cfg.PushAllow}, notify.Deps{
+		DB: db, Identities: ingestv1.NewIdentityServiceClient(env.Peers["ingest"]), Mailer: smtp,
+		Log: env.Log, Meter: env.Meter,
+	})
+	if err != nil {
+		return nil, err
+	}
 	events := budget.New()
-	eng, err := engine.New(engine.Config(cfg),
-		engine.Deps{DB: db, Relay: relay, Budget: events, Log: env.Log, Meter: env.Meter})
+	eng, err := engine.New(engine.Config{
+		MaxConcurrentRuns: cfg.MaxConcurrentRuns, RunRetention: cfg.RunRetention, WebhookAllow: cfg.WebhookAllow,
+	}, engine.Deps{DB: db, Relay: relay, Budget: events, Notify: notifier, Log: env.Log, Meter: env.Meter})
 	if err != nil {
 		return nil, err
 	}
@@ -76,5 +95,15 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
-	return service{group, httpproxy.Receive(httpapi.New(eng, webhooks, env.Log))}, nil
+	return service{group, httpproxy.Receive(httpapi.New(eng, webhooks, notifier, env.Log))}, nil
+}
+
+func probeSMTP(m *mailer.Mailer) clusterstatus.Probe {
+	return func(ctx context.Context) (findings []*clusterstatus.Finding, _ error) {
+		if err := m.Probe(ctx); err != nil {
+			findings = append(findings, clusterstatus.Error("cannot log in to the SMTP server: "+err.Error(),
+				"Check the scheme, port and credentials in --workflow.smtp-url, and that workflow may connect to the server."))
+		}
+		return findings, nil
+	}
 }

@@ -10,6 +10,7 @@
 //	chaos stalls [--only NAME]
 //	chaos tenants [--only NAME] [--duration 15s]
 //	chaos workflow [--runs 500] [--burst]
+//	chaos notify [--mentions 1000]
 //	chaos huddle [--seconds 60] [--speakers 5]
 //
 // It starts a local cluster and runs the given scenarios in order, or the built-in ones by default.
@@ -30,6 +31,8 @@
 // "chaos tenants" runs abusive members against bystanders; see package tenants.
 //
 // "chaos workflow" checks workflow runs instead of deliveries; see package workflowload.
+//
+// "chaos notify" checks push notifications; see package notifyload.
 //
 // "chaos huddle" checks the audio and the roster of a full huddle; see package huddleload.
 //
@@ -76,6 +79,8 @@ func command(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case len(args) > 0 && args[0] == "workflow":
 		do, err = workflowCommand(ctx, args[1:], stdout, stderr)
+	case len(args) > 0 && args[0] == "notify":
+		do, err = notifyCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "huddle":
 		do, err = huddleCommand(ctx, args[1:], stdout, stderr)
 	case len(args) > 0 && args[0] == "move":

@@ -16,6 +16,7 @@ var matrixRows = slices.Concat(
 	huddleRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
+	notificationRows,
 )
 
 // matrixExemptions lists the entry points that have no row, by reason.
@@ -24,6 +25,7 @@ var matrixExemptions = map[string][]string{
 	"it only compares the IDs that NEG-OPEN selected":  {"NEG-MSG"},
 	"it relays between two devices and stores nothing": {"GET /pair"},
 	"it is public": {
+		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 		"GET /api/join-policy/terms", "GET /api/join-policy/privacy",
@@ -35,6 +37,7 @@ var matrixExemptions = map[string][]string{
 
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
+	"the link's token is the credential":          {"GET /unsubscribe/{token}", "POST /unsubscribe/{token}"},
 	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
 }
 

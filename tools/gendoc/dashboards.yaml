@@ -101,6 +101,7 @@ background:
     - {title: Finished workflow runs, rate: apiary_workflow_runs_total, by: status}
     - {title: Unfinished workflow runs, expr: "max by (status) (apiary_workflow_unfinished_runs{})", by: status}
     - {title: Workflow steps (p99), quantiles: apiary_workflow_step_duration_seconds, by: action}
+    - {title: Notifications, rate: apiary_workflow_notifications_total, by: outcome}
     - {title: Media requests, rate: apiary_media_request_duration_seconds_count, by: status}
     - {title: Media uploaded, rate: apiary_media_received_bytes_total, unit: Bps}
     - {title: Media downloaded, rate: apiary_media_sent_bytes_total, unit: Bps}

@@ -95,6 +95,7 @@ var overrides = map[string]object{
 	"restore.extraArgs":            listOf(typed("string", object{})),
 	"backup.activeDeadlineSeconds": count, "backup.overdueHours": count,
 
+	"email.existingSecret": secret, "networkPolicy.smtpEgress": objectList,
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
 	"networkPolicy.workflowEgress": objectList,
 

@@ -242,6 +242,16 @@ groups:
         annotations:
           summary: "Git {{ $labels.operation }} operations keep failing."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarygiterrors
+      # Any user can register a device that fails, so a few failures mean nothing.
+      - alert: ApiaryNotificationsFailing
+        expr: |-
+          sum by (relay, transport) (rate(apiary_workflow_notifications_total{relay!="", outcome=~"failed|rejected"}[5m]))
+          / sum by (relay, transport) (rate(apiary_workflow_notifications_total{relay!="", outcome=~"failed|rejected|sent"}[5m])) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 90% of {{ $labels.transport }} notifications fail."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarynotificationsfailing
       - alert: ApiaryWorkflowBacklog
         expr: max by (relay) (apiary_workflow_unfinished_runs{relay!="", status="pending"}) > 100
         for: 15m

@@ -144,6 +144,9 @@ tests:
       - {series: 'apiary_gateway_upgrades_total{relay="r", outcome="connection_limit"}', values: 0+5x20}
       - {series: 'apiary_media_request_duration_seconds_count{relay="r", status="503"}', values: 0+5x20}
       - {series: 'apiary_workflow_unfinished_runs{relay="r", status="pending"}', values: 500x20}
+      - {series: 'apiary_workflow_notifications_total{relay="r", transport="email", outcome="failed"}', values: 0+1x20}
+      - {series: 'apiary_workflow_notifications_total{relay="r", transport="push", outcome="failed"}', values: 0+1x20}
+      - {series: 'apiary_workflow_notifications_total{relay="r", transport="push", outcome="sent"}', values: 0+1x20}
     promql_expr_test:
       - expr: *firing
         eval_time: 2m
@@ -156,6 +159,7 @@ tests:
           - {labels: '{alertname="ApiaryFanoutBacklog"}', value: 1}
           - {labels: '{alertname="ApiaryConnectionLimitReached"}', value: 1}
           - {labels: '{alertname="ApiaryMediaErrors"}', value: 1}
+          - {labels: '{alertname="ApiaryNotificationsFailing"}', value: 1}
           - {labels: '{alertname="ApiaryWorkflowBacklog"}', value: 1}
   - name: rejections for ten minutes, and later for an hour
     interval: 1m

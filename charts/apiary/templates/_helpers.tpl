@@ -154,6 +154,12 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 - name: APIARY_AUDIT_SIGNING_KEY
   valueFrom: {secretKeyRef: {name: {{ $v.auditKey.existingSecret | quote }}, key: {{ $v.auditKey.secretKey | quote }}}}
 {{- end }}
+{{- if and (eq .name "workflow") $v.email.existingSecret }}
+- name: APIARY_WORKFLOW_SMTP_URL
+  valueFrom: {secretKeyRef: {name: {{ $v.email.existingSecret | quote }}, key: {{ $v.email.secretKey | quote }}}}
+- name: APIARY_WORKFLOW_SMTP_FROM
+  value: {{ required "email.existingSecret requires email.from" $v.email.from | quote }}
+{{- end }}
 {{- if and (eq .name "media") $v.media.s3.existingSecret }}
 {{- range list "access-key" "secret-key" }}
 - name: {{ include "apiary.env" (printf "media.s3.%s" .) }}

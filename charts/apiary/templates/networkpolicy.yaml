@@ -49,6 +49,9 @@ spec:
     {{- if and (eq $name "workflow") $p.workflowEgress }}
     {{- toYaml $p.workflowEgress | nindent 4 }}
     {{- end }}
+    {{- if and (eq $name "workflow") $.Values.email.existingSecret $p.smtpEgress }}
+    {{- toYaml $p.smtpEgress | nindent 4 }}
+    {{- end }}
     {{- if and (eq $name "media") $p.mediaEgress }}
     {{- toYaml $p.mediaEgress | nindent 4 }}
     {{- end }}

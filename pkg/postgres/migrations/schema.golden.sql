@@ -766,6 +766,61 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION workflow.community_role(community bigint, user_key bytea) RETURNS text
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN (
+        SELECT coalesce((SELECT role FROM ingest.community_members
+            WHERE community_id = community AND pubkey = user_key), '')
+        FROM ingest.communities c
+        WHERE c.id = community
+            AND (c.access <> 'closed'
+                OR EXISTS (SELECT FROM ingest.effective_members WHERE community_id = community AND pubkey = user_key))
+            AND NOT EXISTS (SELECT FROM ingest.effective_bans WHERE community_id = community AND pubkey = user_key));
+END
+$$;
+
+CREATE FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+    RETURN workflow.channel_role(community, channel, user_key, false) IS NOT NULL
+        AND NOT ingest.has_read(community, user_key, message);
+END
+$$;
+
+CREATE FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) RETURNS boolean
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    IF NOT EXISTS (SELECT FROM workflow.devices WHERE community_id = community)
+        AND NOT EXISTS (SELECT FROM workflow.email_addresses WHERE community_id = community AND subscribed)
+    THEN
+        RETURN false;
+    END IF;
+    RETURN content IS NULL
+        OR EXISTS (SELECT FROM (
+                SELECT unnest(mentioned) UNION ALL
+                SELECT m.pubkey FROM unnest(channels) AS q (h) CROSS JOIN LATERAL (
+                    SELECT * FROM ingest.channels ch WHERE ch.community_id = community AND ch.h = q.h OFFSET 0) AS ch
+                CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members m
+                    WHERE m.community_id = community AND m.channel_id = ch.id AND ch.type = 'dm' OFFSET 0) AS m
+            ) AS named (pubkey)
+            WHERE EXISTS (SELECT FROM workflow.reachable_subscribers s
+                WHERE s.community_id = community AND s.pubkey = named.pubkey OFFSET 0))
+        OR EXISTS (SELECT FROM workflow.reachable_subscribers s
+            WHERE s.community_id = community AND (s.keywords <> '{}' OR s.watched <> '{}')
+                AND (s.watched && channels OR EXISTS (SELECT FROM unnest(s.keywords) k WHERE strpos(content, k) > 0)));
+END
+$$;
+
 CREATE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -791,6 +846,37 @@ CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.
         WHEN 'scheduled' THEN get_bit(bitmask, 0)
         ELSE 0
     END = 1;
+$$;
+
+CREATE FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) RETURNS SETOF bytea
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    RETURN QUERY
+    WITH thread AS MATERIALIZED (
+        SELECT e.pubkey, e.tag_keys FROM (
+            SELECT root UNION ALL
+            (SELECT r.id FROM ingest.replies r WHERE r.community_id = community AND r.root_id = root
+                ORDER BY r.created_at DESC, r.id LIMIT 1000)
+        ) AS q (id)
+        CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = community AND e.id = q.id OFFSET 0) AS e
+        WHERE e.seq < upto
+    )
+    SELECT t.pubkey FROM thread t
+    UNION
+    SELECT s.pubkey FROM (
+        SELECT s.pubkey, ingest.index_key(community, 'p', ingest.tag_key(s.pubkey)) AS key
+        FROM workflow.subscribers s WHERE s.community_id = community OFFSET 0
+    ) AS s
+    JOIN (SELECT unnest(t.tag_keys) AS key, t.tag_keys FROM thread t) AS t ON t.key = s.key
+    WHERE ingest.index_key(community, '~', ingest.tag_key(s.pubkey)) <> ALL (t.tag_keys) -- eventlog.AttributionTag
+    UNION
+    SELECT p.pubkey FROM ingest.read_positions p
+    WHERE p.root_id = root AND p.channel_id = channel AND p.community_id > 0 AND p.rewound_at IS NOT NULL;
+END
 $$;
 
 CREATE TABLE audit.blocks (
@@ -1913,6 +1999,50 @@ CREATE TABLE workflow.definitions (
     suspended boolean DEFAULT false NOT NULL
 );
 
+CREATE TABLE workflow.devices (
+    community_id bigint NOT NULL,
+    id text NOT NULL,
+    pubkey bytea NOT NULL,
+    name text NOT NULL,
+    endpoint text NOT NULL,
+    p256dh text NOT NULL,
+    auth text NOT NULL,
+    failures integer DEFAULT 0 NOT NULL,
+    retry_at timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE workflow.digest_items (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    message bytea NOT NULL,
+    reasons integer NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE workflow.email_addresses (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    address text NOT NULL,
+    token text NOT NULL,
+    subscribed boolean DEFAULT true NOT NULL,
+    mail_after timestamp with time zone DEFAULT now() NOT NULL,
+    verified_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE workflow.email_codes (
+    community_id bigint NOT NULL,
+    id uuid NOT NULL,
+    requester bytea NOT NULL,
+    mailbox bytea NOT NULL,
+    is_member boolean NOT NULL,
+    pubkey bytea,
+    address text,
+    code text,
+    attempts integer DEFAULT 0 NOT NULL,
+    created_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
 CREATE VIEW workflow.group_members AS
  SELECT group_members.community_id,
     group_members.handle,
@@ -1943,6 +2073,23 @@ CREATE VIEW workflow.live_definitions AS
            FROM ingest.events e
           WHERE ((e.community_id = d.community_id) AND (e.id = d.version))
          OFFSET 0));
+
+CREATE VIEW workflow.live_events AS
+ SELECT e.community_id,
+    e.seq,
+    e.id,
+    e.pubkey,
+    e.kind,
+    e.channel_id,
+    e.committed_at,
+    e.in_thread,
+    e.imported,
+    e.body
+   FROM ingest.events e
+  WHERE (((e.expires_at IS NULL) OR ((e.expires_at)::numeric > EXTRACT(epoch FROM now()))) AND (NOT (EXISTS ( SELECT
+           FROM ingest.vanished v
+          WHERE ((v.community_id = e.community_id) AND (v.pubkey = e.pubkey) AND (v.until >= e.created_at))
+         OFFSET 0))));
 
 CREATE TABLE workflow.webhook_threads (
     webhook uuid NOT NULL,
@@ -1977,10 +2124,137 @@ CREATE VIEW workflow.live_webhook_threads AS
           WHERE ((e.community_id = w.community_id) AND (e.id = t.root))
          OFFSET 0)));
 
+CREATE TABLE workflow.notification_settings (
+    community_id bigint NOT NULL,
+    public_key text NOT NULL,
+    private_key text NOT NULL,
+    hide_text boolean DEFAULT false NOT NULL
+);
+
+CREATE VIEW workflow.provider_addresses AS
+ SELECT people.community_id,
+    people.pubkey,
+    people.verified_email AS address
+   FROM ingest.people
+  WHERE (people.verified_email <> ''::text);
+
 CREATE VIEW workflow.quotas AS
  SELECT communities.id AS community_id,
     communities.quotas AS overrides
    FROM ingest.communities;
+
+CREATE TABLE workflow.subscribers (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    base_url text NOT NULL,
+    preferences jsonb DEFAULT '{}'::jsonb NOT NULL,
+    keywords text[] DEFAULT '{}'::text[] NOT NULL,
+    watched text[] DEFAULT '{}'::text[] NOT NULL,
+    active_at timestamp with time zone,
+    active_until timestamp with time zone,
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT subscribers_pubkey_check CHECK ((octet_length(pubkey) = 32))
+)
+WITH (fillfactor='70');
+
+CREATE VIEW workflow.reachable_subscribers AS
+ SELECT s.community_id,
+    s.pubkey,
+    s.preferences,
+    s.keywords,
+    s.watched
+   FROM workflow.subscribers s
+  WHERE ((EXISTS ( SELECT
+           FROM workflow.devices d
+          WHERE ((d.community_id = s.community_id) AND (d.pubkey = s.pubkey))
+         OFFSET 0)) OR (EXISTS ( SELECT
+           FROM workflow.email_addresses a
+          WHERE ((a.community_id = s.community_id) AND (a.pubkey = s.pubkey) AND a.subscribed)
+         OFFSET 0)));
+
+CREATE VIEW workflow.recent_messages AS
+ SELECT e.community_id,
+    e.seq,
+    e.id,
+    e.committed_at,
+    e.in_thread,
+    e.body,
+    ch.id AS channel_id,
+    ch.h,
+    ch.name AS channel_name,
+    (ch.type = 'dm'::text) AS in_conversation,
+    ( SELECT r.root_id
+           FROM ingest.replies r
+          WHERE ((r.community_id = e.community_id) AND (r.id = e.id))) AS root_id,
+    COALESCE(( SELECT a.owner
+           FROM ingest.agents a
+          WHERE ((a.community_id = e.community_id) AND (a.pubkey = e.pubkey) AND (NOT a.provisional))), e.pubkey) AS payer,
+    ( SELECT x.body
+           FROM (ingest.event_tags t
+             CROSS JOIN LATERAL ( SELECT x_1.community_id,
+                    x_1.seq,
+                    x_1.id,
+                    x_1.pubkey,
+                    x_1.kind,
+                    x_1.channel_id,
+                    x_1.committed_at,
+                    x_1.in_thread,
+                    x_1.imported,
+                    x_1.body
+                   FROM workflow.live_events x_1
+                  WHERE ((x_1.community_id = t.community_id) AND (x_1.seq = t.seq))
+                 OFFSET 0) x)
+          WHERE ((t.key = ( SELECT ingest.author_key(sha256(((c.index_salt || '\x65'::bytea) || ingest.tag_key(e.id)))) AS author_key
+                   FROM ingest.communities c
+                  WHERE (c.id = e.community_id))) AND (t.community_id = e.community_id) AND (t.kind = 40003) AND (x.channel_id = e.channel_id))
+          ORDER BY t.ord DESC
+         LIMIT 1) AS edit,
+    ( SELECT p.body
+           FROM (ingest.addresses a
+             CROSS JOIN LATERAL ( SELECT p_1.community_id,
+                    p_1.seq,
+                    p_1.id,
+                    p_1.pubkey,
+                    p_1.kind,
+                    p_1.channel_id,
+                    p_1.committed_at,
+                    p_1.in_thread,
+                    p_1.imported,
+                    p_1.body
+                   FROM workflow.live_events p_1
+                  WHERE ((p_1.community_id = a.community_id) AND (p_1.id = a.id))
+                 OFFSET 0) p)
+          WHERE ((a.community_id = e.community_id) AND (a.kind = 0) AND (a.pubkey = e.pubkey))
+         LIMIT 1) AS profile
+   FROM (workflow.live_events e
+     CROSS JOIN LATERAL ( SELECT ch_1.community_id,
+            ch_1.id,
+            ch_1.h,
+            ch_1.name,
+            ch_1.about,
+            ch_1.picture,
+            ch_1.visibility,
+            ch_1.acl_version,
+            ch_1.created_by,
+            ch_1.created_at,
+            ch_1.archived_at,
+            ch_1.banner,
+            ch_1.type,
+            ch_1.topic,
+            ch_1.purpose,
+            ch_1.ttl_seconds,
+            ch_1.ttl_deadline,
+            ch_1.previous_required,
+            ch_1.restricted,
+            ch_1.closed,
+            ch_1.snapshot_due,
+            ch_1.participants,
+            ch_1.members_due_at,
+            ch_1.retention_days
+           FROM ingest.channels ch_1
+          WHERE ((ch_1.community_id = e.community_id) AND (ch_1.id = e.channel_id))
+         OFFSET 0) ch)
+  WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
 
 CREATE VIEW workflow.replies AS
  SELECT replies.community_id,
@@ -2366,6 +2640,21 @@ ALTER TABLE ONLY workflow.approvals
 ALTER TABLE ONLY workflow.definitions
     ADD CONSTRAINT definitions_pkey PRIMARY KEY (key);
 
+ALTER TABLE ONLY workflow.devices
+    ADD CONSTRAINT devices_pkey PRIMARY KEY (community_id, id);
+
+ALTER TABLE ONLY workflow.digest_items
+    ADD CONSTRAINT digest_items_pkey PRIMARY KEY (community_id, pubkey, message);
+
+ALTER TABLE ONLY workflow.email_addresses
+    ADD CONSTRAINT email_addresses_pkey PRIMARY KEY (community_id, pubkey);
+
+ALTER TABLE ONLY workflow.email_codes
+    ADD CONSTRAINT email_codes_pkey PRIMARY KEY (community_id, id);
+
+ALTER TABLE ONLY workflow.notification_settings
+    ADD CONSTRAINT notification_settings_pkey PRIMARY KEY (community_id);
+
 ALTER TABLE ONLY workflow.river_job
     ADD CONSTRAINT river_job_pkey PRIMARY KEY (id);
 
@@ -2389,6 +2678,9 @@ ALTER TABLE ONLY workflow.secrets
 
 ALTER TABLE ONLY workflow.skips
     ADD CONSTRAINT skips_pkey PRIMARY KEY (definition, reason);
+
+ALTER TABLE ONLY workflow.subscribers
+    ADD CONSTRAINT subscribers_pkey PRIMARY KEY (community_id, pubkey);
 
 ALTER TABLE ONLY workflow.versions
     ADD CONSTRAINT versions_pkey PRIMARY KEY (definition, version);
@@ -2547,6 +2839,10 @@ CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) 
 
 CREATE INDEX definitions_id ON workflow.definitions USING btree (id, community_id);
 
+CREATE INDEX devices_user ON workflow.devices USING btree (pubkey, community_id);
+
+CREATE INDEX email_addresses_token ON workflow.email_addresses USING btree (token);
+
 CREATE INDEX river_job_args_index ON workflow.river_job USING gin (args);
 
 CREATE INDEX river_job_kind ON workflow.river_job USING btree (kind);
@@ -2574,6 +2870,8 @@ CREATE INDEX runs_pending ON workflow.runs USING btree (community_id, person, cr
 CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (status = 'running'::text);
 
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
+
+CREATE INDEX subscribers_watching ON workflow.subscribers USING btree (community_id) WHERE ((keywords <> '{}'::text[]) OR (watched <> '{}'::text[]));
 
 CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btree (expires_at);
 
@@ -2625,7 +2923,19 @@ CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.uploads FOR EACH 
 
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.definitions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.devices FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.digest_items FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.email_addresses FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.email_codes FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.notification_settings FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.runs FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.subscribers FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.webhooks FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
@@ -2797,6 +3107,15 @@ ALTER TABLE ONLY media.uploads
 ALTER TABLE ONLY workflow.approvals
     ADD CONSTRAINT approvals_run_id_fkey FOREIGN KEY (run_id) REFERENCES workflow.runs(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY workflow.devices
+    ADD CONSTRAINT devices_community_id_pubkey_fkey FOREIGN KEY (community_id, pubkey) REFERENCES workflow.subscribers(community_id, pubkey) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.digest_items
+    ADD CONSTRAINT digest_items_community_id_pubkey_fkey FOREIGN KEY (community_id, pubkey) REFERENCES workflow.email_addresses(community_id, pubkey) ON DELETE CASCADE;
+
+ALTER TABLE ONLY workflow.email_addresses
+    ADD CONSTRAINT email_addresses_community_id_pubkey_fkey FOREIGN KEY (community_id, pubkey) REFERENCES workflow.subscribers(community_id, pubkey) ON DELETE CASCADE;
+
 ALTER TABLE ONLY workflow.runs
     ADD CONSTRAINT runs_definition_version_fkey FOREIGN KEY (definition, version) REFERENCES workflow.versions(definition, version) ON DELETE CASCADE;
 
@@ -2939,9 +3258,21 @@ REVOKE ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, u
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.channel_role(community bigint, channel bigint, user_key bytea, writing boolean) TO apiary_ingest;
 
+REVOKE ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) TO apiary_workflow;
+
+REVOKE ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) TO apiary_workflow;
+
+REVOKE ALL ON FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) TO apiary_workflow;
+
 REVOKE ALL ON FUNCTION workflow.person(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_workflow;
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_ingest;
+
+REVOKE ALL ON FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) FROM PUBLIC;
+GRANT ALL ON FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) TO apiary_workflow;
 
 GRANT SELECT,INSERT ON TABLE audit.blocks TO apiary_audit;
 
@@ -3191,6 +3522,14 @@ GRANT SELECT ON TABLE workflow.communities TO apiary_workflow;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.definitions TO apiary_workflow;
 GRANT SELECT,INSERT,UPDATE ON TABLE workflow.definitions TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.devices TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.digest_items TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_addresses TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.email_codes TO apiary_workflow;
+
 GRANT SELECT ON TABLE workflow.group_members TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.live_definitions TO apiary_workflow;
@@ -3202,7 +3541,17 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.live_webhook_threads TO apiary_workflow;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.notification_settings TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.provider_addresses TO apiary_workflow;
+
 GRANT SELECT ON TABLE workflow.quotas TO apiary_workflow;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.subscribers TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.reachable_subscribers TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.recent_messages TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.replies TO apiary_workflow;
 

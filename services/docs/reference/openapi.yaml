@@ -17,6 +17,7 @@ tags:
   - {name: Audit, externalDocs: {url: audit.md}}
   - {name: Workflows, externalDocs: {url: workflows.md}}
   - {name: Webhooks, externalDocs: {url: ../how-to/webhooks.md}}
+  - {name: Notifications, externalDocs: {url: ../how-to/notifications.md}}
   - {name: Media, externalDocs: {url: media.md}}
   - {name: Git, externalDocs: {url: git.md}}
   - name: Operator
@@ -55,6 +56,22 @@ paths:
       security: []
       responses:
         "200": {description: OK, content: {"*/*": {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /sw.js:
+    get:
+      tags: [Relay]
+      summary: Get the web app's service worker
+      security: []
+      responses:
+        "200": {description: OK, content: {text/javascript: {}}}
+        default: {$ref: "#/components/responses/Error"}
+  /manifest.webmanifest:
+    get:
+      tags: [Relay]
+      summary: Get the web app's manifest
+      security: []
+      responses:
+        "200": {description: OK, content: {application/manifest+json: {}}}
         default: {$ref: "#/components/responses/Error"}
   /info:
     get:
@@ -765,6 +782,122 @@ paths:
       responses:
         "200": {description: OK, content: {application/json: {schema: {type: object}}}}
         default: {$ref: "#/components/responses/Error"}
+  /api/notifications:
+    get:
+      tags: [Notifications]
+      summary: Get the caller's preferences, devices and address
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/preferences:
+    post:
+      tags: [Notifications]
+      summary: Change the given fields and channels
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NotificationPreferences"}
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/devices:
+    post:
+      tags: [Notifications]
+      summary: Register a Web Push subscription
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: 'Each push decrypts to {"tag": EVENT_ID, "title", "body", "timestamp": MILLISECONDS}.'
+              required: [endpoint, keys]
+              properties:
+                name: {type: string}
+                endpoint: {type: string, format: uri}
+                keys: {type: object, properties: {p256dh: {type: string}, auth: {type: string}}}
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  "/api/notifications/devices/{id}":
+    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+    delete:
+      tags: [Notifications]
+      summary: Remove a device
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/email:
+    put:
+      tags: [Notifications]
+      summary: Subscribe a verified address, or send it a code
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, properties: {address: {type: string}}}
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Notifications]
+      summary: Remove the verified and pending addresses
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/email/verify:
+    post:
+      tags: [Notifications]
+      summary: Confirm the pending address
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, properties: {code: {type: string}}}
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/settings:
+    put:
+      tags: [Notifications]
+      summary: Change the community's settings, as an owner or admin
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, properties: {hide_text: {type: boolean}}}
+      responses:
+        "200": {$ref: "#/components/responses/NotificationAccount"}
+        default: {$ref: "#/components/responses/Error"}
+  /api/notifications/activity:
+    post:
+      tags: [Notifications]
+      summary: Hold back push and email for 90 seconds, or stop doing so
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, properties: {active: {type: boolean}}}
+      responses:
+        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Error"}
+  "/unsubscribe/{token}":
+    parameters: [{name: token, in: path, required: true, schema: {type: string}}]
+    get:
+      tags: [Notifications]
+      summary: Get the form that unsubscribes
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
+    post:
+      tags: [Notifications]
+      summary: Stop email (RFC 8058)
+      security: []
+      responses:
+        "200": {description: OK, content: {text/html: {}}}
+        default: {$ref: "#/components/responses/Error"}
   /workflows/validate:
     post:
       tags: [Workflows]
@@ -1348,6 +1481,33 @@ components:
     Error:
       description: The request failed.
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
+    NotificationAccount:
+      description: The caller's state.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              preferences: {$ref: "#/components/schemas/NotificationPreferences"}
+              devices:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    id: {type: string, description: "The first 16 bytes of the endpoint's SHA-256, in hex."}
+                    name: {type: string}
+                    created_at: {$ref: "#/components/schemas/UnixTime"}
+                    failing: {type: boolean}
+              email:
+                type: object
+                properties:
+                  available: {type: boolean}
+                  address: {type: string}
+                  subscribed: {type: boolean}
+                  pending: {type: string}
+                  suggested: {type: string, description: The address that the sign-in provider has verified.}
+              push_key: {type: string, description: "The VAPID public key, in base64url."}
+              hide_text: {type: boolean}
   schemas:
     Hex32: {type: string, pattern: "^[0-9a-f]{64}$"}
     UnixTime: {type: integer, description: Seconds since the Unix epoch.}
@@ -1369,6 +1529,17 @@ components:
     GroupList:
       type: object
       properties: {groups: {type: array, items: {$ref: "#/components/schemas/Group"}}}
+    NotificationPreferences:
+      type: object
+      properties:
+        channels: {type: object, additionalProperties: {enum: [all, mentions, none, default]}}
+        keywords: {type: array, maxItems: 20, items: {type: string, minLength: 2, maxLength: 50}}
+        quiet_hours:
+          type: object
+          description: "Times have the form 22:00. An empty object removes the quiet hours."
+          properties: {start: {type: string}, end: {type: string}, time_zone: {type: string}}
+        paused_until: {$ref: "#/components/schemas/UnixTime"}
+        updated_at: {type: integer, readOnly: true, description: "When channels last changed, in Unix seconds."}
     Webhook:
       type: object
       properties:

@@ -45,6 +45,7 @@ export default async function setup() {
   const { data, stop } = await startServer("bin/cluster", args, /^ready/m, {
     APIARY_GATEWAY_OPERATOR_HOSTS: `operator.localhost:${port}`,
     APIARY_GATEWAY_OPERATOR_KEYS: getPublicKey(operatorSecret),
+    APIARY_WORKFLOW_PUSH_ALLOW: "127.0.0.1",
     APIARY_INGEST_JOIN_TERMS: "Be **kind**, and keep customer data out of open channels.",
   });
   process.env.CLUSTER_DATA = data;

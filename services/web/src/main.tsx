@@ -11,6 +11,7 @@ import { SWRConfig } from "swr";
 import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
+import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
 import { restoreSession } from "./relay/session";
 import { Boundary } from "./ui/states";
@@ -18,6 +19,7 @@ import { cssVariables, styleNonce, theme } from "./ui/theme";
 
 setNonce(styleNonce); // for the scroll lock of dialogs
 restoreSession();
+startWorker();
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <MantineProvider

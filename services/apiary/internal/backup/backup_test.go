@@ -41,6 +41,7 @@ var excluded = map[string]string{
 	"describes this database":      "ingest.backup_state commitlog.arrivals commitlog.departures",
 	"only serves retries":          "audit.recent_keys",
 	"expires within minutes":       "ingest.operator_tokens ingest.huddle_peers",
+	"would be sent late or twice":  "workflow.digest_items workflow.email_codes",
 }
 
 func TestTables_CoverSchema(t *testing.T) {

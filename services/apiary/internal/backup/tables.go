@@ -82,6 +82,7 @@ var tables = slices.Concat(
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions", "webhooks"),
+	inSchema("workflow", "notification_settings", "subscribers", "devices", "email_addresses"),
 	[]table{
 		{name: "workflow.webhook_deliveries", where: ofWebhook},
 		{name: "workflow.webhook_threads", where: ofWebhook},

@@ -24,6 +24,7 @@ type Commands struct {
 	Unread    unreadCmd        `cmd:"" help:"Count your unread messages and mentions."`
 	Read      readCmd          `cmd:"" help:"Print the unread messages of a channel or thread, and mark them read."`
 	Mark      markCommands     `cmd:"" help:"Mark messages read or unread."`
+	Notify    notifyCommands   `cmd:"" name:"notifications" help:"Manage your notification preferences, devices and email address."`
 	Search    searchCmd        `cmd:"" help:"Search messages, best match first."`
 	Feed      feedCmd          `cmd:"" help:"Print your mentions and the items that need your action."`
 	Graph     graphCmd         `cmd:"" help:"Traverse follows, mentions or event references."`

@@ -1,5 +1,5 @@
-// Package webapp serves the browser app: one HTML page and the files below assets/. The source of
-// the embedded app is in services/web.
+// Package webapp serves the browser app: one HTML page, its service worker and manifest, and the
+// files below assets/. The source of the embedded app is in services/web.
 package webapp
 
 import (
@@ -29,7 +29,7 @@ var (
 // nonce because 'self' would also cover uploaded files. NIP-46 signers need wss:.
 const policy = "default-src 'none'; script-src 'nonce-%[1]s' 'strict-dynamic'; style-src 'self' 'nonce-%[1]s'; " +
 	"img-src 'self' blob: data:; media-src blob:; font-src 'self'; connect-src 'self' wss:; " +
-	"base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
+	"worker-src 'self'; manifest-src 'self'; base-uri 'self'; form-action 'none'; frame-ancestors 'none'"
 
 const indexFile = "index.html"
 
@@ -116,6 +116,22 @@ func (a *App) ServeAsset(w http.ResponseWriter, r *http.Request) {
 		name += ".gz"
 	}
 	http.ServeFileFS(w, r, a.files, name) //nolint:gosec // fs.FS rejects paths that contain ".."
+}
+
+// File returns a handler for a file in the app's root. Its name has no hash, so browsers must not use a
+// cached copy.
+func (a *App) File(name, contentType string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !a.has(name) {
+			httpjson.Error(w, http.StatusNotFound, "not found")
+			return
+		}
+		h := w.Header()
+		h.Set("Content-Type", contentType)
+		h.Set("Cache-Control", "no-cache")
+		h.Set("X-Content-Type-Options", "nosniff")
+		http.ServeFileFS(w, r, a.files, name)
+	}
 }
 
 // has reports whether name is a regular file of the app.

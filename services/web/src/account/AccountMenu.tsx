@@ -1,6 +1,8 @@
 import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
-import { BotOff, ChevronsUpDown, KeyRound, LogOut, QrCode, SunMoon, UserPen } from "lucide-react";
+import { Bell, BotOff, ChevronsUpDown, KeyRound, LogOut, QrCode, SunMoon, UserPen } from "lucide-react";
 import type { PropsWithChildren } from "react";
+import { openNotificationSettings } from "../notifications";
+import { forgetDevice } from "../notifications/push";
 import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
 import { openDialog, openForm } from "../ui/actions";
@@ -19,7 +21,7 @@ export function confirmSignOut() {
     ),
     submit: "Sign out",
     destructive: true,
-    onSubmit: signOut,
+    onSubmit: () => forgetDevice().then(signOut),
   });
 }
 
@@ -40,6 +42,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
         {onEditProfile && (
           <Menu.Item leftSection={<UserPen />} onClick={onEditProfile}>
             Edit profile
+          </Menu.Item>
+        )}
+        {onEditProfile && (
+          <Menu.Item leftSection={<Bell />} onClick={openNotificationSettings}>
+            Notifications
           </Menu.Item>
         )}
         {onEditProfile && (

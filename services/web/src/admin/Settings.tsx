@@ -4,6 +4,7 @@ import { Kind } from "../relay/events";
 import { api, get, manage } from "../relay/http";
 import { publish } from "../relay/socket";
 import { useCommunity } from "../state/community";
+import { callAccount, loadAccount, useAccount } from "../state/notifications";
 import { type Fields, Form, showSuccess } from "../ui/actions";
 import { Heading, Page } from "../ui/layout";
 import { Async } from "../ui/states";
@@ -24,6 +25,11 @@ const webhookOptions = [
   { value: "true", label: "On" },
 ];
 
+const textOptions = [
+  { value: "false", label: "Shown" },
+  { value: "true", label: "Hidden" },
+];
+
 export function Settings() {
   return (
     <Page title="Settings">
@@ -38,6 +44,10 @@ export function Settings() {
       <Stack className="card">
         <Heading>Workflows</Heading>
         <WorkflowForm />
+      </Stack>
+      <Stack className="card">
+        <Heading>Notifications</Heading>
+        <NotificationForm />
       </Stack>
     </Page>
   );
@@ -90,6 +100,29 @@ function MediaForm() {
             label="Attachments"
             data={attachmentOptions}
             defaultValue={attachments}
+            maw={480}
+          />
+        </Form>
+      )}
+    </Async>
+  );
+}
+
+function NotificationForm() {
+  const save = async (field: Fields) => {
+    await callAccount("PUT", "/settings", { hide_text: field("hide") === "true" });
+    showSuccess("Settings saved.");
+  };
+  return (
+    <Async result={{ ...useAccount(), mutate: loadAccount }}>
+      {({ hide_text }) => (
+        <Form submit="Save notification settings" button={{ mr: "auto" }} onSubmit={save}>
+          <NativeSelect
+            name="hide"
+            label="Message text"
+            description="Notifications appear on lock screens and in email. They always name the author and channel."
+            data={textOptions}
+            defaultValue={String(hide_text)}
             maw={480}
           />
         </Form>

@@ -4,6 +4,7 @@ import {
   ArchiveRestore,
   Bell,
   BellOff,
+  BellRing,
   DoorOpen,
   EllipsisVertical,
   NotebookText,
@@ -17,9 +18,10 @@ import {
   Webhook,
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
+import { openChannelLevel } from "../notifications/channelLevel";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
-import { setMuted, useMuted } from "../state/mute";
+import { setLevel, useMuted } from "../state/mute";
 import { isManager, useIsGuest } from "../state/people";
 import { IconButton, showError } from "../ui/actions";
 import { openChannelGroups } from "./ChannelGroups";
@@ -59,9 +61,14 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
         {channel.joined && (
           <Menu.Item
             leftSection={muted ? <Bell /> : <BellOff />}
-            onClick={() => setMuted(channel.id, !muted).catch(showError)}
+            onClick={() => setLevel(channel.id, muted ? "default" : "none").catch(showError)}
           >
             {muted ? "Unmute" : "Mute"}
+          </Menu.Item>
+        )}
+        {channel.joined && (
+          <Menu.Item leftSection={<BellRing />} onClick={() => openChannelLevel(channel)}>
+            Notification level
           </Menu.Item>
         )}
         <Menu.Item leftSection={<Users />} onClick={() => openChannelMembers(channel.id)}>

@@ -4,16 +4,20 @@ import { useEffect, useEffectEvent } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { create } from "zustand";
 import { useChannelLabel } from "../chat/ChannelLabel";
-import { type Event, Kind, parseObject, webhookName } from "../relay/events";
+import { refreshPreferences } from "../notifications";
+import { isActive } from "../notifications/activity";
+import { isEnabled } from "../notifications/device";
+import { hasPush, permission } from "../notifications/push";
+import { type Event, Kind, now, parseObject, webhookName } from "../relay/events";
 import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
-import { useMuted, useMutedChannels } from "../state/mute";
+import { levelOf, useMutedChannels } from "../state/mute";
+import { hasKeyword, isSilent, preferences, useAccount } from "../state/notifications";
 import { useProfile } from "../state/people";
 import type { Arrival } from "../state/readState";
 import { total, unreadIn, useUnreadScopes } from "../state/unread";
 import { setAttention } from "../ui/attention";
 import { inboxCount } from "./counts";
-import { isEnabled, permission } from "./settings";
 
 /** A message that is read within this time, on any device, raises no alert. */
 const graceMs = 2000;
@@ -32,9 +36,18 @@ const usePending = create<{ alerts: Pending[] }>(() => ({ alerts: [] }));
 const isDirect = (id: string) =>
   joinedChannels().some((channel) => channel.id === id && channel.type === "direct");
 
-/** Schedules an alert for a new unread message, if it is meant for the user. */
+/** Applies the preferences that the relay applies to push. */
+function isWanted(event: Event, { channel, thread, mention }: Arrival): boolean {
+  const level = levelOf(channel);
+  if (level === "none" || isSilent(preferences(), now())) return false;
+  if (mention || thread || level === "all" || (level === "default" && isDirect(channel))) return true;
+  return event.kind !== Kind.ApprovalRequested && hasKeyword(event.content, preferences().keywords);
+}
+
+/** Schedules an alert for a new unread message, if it is meant for the user and push will not show it. */
 export function queueAlert(event: Event, arrival: Arrival) {
-  if (!arrival.mention && !arrival.thread && !isDirect(arrival.channel)) return;
+  if (!isWanted(event, arrival) || (hasPush() && !isActive())) return;
+  refreshPreferences(); // another device may have paused notifications
   const others = usePending.getState().alerts.filter((alert) => alert.arrival.key !== arrival.key);
   usePending.setState({ alerts: [...others, { event, arrival }] });
 }
@@ -67,7 +80,7 @@ function notify(title: string, { event, arrival }: Pending) {
   try {
     // Tabs share the tag, so they show one notification between them.
     const notification = new Notification(title, {
-      body: text.slice(0, maxBodyLength),
+      body: useAccount.getState().data?.hide_text ? "New message" : text.slice(0, maxBodyLength),
       tag: arrival.id,
       silent: true,
     });
@@ -86,11 +99,11 @@ function Alert({ event, arrival }: Pending) {
   const { name } = useProfile(event.pubkey);
   const author = webhookName(event) ? `${webhookName(event)} (bot)` : name;
   const place = useChannelLabel(arrival.channel);
-  const muted = useMuted(arrival.channel);
   const raise = useEffectEvent(() => {
     usePending.setState(({ alerts }) => ({ alerts: alerts.filter((alert) => alert.arrival !== arrival) }));
     const unread = unreadIn(arrival);
-    if (muted || !unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
+    if (!isWanted(event, arrival)) return;
+    if (!unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
     if (isEnabled("sound")) chime();
     if (isEnabled("desktop") && permission() === "granted")
       notify(place === author ? author : `${author} in ${place}`, { event, arrival });

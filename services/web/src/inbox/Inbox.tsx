@@ -6,6 +6,8 @@ import { Link } from "wouter";
 import { ApprovalCard } from "../chat/Approval";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { MessageBody } from "../chat/Message";
+import { openNotificationSettings } from "../notifications";
+import { permission } from "../notifications/push";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { channelPath } from "../state/channels";
 import { contextPath } from "../state/links";
@@ -19,7 +21,6 @@ import { Heading, Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { fetchItems, type Items } from "./items";
-import { openAlertSettings, permission } from "./settings";
 
 const maxThreads = 50;
 const maxUnreadMentions = 100;
@@ -45,7 +46,7 @@ export default function Inbox() {
     [data, mutate],
   );
   const settings = (
-    <Button size="xs" variant="default" leftSection={<Bell />} onClick={openAlertSettings}>
+    <Button size="xs" variant="default" leftSection={<Bell />} onClick={openNotificationSettings}>
       {permission() === "default" ? "Turn on notifications" : "Notifications"}
     </Button>
   );

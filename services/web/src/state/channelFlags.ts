@@ -69,6 +69,7 @@ export function channelFlag(address: string, field: string) {
   const get = (channel: string) => useEntries.getState()[channel]?.[field] === true;
   return {
     get,
+    entries: () => useEntries.getState(),
     use: (channel: string) => useEntries(() => get(channel)),
     /** Renders again after any change, for callers of get. */
     useChanges: () => useEntries(),

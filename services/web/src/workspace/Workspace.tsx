@@ -8,6 +8,7 @@ import { Permalink } from "../chat/Permalink";
 import { Search } from "../chat/Search";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
+import { syncNotifications } from "../notifications";
 import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
 import { connect, useConnection } from "../relay/socket";
@@ -24,6 +25,7 @@ import { Async } from "../ui/states";
 import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
+import { watchForUpdates } from "./updates";
 
 const Admin = lazy(() => import("../admin/Admin"));
 const Browse = lazy(() => import("./Browse"));
@@ -43,6 +45,8 @@ function start(relayKey: string) {
   syncGroups();
   syncUnread(queueAlert);
   syncOutbox();
+  syncNotifications();
+  watchForUpdates();
   connect();
 }
 

@@ -36,6 +36,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 const (
@@ -62,6 +63,7 @@ type Deps struct {
 	DB     *pgxpool.Pool
 	Relay  ingestv1.RelayServiceClient
 	Budget *budget.Budget
+	Notify *notify.Service
 	Log    *slog.Logger
 	Meter  metric.Meter
 }
@@ -72,6 +74,7 @@ type Engine struct {
 	db       *pgxpool.Pool
 	relay    ingestv1.RelayServiceClient
 	budget   *budget.Budget
+	notify   *notify.Service
 	log      *slog.Logger
 	metrics  *metrics
 	webhooks *http.Client
@@ -94,7 +97,7 @@ type Engine struct {
 // New returns an Engine without connecting to its dependencies.
 func New(cfg Config, deps Deps) (*Engine, error) {
 	e := &Engine{
-		cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget,
+		cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
 		log: telemetry.Sampled(deps.Log, logInterval),
 	}
 	e.triggerTime = limit.NewKeyed[int64](triggerTimeRate, triggerTimeBurst, trackedCommunities)
@@ -128,6 +131,7 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 	workers := river.NewWorkers()
 	river.AddWorker(workers, &advanceWorker{engine: e})
+	e.notify.AddWorkers(workers)
 	// With notifications, polling finds only the jobs that were snoozed or retried.
 	pollInterval := time.Second
 	if pollOnly {
@@ -145,7 +149,10 @@ func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 				MaxWorkers:    2 * e.cfg.MaxConcurrentRuns,
 				FetchCooldown: 2 * time.Millisecond, FetchPollInterval: pollInterval,
 			},
-			maintenanceQueue: {MaxWorkers: 2, FetchPollInterval: 4 * pollInterval},
+			// Maintenance shares this queue, because each queue polls.
+			notify.Queue: {
+				MaxWorkers: notify.Workers, FetchCooldown: 10 * time.Millisecond, FetchPollInterval: 4 * pollInterval,
+			},
 		},
 		PeriodicJobs: []*river.PeriodicJob{
 			periodic[tickArgs](e, workers, tickInterval, e.tick),
@@ -164,6 +171,7 @@ func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 func (e *Engine) Run(ctx context.Context, ready func()) error {
 	ready()
 	defer e.webhooks.CloseIdleConnections()
+	defer e.notify.Close()
 	for ctx.Err() == nil {
 		if client, err := e.startJobs(ctx); err == nil {
 			<-ctx.Done()

@@ -15,10 +15,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 const (
@@ -48,12 +50,17 @@ const (
 	trackedPeople   = 1 << 16
 )
 
-// Moves the cursor, without waiting for the disk, unless a workflow may listen. It reads definitions
-// because that is much cheaper than live_definitions.
+// Moves the cursor, without waiting for the disk, unless the batch has a command ($5), a workflow may
+// listen or someone may be notified. It reads definitions because that is much cheaper than
+// live_definitions.
 const sqlPassUnheard = `
-SELECT commitlog.advance($1), set_config('synchronous_commit', 'off', true)
-WHERE NOT EXISTS (SELECT FROM workflow.definitions
-    WHERE community_id = $2 AND channel_id = ANY ($3) AND trigger_type = ANY ($4))`
+SELECT notifies, CASE WHEN notifies OR heard THEN false
+    ELSE commitlog.advance($1) AND set_config('synchronous_commit', 'off', true) = 'off' END
+FROM (
+    SELECT workflow.may_notify($2, $6, $7, $8) AS notifies, $5 OR EXISTS (SELECT FROM workflow.definitions
+        WHERE community_id = $2 AND channel_id = ANY ($3) AND trigger_type = ANY ($4)) AS heard
+    OFFSET 0
+) AS batch`
 
 // Returns the chain of run $1 and its size. A run that no event triggered starts its own chain.
 const sqlChain = `
@@ -63,6 +70,8 @@ FROM (SELECT coalesce((SELECT chain FROM workflow.runs WHERE id = $1), $1) AS id
 const sqlThreadPosition = `
 SELECT encode(root_id, 'hex'), encode(parent_id, 'hex') FROM workflow.replies
 WHERE community_id = $1 AND id = decode($2, 'hex')`
+
+var commands = []nostr.Kind{nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval}
 
 var triggerTypes = map[nostr.Kind]workflow.TriggerType{
 	nostr.KindChat:        workflow.OnMessage,
@@ -87,16 +96,18 @@ var errOverShare = errors.New("the community exceeded its share of trigger proce
 
 // EventKinds returns the kinds that HandleEvents acts on.
 func EventKinds() []nostr.Kind {
-	commands := []nostr.Kind{nostr.KindTriggerWorkflow, nostr.KindGrantApproval, nostr.KindDenyApproval}
-	return slices.AppendSeq(commands, maps.Keys(triggerTypes))
+	kinds := slices.AppendSeq(slices.Concat(commands, readstate.Kinds()), maps.Keys(triggerTypes))
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
 }
 
-// HandleEvents starts and resumes runs for committed events, in the transaction that moves the
-// cursor. It implements commitlog.Consumer.Handle.
+// HandleEvents starts and resumes runs for committed events and queues their notifications, in the
+// transaction that moves the cursor. It implements commitlog.Consumer.Handle.
 func (e *Engine) HandleEvents(ctx context.Context, b *commitlog.Batch) error {
 	ctx, cancel := context.WithTimeout(ctx, jobTimeout)
 	defer cancel()
-	if passed, err := e.passUnheard(ctx, b); passed || err != nil {
+	passed, notifies, err := e.passUnheard(ctx, b)
+	if passed || err != nil {
 		return err
 	}
 	listeners, err := e.findListeners(ctx, b.Messages)
@@ -132,30 +143,40 @@ func (e *Engine) HandleEvents(ctx context.Context, b *commitlog.Batch) error {
 		if err := b.Advance(ctx, tx); err != nil {
 			return err
 		}
+		if notifies {
+			if err := e.notify.Enqueue(ctx, tx, b); err != nil {
+				return err
+			}
+		}
 		return s.flush(ctx)
 	})
 }
 
-// passUnheard moves the cursor past b if it has no commands and no workflow listens to its events,
-// which is the usual case. It takes one statement.
-func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed bool, err error) {
+// passUnheard moves the cursor past b if it has no commands, no workflow listens to its events and
+// they notify nobody, which is the usual case. It takes one statement.
+func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed, notifies bool, err error) {
 	channels := map[int64]bool{}
 	types := map[string]bool{}
+	hasCommand := false
 	for _, m := range b.Messages {
 		h := m.Envelope.GetHeader()
-		on, isTrigger := triggerTypes[nostr.Kind(h.GetKind())]
-		if !isTrigger {
-			return false, nil
+		hasCommand = hasCommand || slices.Contains(commands, nostr.Kind(h.GetKind()))
+		if on, isTrigger := triggerTypes[nostr.Kind(h.GetKind())]; isTrigger {
+			channels[h.GetChannelId()] = true
+			types[string(on)] = true
 		}
-		channels[h.GetChannelId()] = true
-		types[string(on)] = true
 	}
-	tag, err := e.db.Exec(ctx, sqlPassUnheard,
-		b.Move(), b.Community, slices.Collect(maps.Keys(channels)), slices.Collect(maps.Keys(types)))
+	summary := notify.Summarize(b)
+	if hasCommand && len(summary.Channels) == 0 {
+		return false, false, nil
+	}
+	err = e.db.QueryRow(ctx, sqlPassUnheard,
+		b.Move(), b.Community, slices.Collect(maps.Keys(channels)), slices.Collect(maps.Keys(types)), hasCommand,
+		summary.Channels, summary.Mentioned, summary.Text).Scan(&notifies, &passed)
 	if err != nil {
-		return false, fmt.Errorf("check for listening workflows: %w", err)
+		return false, false, fmt.Errorf("check for listening workflows: %w", err)
 	}
-	return tag.RowsAffected() > 0, nil
+	return passed, notifies, nil
 }
 
 // loadDefinitions caches the listeners' definitions, so that the transaction needs no second

@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 const testRunLimit = 2
@@ -51,8 +52,11 @@ func (f *fixture) newReplica() *Engine {
 	db, err := pgxpool.NewWithConfig(f.Context(), cfg)
 	require.NoError(f, err)
 	f.Cleanup(db.Close)
+	log := slog.New(slog.DiscardHandler)
+	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
+	require.NoError(f, err)
 	e, err := New(Config{MaxConcurrentRuns: testRunLimit, RunRetention: time.Hour, WebhookAllow: []string{"127.0.0.1"}},
-		Deps{DB: db, Relay: f, Budget: budget.New(), Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
+		Deps{DB: db, Relay: f, Budget: budget.New(), Notify: notifier, Log: log, Meter: noop.Meter{}})
 	require.NoError(f, err)
 	return e
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/riverqueue/river"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 const (
-	maintenanceQueue = "maintenance"
-	tickInterval     = 5 * time.Second
-	pruneInterval    = 10 * time.Minute
-	batchSize        = 1000
+	tickInterval  = 5 * time.Second
+	pruneInterval = 10 * time.Minute
+	batchSize     = 1000
 )
 
 // Conditions for deleteWhere, which aliases the table as t.
@@ -32,10 +32,17 @@ const (
 AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
 AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
 
+	whereNotAdmitted = `workflow.community_role(community_id, pubkey) IS NULL`
+
 	// Matches all of community $1 if $2 is NULL, or else what user $2 created before $3.
 	wherePurgedDefinition = `community_id = $1 AND ($2::bytea IS NULL OR owner = $2 AND created_at < $3)`
 
 	wherePurgedWebhook = `community_id = $1 AND ($2::bytea IS NULL OR creator = $2 AND created_at < $3)`
+
+	wherePurgedSubscriber = `community_id = $1 AND ($2::bytea IS NULL OR pubkey = $2 AND created_at < $3)`
+
+	// A user's codes keep counting toward the limits, and are pruned within a day.
+	wherePurgedCommunity = `community_id = $1 AND $2::bytea IS NULL`
 
 	wherePurgedRun = `definition IN (SELECT key FROM workflow.definitions WHERE community_id = $1) AND (
     definition IN (SELECT key FROM workflow.definitions WHERE ` + wherePurgedDefinition + `)
@@ -65,7 +72,7 @@ func periodic[Args river.JobArgs](
 	}))
 	return river.NewPeriodicJob(river.PeriodicInterval(interval), func() (river.JobArgs, *river.InsertOpts) {
 		var args Args
-		return args, &river.InsertOpts{Queue: maintenanceQueue, MaxAttempts: 1}
+		return args, &river.InsertOpts{Queue: notify.Queue, MaxAttempts: 1}
 	}, &river.PeriodicJobOpts{RunOnStart: true})
 }
 
@@ -82,7 +89,7 @@ func (e *Engine) tick(ctx context.Context, now time.Time) error {
 }
 
 // prune deletes expired runs, unused versions, the rows of deleted workflows, and what incoming
-// webhooks no longer need.
+// webhooks and notifications no longer need.
 func (e *Engine) prune(ctx context.Context, now time.Time) error {
 	cutoff := now.Add(-e.cfg.RunRetention)
 	return errors.Join(
@@ -93,18 +100,27 @@ func (e *Engine) prune(ctx context.Context, now time.Time) error {
 		e.deleteWhere(ctx, "webhook_deliveries", `expires_at < $1`, now),
 		e.deleteWhere(ctx, "webhook_threads", `expires_at < $1`, now),
 		e.deleteWhere(ctx, "webhooks", whereChannelDeleted),
+		e.deleteWhere(ctx, "devices", whereNotAdmitted),
+		e.deleteWhere(ctx, "email_codes", `created_at < $1`, now.Add(-24*time.Hour)),
+		e.deleteWhere(ctx, "digest_items", `created_at < $1`, now.Add(-7*24*time.Hour)),
 	)
 }
 
-// Purge deletes a community's workflows and incoming webhooks. For a user, it deletes their own and
-// the runs that they triggered or decided. It implements commitlog.Consumer.Purge.
+// Purge deletes a community's workflows, incoming webhooks and notification state. For a user, it
+// deletes their own and the runs that they triggered or decided. It implements commitlog.Consumer.Purge.
 func (e *Engine) Purge(ctx context.Context, p commitlog.Purge) (done bool, err error) {
 	var user []byte
 	if p.PubKey != nil {
 		user = p.PubKey[:]
 	}
 	args := []any{int64(p.Community), user, time.Unix(p.Until+1, 0)}
-	if err := e.deleteWhere(ctx, "webhooks", wherePurgedWebhook, args...); err != nil {
+	err = errors.Join(
+		e.deleteWhere(ctx, "webhooks", wherePurgedWebhook, args...),
+		e.deleteWhere(ctx, "subscribers", wherePurgedSubscriber, args...),
+		e.deleteWhere(ctx, "email_codes", wherePurgedCommunity, args[:2]...),
+		e.deleteWhere(ctx, "notification_settings", wherePurgedCommunity, args[:2]...),
+	)
+	if err != nil {
 		return false, err
 	}
 	if err = e.deleteWhere(ctx, "runs", wherePurgedRun, args...); err == nil {

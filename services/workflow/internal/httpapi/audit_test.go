@@ -19,12 +19,14 @@ import (
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 // sqlCreateWorkflow stores workflow $1, owned by $2 and with an empty secret, in a new community.
 const sqlCreateWorkflow = `
 WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id),
 ch AS (INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', $2 FROM c RETURNING *),
+a AS (INSERT INTO ingest.community_members SELECT id, $2, 'owner' FROM c),
 m AS (INSERT INTO ingest.channel_members SELECT community_id, id, $2, 'owner' FROM ch),
 e AS (INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
     imported, id, pubkey, body) SELECT id, 0, 0, 0, 0, now(), 30620, 0, false, false, sha256('v1'), $2, '' FROM c),
@@ -38,12 +40,14 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	db, log := pgtest.New(t), slog.New(slog.NewTextHandler(t.Output(), nil))
 	id, owner := uuid.NewString(), httpauth.Caller{PubKey: nostrtest.PubKey("owner")}
 	require.NoError(t, db.QueryRow(t.Context(), sqlCreateWorkflow, id, owner.PubKey[:]).Scan(&owner.Community))
+	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
+	require.NoError(t, err)
 	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1},
-		engine.Deps{DB: db, Budget: budget.New(), Log: log, Meter: noop.Meter{}})
+		engine.Deps{DB: db, Budget: budget.New(), Notify: notifier, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
 	webhooks, err := incoming.New(db, nil, budget.New(), noop.Meter{})
 	require.NoError(t, err)
-	handler, ctx := New(e, webhooks, log), httpauth.WithCaller(t.Context(), owner)
+	handler, ctx := New(e, webhooks, notifier, log), httpauth.WithCaller(t.Context(), owner)
 
 	var run struct {
 		ID      string `json:"run_id"`
@@ -59,6 +63,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		{"DELETE /workflows/{id}/secrets/{name}", "workflow.secret_deleted"},
 		{"POST /api/webhooks", "webhook.created"},
 		{"DELETE /api/webhooks/{id}", "webhook.revoked"},
+		{"PUT /api/notifications/settings", "notifications.text_hidden"},
 	} {
 		values := strings.NewReplacer("webhooks/{id}", "webhooks/"+run.Webhook,
 			"{id}", id, "{run}", run.ID, "{name}", "TOKEN")
@@ -66,6 +71,9 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		body := strings.NewReader(`{"origin":"https://a.test","value":"hunter2"}`)
 		if path == "/api/webhooks" {
 			body.Reset(`{"channel":"ops","name":"Alerts"}`)
+		}
+		if path == "/api/notifications/settings" {
+			body.Reset(`{"hide_text":true}`)
 		}
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, body))
@@ -86,6 +94,14 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	// These need ingest. The end-to-end tests check their records.
 	covered["POST /webhooks/{id}"] = true
 	covered["POST /webhooks/{id}/{secret}"] = true
+	// A user's own notification state is private, as their read positions are.
+	for _, pattern := range []string{
+		"POST /api/notifications/preferences", "POST /api/notifications/devices", "DELETE /api/notifications/devices/{id}",
+		"PUT /api/notifications/email", "POST /api/notifications/email/verify", "DELETE /api/notifications/email",
+		"POST /api/notifications/activity", "POST /unsubscribe/{token}",
+	} {
+		covered[pattern] = true
+	}
 	for pattern := range new(api).routes() {
 		if !covered[pattern] {
 			require.Regexp(t, "^(GET|HEAD) ", pattern, "a mutating route needs an audit action and a row in this test")

@@ -1,5 +1,5 @@
-// Package httpapi serves incoming webhooks, run history and workflow settings. The gateway resolves
-// the community and, except for webhooks, authenticates the caller.
+// Package httpapi serves incoming webhooks, run history, and workflow and notification settings. The
+// gateway resolves the community and, except for webhooks and unsubscribing, authenticates the caller.
 package httpapi
 
 import (
@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
+	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
 const (
@@ -38,16 +39,17 @@ const (
 type api struct {
 	engine   *engine.Engine
 	webhooks *incoming.Service
+	notify   *notify.Service
 	log      *slog.Logger
 	slots    *limit.FairSemaphore
 	bodies   *limit.Pool
 }
 
 // New returns the handler. Each request's context must carry an httpauth.Caller.
-func New(e *engine.Engine, webhooks *incoming.Service, log *slog.Logger) http.Handler {
+func New(e *engine.Engine, webhooks *incoming.Service, n *notify.Service, log *slog.Logger) http.Handler {
 	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
 	a := &api{
-		engine: e, webhooks: webhooks, log: telemetry.Sampled(log, requestTimeout),
+		engine: e, webhooks: webhooks, notify: n, log: telemetry.Sampled(log, requestTimeout),
 		slots: slots, bodies: limit.NewPool(maxLargeBodies),
 	}
 	mux := http.NewServeMux()
@@ -76,6 +78,18 @@ func (a *api) routes() map[string]http.HandlerFunc {
 		"GET /workflows/{id}/runs/{run}":           runHandler(a, (*engine.History).Run),
 		"GET /workflows/{id}/runs/{run}/approvals": runHandler(a, (*engine.History).Approvals),
 		"POST /workflows/{id}/runs/{run}/cancel":   runHandler(a, (*engine.History).Cancel),
+
+		"GET /api/notifications":                 a.accountHandler(nil),
+		"POST /api/notifications/preferences":    a.accountHandler(fromBody((*notify.Service).SetPreferences)),
+		"POST /api/notifications/devices":        a.accountHandler(fromBody((*notify.Service).AddDevice)),
+		"DELETE /api/notifications/devices/{id}": a.accountHandler(removeDevice),
+		"PUT /api/notifications/email":           a.accountHandler(fromBody((*notify.Service).SetAddress)),
+		"POST /api/notifications/email/verify":   a.accountHandler(fromBody((*notify.Service).VerifyAddress)),
+		"DELETE /api/notifications/email":        a.accountHandler(removeAddress),
+		"PUT /api/notifications/settings":        a.accountHandler(fromBody((*notify.Service).SetSettings)),
+		"POST /api/notifications/activity":       a.reportActivity,
+		"GET /unsubscribe/{token}":               confirmUnsubscribe,
+		"POST /unsubscribe/{token}":              a.unsubscribe,
 	}
 }
 

@@ -1,0 +1,184 @@
+import { Group, Stack, Switch, Text, TextInput } from "@mantine/core";
+import { type PropsWithChildren, useEffect, useState } from "react";
+import { now } from "../relay/events";
+import { type Account, loadAccount, savePreferences, useAccount } from "../state/notifications";
+import { ActionButton, type Fields, Form, showError, showSuccess } from "../ui/actions";
+import { formatDateTime } from "../ui/format";
+import { Async } from "../ui/states";
+import { isEnabled, setEnabled } from "./device";
+import { Email } from "./Email";
+import { enablePush, hasPush, permission, removeDevice, supportsPush, thisDevice } from "./push";
+
+function Section({ title, children }: PropsWithChildren<{ title: string }>) {
+  return (
+    <Stack component="section" aria-label={title} gap="xs">
+      <Text component="h3" fw={600}>
+        {title}
+      </Text>
+      {children}
+    </Stack>
+  );
+}
+
+export default function Preferences() {
+  const result = { ...useAccount(), mutate: loadAccount };
+  useEffect(() => void loadAccount(), []);
+  return (
+    <Stack gap="lg">
+      You are notified of mentions, direct messages, replies in your threads and approval requests. Each
+      channel's menu has its own setting.
+      <Section title="This device">
+        <ThisDevice account={result.data} />
+      </Section>
+      <Async result={result}>
+        {(account) => (
+          <>
+            <Section title="Do not disturb">
+              <Pause until={account.preferences.paused_until} />
+            </Section>
+            <Section title="Keywords and quiet hours">
+              <Rules account={account} />
+            </Section>
+            {account.email.available && (
+              <Section title="Email">
+                <Email email={account.email} />
+              </Section>
+            )}
+            {account.devices.length > 0 && (
+              <Section title="Devices with push">
+                <Devices devices={account.devices} />
+              </Section>
+            )}
+          </>
+        )}
+      </Async>
+    </Stack>
+  );
+}
+
+const explanations = {
+  unsupported: "This browser cannot show notifications for this site.",
+  denied: "Notifications are blocked. Allow them in the browser's settings for this site.",
+  default: "The browser will ask for your permission.",
+  granted: "They appear while Apiary is open in a tab.",
+};
+
+function ThisDevice({ account }: { account?: Account }) {
+  const [allowed, setAllowed] = useState(permission);
+  const [desktop, setDesktop] = useState(() => isEnabled("desktop"));
+  const [busy, setBusy] = useState(false);
+  const toggleDesktop = async (on: boolean) => {
+    setEnabled("desktop", on);
+    setDesktop(on);
+    if (on) setAllowed(await Notification.requestPermission());
+  };
+  const togglePush = async (on: boolean) => {
+    if (!account) return;
+    setBusy(true);
+    await (on ? enablePush(account) : removeDevice(thisDevice() ?? "")).catch(showError);
+    setAllowed(permission);
+    setBusy(false);
+  };
+  return (
+    <>
+      <Switch
+        label="Desktop notifications"
+        description={explanations[allowed ?? "unsupported"]}
+        disabled={!allowed || allowed === "denied"}
+        checked={desktop && allowed === "granted"}
+        onChange={(event) => toggleDesktop(event.target.checked)}
+      />
+      <Switch
+        label="Push notifications"
+        description={
+          supportsPush()
+            ? "They arrive while you are away, even if Apiary is closed."
+            : "They need HTTPS. On an iPhone or iPad, add Apiary to the Home Screen first."
+        }
+        disabled={!supportsPush() || allowed === "denied" || !account || busy}
+        checked={hasPush(account)}
+        onChange={(event) => togglePush(event.target.checked)}
+      />
+      <Switch
+        label="Sound"
+        defaultChecked={isEnabled("sound")}
+        onChange={(event) => setEnabled("sound", event.target.checked)}
+      />
+    </>
+  );
+}
+
+const pauses = { "30 minutes": 1800, "2 hours": 7200, "24 hours": 86_400, "1 week": 604_800 };
+
+function Pause({ until }: { until: number }) {
+  if (until > now()) {
+    return (
+      <Group justify="space-between">
+        Paused until {formatDateTime(until)}.
+        <ActionButton action={() => savePreferences({ paused_until: 0 })}>Resume</ActionButton>
+      </Group>
+    );
+  }
+  return (
+    <Group gap="xs">
+      {Object.entries(pauses).map(([label, seconds]) => (
+        <ActionButton key={label} action={() => savePreferences({ paused_until: now() + seconds })}>
+          {label}
+        </ActionButton>
+      ))}
+    </Group>
+  );
+}
+
+function Rules({ account }: { account: Account }) {
+  const { keywords, quiet_hours } = account.preferences;
+  const zone = quiet_hours?.time_zone ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const save = async (field: Fields) => {
+    const hours = { start: field("start"), end: field("end"), time_zone: field("zone") };
+    await savePreferences({
+      keywords: field("keywords")
+        .split(",")
+        .filter((keyword) => keyword.trim()),
+      quiet_hours: hours.start || hours.end ? hours : {},
+    });
+    showSuccess("Preferences saved.");
+  };
+  return (
+    <Form submit="Save preferences" button={{ mr: "auto" }} onSubmit={save}>
+      <TextInput
+        name="keywords"
+        label="Keywords"
+        description="They notify you in the channels that you have joined. Separate them with commas."
+        defaultValue={keywords.join(", ")}
+      />
+      <Group grow align="start">
+        <TextInput name="start" type="time" label="Quiet from" defaultValue={quiet_hours?.start} />
+        <TextInput name="end" type="time" label="Quiet until" defaultValue={quiet_hours?.end} />
+      </Group>
+      <TextInput name="zone" label="Time zone" list="time-zones" defaultValue={zone} />
+      <datalist id="time-zones">
+        {Intl.supportedValuesOf("timeZone").map((name) => (
+          <option key={name} value={name} />
+        ))}
+      </datalist>
+    </Form>
+  );
+}
+
+function Devices({ devices }: Pick<Account, "devices">) {
+  return devices.map(({ id, name, created_at, failing }) => (
+    <Group key={id} justify="space-between" wrap="nowrap">
+      <div>
+        {name || "Unnamed device"}
+        {id === thisDevice() && " (this device)"}
+        <Text c="dimmed" size="xs">
+          Added {formatDateTime(created_at)}
+          {failing && ". Its push service refused the last notification."}
+        </Text>
+      </div>
+      <ActionButton flex="none" action={() => removeDevice(id)}>
+        Remove
+      </ActionButton>
+    </Group>
+  ));
+}

@@ -1,0 +1,41 @@
+import { lazy } from "react";
+import { onOnline } from "../relay/socket";
+import { onMutesChange, syncLevels } from "../state/mute";
+import { useAccount } from "../state/notifications";
+import { openDialog } from "../ui/actions";
+import { Boundary } from "../ui/states";
+import { reportActivity } from "./activity";
+import { checkPush } from "./push";
+
+const Preferences = lazy(() => import("./Preferences"));
+
+export const openNotificationSettings = () =>
+  openDialog(
+    "Notifications",
+    <Boundary>
+      <Preferences />
+    </Boundary>,
+  );
+
+const refreshMs = 10_000;
+let refreshedAt = 0;
+
+/** Picks up the changes that were made on other devices, at most every few seconds. */
+export function refreshPreferences() {
+  if (Date.now() - refreshedAt < refreshMs) return;
+  refreshedAt = Date.now();
+  void syncLevels();
+}
+
+/** Keeps the preferences, this device and the user's activity up to date. */
+export function syncNotifications() {
+  const stop = useAccount.subscribe(({ data }) => {
+    if (!data) return;
+    stop();
+    checkPush(data).catch(console.warn);
+  });
+  onOnline(refreshPreferences);
+  addEventListener("focus", refreshPreferences);
+  onMutesChange(syncLevels);
+  reportActivity();
+}

@@ -1,0 +1,20 @@
+// The page's side of the service worker, public/sw.js.
+
+import { navigate } from "wouter/use-hash-location";
+import { isHex32 } from "../relay/events";
+import { relayUrl } from "../relay/http";
+import { messagePath } from "../state/links";
+
+/** Plain HTTP and some private windows have no service workers. */
+export const registration = async () => navigator.serviceWorker?.getRegistration();
+
+export function startWorker() {
+  navigator.serviceWorker?.register(relayUrl("sw.js")).catch(console.warn);
+  navigator.serviceWorker?.addEventListener("message", ({ data }) => {
+    if (isHex32(data?.open ?? "")) navigate(messagePath(data.open));
+  });
+}
+
+export async function closeNotifications() {
+  for (const notification of (await (await registration())?.getNotifications?.()) ?? []) notification.close();
+}

@@ -1,0 +1,122 @@
+// Package mailer sends plain-text email through the operator's SMTP server.
+package mailer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	netmail "net/mail"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/wneessen/go-mail"
+)
+
+const (
+	// stageTimeout limits each stage of a session: connecting, logging in, sending and closing.
+	stageTimeout = 8 * time.Second
+	// probeTimeout fits within the time that "apiary doctor" allows.
+	probeTimeout = 4 * time.Second
+)
+
+// ErrRejected means that the server refused the recipient for good.
+var ErrRejected = errors.New("the SMTP server rejected the recipient")
+
+var errURL = errors.New("--workflow.smtp-url must be smtp://, smtps:// or smtp+plain://, " +
+	"followed by [USER:PASSWORD@]HOST[:PORT], with special characters percent-encoded")
+
+// Mailer is safe for concurrent use. Each message uses a new connection.
+type Mailer struct {
+	host    string
+	from    *netmail.Address
+	options []mail.Option
+}
+
+// New returns a Mailer without connecting. The scheme of serverURL selects mandatory STARTTLS (smtp),
+// implicit TLS (smtps) or no TLS (smtp+plain). Errors never contain the URL.
+func New(serverURL, from string) (*Mailer, error) {
+	u, err := url.Parse(serverURL)
+	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+		return nil, errURL
+	}
+	m := &Mailer{host: u.Hostname()}
+	if m.from, err = netmail.ParseAddress(from); err != nil {
+		return nil, errors.New(`--workflow.smtp-from must be an address, such as "Apiary <apiary@example.com>"`)
+	}
+	var defaultPort string
+	switch u.Scheme {
+	case "smtp":
+		defaultPort = "587"
+		m.options = append(m.options, mail.WithTLSPolicy(mail.TLSMandatory))
+	case "smtps":
+		defaultPort = "465"
+		m.options = append(m.options, mail.WithSSL())
+	case "smtp+plain":
+		if u.User != nil {
+			return nil, errors.New("--workflow.smtp-url: smtp+plain:// would expose the password; use smtp:// or smtps://")
+		}
+		defaultPort = "25"
+		m.options = append(m.options, mail.WithTLSPolicy(mail.NoTLS))
+	default:
+		return nil, errURL
+	}
+	port, err := strconv.ParseUint(cmp.Or(u.Port(), defaultPort), 10, 16)
+	if err != nil || port == 0 {
+		return nil, errURL
+	}
+	m.options = append(m.options, mail.WithPort(int(port)), mail.WithoutNoop())
+	if u.User != nil {
+		password, _ := u.User.Password()
+		m.options = append(m.options,
+			mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(u.User.Username()), mail.WithPassword(password))
+	}
+	return m, nil
+}
+
+// Message is one email. Only Body may hold text that users wrote.
+type Message struct {
+	// ID is the local part of the Message-ID. A repeated message must have the same one.
+	ID      string
+	To      string
+	Subject string
+	Body    string
+	// Unsubscribe, if set, is a URL that accepts a one-click request (RFC 8058).
+	Unsubscribe string
+}
+
+// Send returns nil once the server has accepted msg. Its errors do not contain the recipient.
+func (m *Mailer) Send(ctx context.Context, msg Message) error {
+	out := mail.NewMsg(mail.WithNoDefaultUserAgent())
+	out.FromMailAddress(m.from)
+	out.ToMailAddress(&netmail.Address{Address: msg.To})
+	out.Subject(msg.Subject)
+	out.SetMessageIDWithValue(msg.ID + m.from.Address[strings.LastIndexByte(m.from.Address, '@'):])
+	out.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834
+	if msg.Unsubscribe != "" {
+		out.SetListUnsubscribe(msg.Unsubscribe)
+		out.SetListUnsubscribePost()
+	}
+	out.SetBodyString(mail.TypeTextPlain, msg.Body)
+	err := m.session(ctx, stageTimeout, out)
+	if err == nil || out.IsDelivered() {
+		return nil
+	}
+	if e, ok := errors.AsType[*mail.SendError](err); ok && e.Reason == mail.ErrSMTPRcptTo && e.ErrorCode() >= 500 {
+		return fmt.Errorf("%w with code %d", ErrRejected, e.ErrorCode())
+	}
+	return errors.New(strings.ReplaceAll(err.Error(), msg.To, "RECIPIENT"))
+}
+
+// Probe connects and logs in, without sending anything.
+func (m *Mailer) Probe(ctx context.Context) error { return m.session(ctx, probeTimeout) }
+
+func (m *Mailer) session(ctx context.Context, timeout time.Duration, messages ...*mail.Msg) error {
+	client, err := mail.NewClient(m.host, append([]mail.Option{mail.WithTimeout(timeout)}, m.options...)...)
+	if err != nil {
+		return err
+	}
+	return client.DialAndSendWithContext(ctx, messages...)
+}

@@ -1,0 +1,239 @@
+package notify
+
+import (
+	"context"
+	"crypto/ecdh"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/SherClockHolmes/webpush-go"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+// activeFor is how long a report of activity lasts. Apps repeat it every minute.
+const activeFor = 90 * time.Second
+
+const (
+	sqlAccount = `
+SELECT c.public_key, c.hide_text, coalesce(s.preferences, '{}'), coalesce(a.address, ''), a.subscribed IS TRUE,
+    coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + ` LIMIT 1), ''),
+    coalesce((SELECT address FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2), ''),
+    (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
+        'created_at', floor(extract(epoch FROM created_at))) ORDER BY created_at), '[]')
+    FROM workflow.devices WHERE community_id = $1 AND pubkey = $2)
+FROM workflow.notification_settings c
+LEFT JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = $2
+LEFT JOIN workflow.email_addresses a ON a.community_id = $1 AND a.pubkey = $2
+WHERE c.community_id = $1`
+
+	sqlCreateSettings = `
+INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, $2, $3)
+ON CONFLICT DO NOTHING`
+
+	sqlSetHideText = `UPDATE workflow.notification_settings SET hide_text = $2 WHERE community_id = $1 AND hide_text <> $2`
+
+	sqlCommunityRole = `SELECT coalesce(workflow.community_role($1, $2), '')`
+
+	sqlLockSubscriber = `
+INSERT INTO workflow.subscribers (community_id, pubkey, base_url) VALUES ($1, $2, $3)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET base_url = excluded.base_url`
+
+	sqlPreferences = `SELECT preferences FROM workflow.subscribers WHERE community_id = $1 AND pubkey = $2`
+
+	sqlSavePreferences = `
+UPDATE workflow.subscribers SET preferences = $3, keywords = coalesce($4::text[], '{}'), watched = $5
+WHERE community_id = $1 AND pubkey = $2`
+
+	// Another user can take over a device only with its secret, as a browser's next user has it.
+	sqlAddDevice = `
+INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth)
+SELECT $1, $2, $3, $4, $5, $6, $7
+WHERE (SELECT count(*) FROM workflow.devices WHERE community_id = $1 AND pubkey = $2 AND id <> $3) < $8
+ON CONFLICT (community_id, id) DO UPDATE SET pubkey = $2, name = $4, p256dh = $6, auth = $7
+WHERE d.pubkey = $2 OR d.auth = $7`
+
+	sqlReportActivity = `
+UPDATE workflow.subscribers SET active_at = now(), active_until = now() + $3::interval
+WHERE community_id = $1 AND pubkey = $2`
+)
+
+// Account returns the caller's state. The first call in a community generates its VAPID keys.
+func (s *Service) Account(ctx context.Context, caller httpauth.Caller) (*notification.Account, error) {
+	a := &notification.Account{Email: notification.Email{Available: s.mailer != nil}}
+	read := func() error {
+		return s.db.QueryRow(ctx, sqlAccount, int64(caller.Community), caller.PubKey[:]).Scan(
+			&a.PushKey, &a.HideText, &a.Preferences, &a.Email.Address, &a.Email.Subscribed, &a.Email.Pending,
+			&a.Email.Suggested, &a.Devices)
+	}
+	err := read()
+	if errors.Is(err, pgx.ErrNoRows) {
+		if err = s.createSettings(ctx, caller); err == nil {
+			err = read()
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read notification settings: %w", err)
+	}
+	if a.Preferences.Channels == nil {
+		a.Preferences.Channels = map[string]notification.Level{}
+	}
+	if a.Preferences.Keywords == nil {
+		a.Preferences.Keywords = []string{}
+	}
+	return a, nil
+}
+
+// createSettings does nothing if the community has its settings.
+func (s *Service) createSettings(ctx context.Context, caller httpauth.Caller) error {
+	private, public, err := webpush.GenerateVAPIDKeys()
+	if err == nil {
+		_, err = s.db.Exec(ctx, sqlCreateSettings, int64(caller.Community), public, private)
+	}
+	return err
+}
+
+// change runs fn in a transaction that has locked the caller's row, which it creates if necessary.
+func (s *Service) change(ctx context.Context, caller httpauth.Caller, fn func(pgx.Tx) error) error {
+	if err := s.createSettings(ctx, caller); err != nil {
+		return err
+	}
+	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, sqlLockSubscriber, int64(caller.Community), caller.PubKey[:], caller.BaseURL())
+		if err != nil {
+			return err
+		}
+		return fn(tx)
+	})
+}
+
+// SetPreferences applies a change to the caller's preferences, or returns a fault.Invalid error. It
+// does not check that the channels exist, which would reveal hidden ones.
+func (s *Service) SetPreferences(ctx context.Context, caller httpauth.Caller, change notification.Change) error {
+	return s.change(ctx, caller, func(tx pgx.Tx) error {
+		var p notification.Preferences
+		if err := tx.QueryRow(ctx, sqlPreferences, int64(caller.Community), caller.PubKey[:]).Scan(&p); err != nil {
+			return err
+		}
+		if err := p.Apply(change, time.Now()); err != nil {
+			return fault.New(fault.Invalid, err.Error())
+		}
+		watched := []string{}
+		for channel, level := range p.Channels {
+			if level == notification.All {
+				watched = append(watched, channel)
+			}
+		}
+		_, err := tx.Exec(ctx, sqlSavePreferences, int64(caller.Community), caller.PubKey[:], p, p.Keywords, watched)
+		return err
+	})
+}
+
+// AddDevice registers a push subscription, or updates the one that has the same endpoint.
+func (s *Service) AddDevice(ctx context.Context, caller httpauth.Caller, sub notification.Subscription) error {
+	if err := s.checkSubscription(sub); err != nil {
+		return fault.New(fault.Invalid, err.Error())
+	}
+	hash := sha256.Sum256([]byte(sub.Endpoint))
+	return s.change(ctx, caller, func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sqlAddDevice, int64(caller.Community), caller.PubKey[:], hex.EncodeToString(hash[:16]),
+			oneLine(sub.Name, notification.MaxDeviceName), sub.Endpoint, sub.Keys.P256dh, sub.Keys.Auth,
+			notification.MaxDevices)
+		if err == nil && tag.RowsAffected() == 0 {
+			return fault.New(fault.Restricted, fmt.Sprintf(
+				"a user can have at most %d devices, and an endpoint one user; remove a device first", notification.MaxDevices))
+		}
+		return err
+	})
+}
+
+func (s *Service) checkSubscription(sub notification.Subscription) error {
+	u, err := url.Parse(sub.Endpoint)
+	if err != nil || len(sub.Endpoint) > notification.MaxEndpointSize || u.Hostname() == "" || u.User != nil ||
+		strings.ContainsRune(sub.Endpoint, 0) ||
+		u.Scheme != "https" && (u.Scheme != "http" || !slices.Contains(s.cfg.PushAllow, u.Hostname())) {
+		return fmt.Errorf("endpoint must be an https URL of at most %d bytes", notification.MaxEndpointSize)
+	}
+	if _, err := ecdh.P256().NewPublicKey(decodeKey(sub.Keys.P256dh)); err != nil {
+		return errors.New("keys.p256dh must be an uncompressed P-256 point in base64url, without padding")
+	}
+	if len(decodeKey(sub.Keys.Auth)) != 16 {
+		return errors.New("keys.auth must be 16 bytes in base64url, without padding")
+	}
+	return nil
+}
+
+// decodeKey returns nil unless text is the canonical encoding of a value.
+func decodeKey(text string) []byte {
+	key, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || base64.RawURLEncoding.EncodeToString(key) != text {
+		return nil
+	}
+	return key
+}
+
+// RemoveDevice deletes one of the caller's devices, or returns a fault.NotFound error.
+func (s *Service) RemoveDevice(ctx context.Context, caller httpauth.Caller, id string) error {
+	notFound := fault.New(fault.NotFound, "device not found")
+	if _, err := hex.DecodeString(id); err != nil {
+		return notFound
+	}
+	tag, err := s.db.Exec(ctx, sqlDeleteDevice, int64(caller.Community), id, caller.PubKey[:])
+	if err == nil && tag.RowsAffected() == 0 {
+		return notFound
+	}
+	return err
+}
+
+// ReportActivity records that the caller is using an app, or has just stopped. Messages that arrived
+// before the report are not pushed, because the app has shown them.
+func (s *Service) ReportActivity(ctx context.Context, caller httpauth.Caller, activity notification.Activity) error {
+	var lease time.Duration
+	if activity.Active {
+		lease = activeFor
+	}
+	_, err := s.db.Exec(ctx, sqlReportActivity, int64(caller.Community), caller.PubKey[:], lease)
+	return err
+}
+
+// SetSettings changes the community's settings. It requires an owner or admin.
+func (s *Service) SetSettings(ctx context.Context, caller httpauth.Caller, settings notification.Settings) error {
+	community := int64(caller.Community)
+	var role access.Role
+	if err := s.db.QueryRow(ctx, sqlCommunityRole, community, caller.PubKey[:]).Scan(&role); err != nil {
+		return err
+	}
+	if !role.Moderates() {
+		return fault.New(fault.Restricted, "only owners and admins may change the community's notification settings")
+	}
+	if err := s.createSettings(ctx, caller); err != nil {
+		return err
+	}
+	action := "notifications.text_shown"
+	if settings.HideText {
+		action = "notifications.text_hidden"
+	}
+	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		tag, err := tx.Exec(ctx, sqlSetHideText, community, settings.HideText)
+		if err != nil || tag.RowsAffected() == 0 {
+			return err
+		}
+		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
+			Community: community, Action: action, Actor: caller.PubKey[:], ObjectType: "community",
+		})
+	})
+}

@@ -1,0 +1,244 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
+)
+
+// Limits on a community's verification emails per day. Anyone can make keys in an open community, so
+// all of its non-members share one small allowance.
+const (
+	maxCodesPerUser    = 5
+	maxCodesPerMailbox = 3
+	maxMemberCodes     = 1000
+	maxNonMemberCodes  = 20
+)
+
+const maxAddressSize = 254 // RFC 5321
+
+const (
+	// isUsable is true if a code is less than an hour old and has been tried fewer than five times.
+	isUsable     = `created_at > now() - interval '1 hour' AND attempts < 5`
+	wherePending = `community_id = $1 AND pubkey = $2 AND ` + isUsable
+
+	sqlIsVerified = `
+SELECT EXISTS (SELECT FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)
+    OR EXISTS (SELECT FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)`
+
+	// A new address gets a new token, so that the old one's reader cannot unsubscribe it.
+	sqlSaveAddress = `
+INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token) VALUES ($1, $2, $3, $4)
+ON CONFLICT (community_id, pubkey) DO UPDATE SET address = $3, subscribed = true,
+    token = CASE WHEN a.address = $3 THEN a.token ELSE $4 END,
+    verified_at = CASE WHEN a.address = $3 THEN a.verified_at ELSE now() END`
+
+	sqlDeleteAddress = `DELETE FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2`
+
+	sqlWithdrawCodes = `
+UPDATE workflow.email_codes SET pubkey = NULL, address = NULL, code = NULL WHERE community_id = $1 AND pubkey = $2`
+
+	// Keeps the counts in sqlCreateCode exact.
+	sqlLockCodes = `SELECT pg_advisory_xact_lock(hashtext('workflow.email_codes'), hashint8($1))`
+
+	sqlCreateCode = `
+WITH caller AS (SELECT coalesce(workflow.community_role($1, $2), '') <> '' AS is_member)
+INSERT INTO workflow.email_codes (community_id, pubkey, id, address, code, requester, mailbox, is_member)
+SELECT $1, $2, $3, $4, $5, $6, $7, caller.is_member FROM caller
+WHERE (
+    SELECT count(*) FILTER (WHERE c.requester = $6) < $8
+        AND count(*) FILTER (WHERE c.mailbox = $7) < $9
+        AND count(*) < CASE WHEN caller.is_member THEN $10::integer ELSE $11::integer END
+    FROM workflow.email_codes c
+    WHERE c.community_id = $1 AND c.is_member = caller.is_member AND c.created_at > now() - interval '1 day')`
+
+	sqlTryCode = `
+UPDATE workflow.email_codes SET attempts = attempts + 1 WHERE ` + wherePending + ` RETURNING address, code`
+
+	sqlCodeToSend = `
+SELECT c.address, c.code, s.base_url
+FROM (SELECT * FROM workflow.email_codes WHERE community_id = $1 AND id = $2 AND ` + isUsable + `) AS c
+JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = c.pubkey`
+
+	sqlUnsubscribe = `
+WITH a AS (
+    UPDATE workflow.email_addresses SET subscribed = false WHERE community_id = $1 AND token = $2 RETURNING pubkey),
+items AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey IN (SELECT pubkey FROM a))
+SELECT EXISTS (SELECT FROM a)`
+)
+
+var (
+	// validAddress excludes quoting, and the characters with which a local part can name another host.
+	validAddress = regexp.MustCompile(`^[a-z0-9_'+=-]+(\.[a-z0-9_'+=-]+)*@[a-z0-9-]+(\.[a-z0-9-]+)+$`)
+	validToken   = regexp.MustCompile(`^[A-Z2-7]{26,64}$`)
+)
+
+// SetAddress subscribes an address that the caller or their sign-in provider has verified. For any
+// other, it sends a code, or returns a fault.Restricted error at a limit. The caller chooses none of
+// the email's text.
+func (s *Service) SetAddress(ctx context.Context, caller httpauth.Caller, req notification.AddressRequest) error {
+	address := strings.ToLower(strings.TrimSpace(req.Address))
+	switch {
+	case s.mailer == nil:
+		return fault.New(fault.Restricted, "this relay does not send email; ask its operator to set --workflow.smtp-url")
+	case len(address) > maxAddressSize || !validAddress.MatchString(address):
+		return fault.New(fault.Invalid, "the address must have the form name@example.com, in ASCII")
+	}
+	return s.change(ctx, caller, func(tx pgx.Tx) error {
+		var verified bool
+		err := tx.QueryRow(ctx, sqlIsVerified, int64(caller.Community), caller.PubKey[:], address).Scan(&verified)
+		if err != nil {
+			return err
+		}
+		if verified {
+			return saveAddress(ctx, tx, caller, address)
+		}
+		return s.createCode(ctx, tx, caller, address)
+	})
+}
+
+func saveAddress(ctx context.Context, tx pgx.Tx, caller httpauth.Caller, address string) error {
+	b := &pgx.Batch{}
+	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
+	b.Queue(sqlSaveAddress, int64(caller.Community), caller.PubKey[:], address, rand.Text())
+	return tx.SendBatch(ctx, b).Close()
+}
+
+func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpauth.Caller, address string) error {
+	job := codeArgs{int64(caller.Community), uuid.New()}
+	b := &pgx.Batch{}
+	b.Queue(sqlLockCodes, job.Community)
+	b.Queue(sqlWithdrawCodes, job.Community, caller.PubKey[:])
+	if err := tx.SendBatch(ctx, b).Close(); err != nil {
+		return err
+	}
+	payer := cmp.Or(caller.Owner, caller.PubKey)
+	requester := sha256.Sum256(payer[:])
+	box := sha256.Sum256([]byte(canonicalMailbox(address)))
+	tag, err := tx.Exec(ctx, sqlCreateCode, job.Community, caller.PubKey[:], job.ID, address, newCode(),
+		requester[:], box[:], maxCodesPerUser, maxCodesPerMailbox, maxMemberCodes, maxNonMemberCodes)
+	if err != nil {
+		return err
+	}
+	if tag.RowsAffected() == 0 {
+		return fault.New(fault.Restricted, "too many verification emails; try again tomorrow")
+	}
+	_, err = s.jobs.InsertTx(ctx, tx, job, &river.InsertOpts{Queue: Queue, Priority: directPriority})
+	return err
+}
+
+// canonicalMailbox maps the usual aliases of an address to one value, so that they share a limit.
+func canonicalMailbox(address string) string {
+	local, domain, _ := strings.Cut(address, "@")
+	local, _, _ = strings.Cut(local, "+")
+	return strings.ReplaceAll(local, ".", "") + "@" + domain
+}
+
+func newCode() string {
+	var random [8]byte
+	rand.Read(random[:])
+	return fmt.Sprintf("%08d", binary.BigEndian.Uint64(random[:])%100_000_000)
+}
+
+// VerifyAddress makes the pending address the caller's own, or returns a fault.Invalid error. The
+// caller also gets the imported messages of authors who had that address.
+func (s *Service) VerifyAddress(ctx context.Context, caller httpauth.Caller, req notification.Verification) error {
+	// The attempt must count even if the code is wrong, so it is not part of the transaction.
+	var address, code string
+	err := s.db.QueryRow(ctx, sqlTryCode, int64(caller.Community), caller.PubKey[:]).Scan(&address, &code)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return fault.New(fault.Invalid, "the code has expired or was tried too often; ask for a new one")
+	case err != nil:
+		return err
+	case subtle.ConstantTimeCompare([]byte(code), []byte(strings.TrimSpace(req.Code))) != 1:
+		return fault.New(fault.Invalid, "the code is wrong")
+	}
+	// This comes first, so that the code can be used again if it fails.
+	claim := &ingestv1.ClaimByEmailRequest{Community: int64(caller.Community), Pubkey: caller.PubKey[:], Email: address}
+	if _, err := s.ingest.ClaimByEmail(ctx, claim); err != nil {
+		return fmt.Errorf("claim imported history: %w", err)
+	}
+	return s.change(ctx, caller, func(tx pgx.Tx) error { return saveAddress(ctx, tx, caller, address) })
+}
+
+// RemoveAddress deletes the caller's verified and pending addresses, if they have any.
+func (s *Service) RemoveAddress(ctx context.Context, caller httpauth.Caller) error {
+	b := &pgx.Batch{}
+	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
+	b.Queue(sqlDeleteAddress, int64(caller.Community), caller.PubKey[:])
+	return s.db.SendBatch(ctx, b).Close()
+}
+
+// Unsubscribe stops the digests whose links have the token, or returns a fault.NotFound error.
+func (s *Service) Unsubscribe(ctx context.Context, caller httpauth.Caller, token string) (err error) {
+	var found bool
+	if validToken.MatchString(token) {
+		err = s.db.QueryRow(ctx, sqlUnsubscribe, int64(caller.Community), token).Scan(&found)
+	}
+	if err == nil && !found {
+		return fault.New(fault.NotFound, "this link is no longer valid")
+	}
+	return err
+}
+
+// codeArgs is the job that sends a verification email.
+type codeArgs struct {
+	Community int64     `json:"community"`
+	ID        uuid.UUID `json:"id"`
+}
+
+func (codeArgs) Kind() string { return "email_code" }
+
+const codeText = `Your code is %s. It expires in an hour.
+
+Someone asked %s to send its notifications to this address. If that was you, enter the code in the
+app. Do not share it.
+
+If it was not you, ignore this email. No notifications are sent without the code.
+`
+
+func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, error) {
+	var address, code, baseURL string
+	err := s.withDB(ctx, job.Community, func() error {
+		return s.db.QueryRow(ctx, sqlCodeToSend, job.Community, job.ID).Scan(&address, &code, &baseURL)
+	})
+	if err != nil {
+		return 0, err
+	}
+	if s.mailer == nil { // another replica may have the setting
+		return mailLease, nil
+	}
+	release, ok := s.sends.acquire(slot{viaEmail, maxEmailSends})
+	if !ok {
+		return 0, errBusy
+	}
+	defer release()
+	host := hostOf(baseURL)
+	msg := mailer.Message{
+		ID: "code." + job.ID.String(), To: address, Subject: "Verify your address for " + host,
+		Body: fmt.Sprintf(codeText, code, host),
+	}
+	if !s.mail(ctx, msg) {
+		return mailLease, nil
+	}
+	return 0, nil
+}

@@ -1,0 +1,193 @@
+package notify
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
+)
+
+const (
+	// emailDelay is how long a message stays unread before it is mailed, and the time between digests.
+	emailDelay = 15 * time.Minute
+	// mailLease outlasts an SMTP session. It is also the delay after a failed one.
+	mailLease = time.Minute
+	// maxDigestItems is the number of waiting messages that one digest settles.
+	maxDigestItems = 5000
+	// maxCounted is the number of unread messages at which a digest stops counting.
+	maxCounted = 100
+	// maxListed is the number of messages that a digest shows.
+	maxListed = 20
+)
+
+const (
+	// Index: digest_items_pkey, email_addresses_pkey, subscribers_pkey, events_id.
+	sqlDigest = `
+SELECT a.address, a.token, s.base_url, s.preferences, c.hide_text,
+    a.subscribed AND EXISTS (SELECT FROM workflow.recent_messages m
+        WHERE m.community_id = $1 AND m.id = $3 AND workflow.is_unread($1, m.channel_id, $2, m.id)),
+    (s.active_until > now()) IS TRUE, a.mail_after - now()
+FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s, workflow.notification_settings c
+WHERE i.community_id = $1 AND i.pubkey = $2 AND i.message = $3 AND a.community_id = $1 AND a.pubkey = $2
+    AND s.community_id = $1 AND s.pubkey = $2 AND c.community_id = $1`
+
+	sqlDropDigestItem = `DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = $3`
+
+	// Takes the lease, and returns the waiting messages.
+	sqlStartDigest = `
+UPDATE workflow.email_addresses SET mail_after = now() + $4::interval
+WHERE community_id = $1 AND pubkey = $2 AND address = $3 AND subscribed AND mail_after <= now()
+RETURNING ARRAY(SELECT message FROM workflow.digest_items
+    WHERE community_id = $1 AND pubkey = $2 ORDER BY created_at LIMIT $5)`
+
+	sqlDigestEntries = `
+SELECT ` + previewColumns + `, i.reasons FROM (
+    SELECT i.message, i.reasons FROM workflow.digest_items i CROSS JOIN LATERAL (
+        SELECT m.seq, m.channel_id FROM workflow.recent_messages m
+        WHERE m.community_id = $1 AND m.id = i.message OFFSET 0) AS m
+    WHERE i.community_id = $1 AND i.pubkey = $2 AND i.message = ANY ($3)
+        AND workflow.is_unread($1, m.channel_id, $2, i.message)
+    ORDER BY m.seq DESC LIMIT $4
+) AS i
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.id = i.message OFFSET 0) AS m
+ORDER BY m.seq DESC`
+
+	sqlFinishDigest = `
+WITH done AS (DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = ANY ($3))
+UPDATE workflow.email_addresses SET mail_after = now() + $4::interval WHERE community_id = $1 AND pubkey = $2`
+)
+
+// digestArgs is the job that makes sure that one message is mailed, unless it is read first. The first
+// such job of a user takes all waiting messages, and the others then find nothing to do.
+type digestArgs struct {
+	Community int64        `json:"community"`
+	User      nostr.PubKey `json:"user"`
+	Message   nostr.ID     `json:"message"`
+}
+
+func (digestArgs) Kind() string { return "digest" }
+
+// mailbox is a row of sqlDigest.
+type mailbox struct {
+	Address, Token, BaseURL string
+	Preferences             notification.Preferences
+	HideText                bool
+	Due, Active             bool
+	Wait                    time.Duration
+}
+
+// entry is a row of sqlDigestEntries.
+type entry struct {
+	preview
+	Reasons reasons
+}
+
+func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, error) {
+	var box mailbox
+	err := s.withDB(ctx, job.Community, func() (err error) {
+		rows, _ := s.db.Query(ctx, sqlDigest, job.Community, job.User[:], job.Message[:])
+		box, err = pgx.CollectOneRow(rows, pgx.RowToStructByPos[mailbox])
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case !box.Due:
+		s.count(ctx, viaEmail, outcomeSkipped)
+		return 0, s.record(ctx, job.Community, sqlDropDigestItem, job.User[:], job.Message[:])
+	case box.Active || box.Preferences.Silent(time.Now()) || s.mailer == nil:
+		return emailDelay, nil
+	case box.Wait > 0:
+		return box.Wait, nil
+	}
+	release, ok := s.sends.acquire(slot{viaEmail, maxEmailSends})
+	if !ok {
+		return 0, errBusy
+	}
+	defer release()
+	return s.sendDigest(ctx, job, &box)
+}
+
+func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) (time.Duration, error) {
+	var items [][]byte
+	var entries []*entry
+	err := s.withDB(ctx, job.Community, func() error {
+		row := s.db.QueryRow(ctx, sqlStartDigest, job.Community, job.User[:], box.Address, mailLease, maxDigestItems)
+		err := row.Scan(&items)
+		if err == nil {
+			rows, _ := s.db.Query(ctx, sqlDigestEntries, job.Community, job.User[:], items, maxCounted)
+			entries, err = pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[entry])
+		}
+		return err
+	})
+	if errors.Is(err, pgx.ErrNoRows) { // another job has the lease
+		return retryDelay, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	entries = slices.DeleteFunc(entries, func(e *entry) bool { return e.Reasons.wanted(&box.Preferences, e.Channel) == 0 })
+	var pause time.Duration
+	if len(entries) > 0 {
+		if !s.mail(ctx, box.compose(entries)) {
+			return mailLease, nil
+		}
+		pause = emailDelay
+	}
+	return 0, s.record(ctx, job.Community, sqlFinishDigest, job.User[:], items, pause)
+}
+
+// mail sends msg, and reports whether the result is final.
+func (s *Service) mail(ctx context.Context, msg mailer.Message) (final bool) {
+	err := s.mailer.Send(ctx, msg)
+	outcome := outcomeSent
+	if err != nil {
+		outcome = outcomeFailed
+		s.log.WarnContext(ctx, "sending email failed", slog.Any("error", err))
+	}
+	if errors.Is(err, mailer.ErrRejected) {
+		outcome = outcomeRejected
+	}
+	s.count(ctx, viaEmail, outcome)
+	return outcome != outcomeFailed
+}
+
+// compose returns the digest of entries, which are ordered newest first. Text that users wrote appears
+// only in the body, on lines that cannot be mistaken for the relay's own.
+func (box *mailbox) compose(entries []*entry) mailer.Message {
+	host := hostOf(box.BaseURL)
+	subject := fmt.Sprintf("%d unread messages on %s", len(entries), host)
+	switch len(entries) {
+	case 1:
+		subject = "1 unread message on " + host
+	case maxCounted:
+		subject = fmt.Sprintf("%d or more unread messages on %s", maxCounted, host)
+	}
+	var body strings.Builder
+	for _, e := range slices.Backward(entries[:min(len(entries), maxListed)]) {
+		title, text := e.render(box.HideText)
+		fmt.Fprintf(&body, "From %s:\n> %s\n%s/#/m/%x\n\n", title, text, box.BaseURL, e.ID)
+	}
+	if len(entries) > maxListed {
+		fmt.Fprintf(&body, "Earlier messages are in your inbox: %s/#/inbox\n\n", box.BaseURL)
+	}
+	unsubscribe := box.BaseURL + "/unsubscribe/" + box.Token
+	fmt.Fprintf(&body, "-- \nYou asked %s for email about messages that you have not read.\nUnsubscribe: %s\n",
+		host, unsubscribe)
+	id := sha256.Sum256(append([]byte(box.Token), entries[0].ID...))
+	return mailer.Message{
+		ID: fmt.Sprintf("digest.%x", id[:16]), To: box.Address, Subject: subject, Body: body.String(),
+		Unsubscribe: unsubscribe,
+	}
+}

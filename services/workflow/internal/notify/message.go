@@ -1,0 +1,175 @@
+package notify
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+	"unicode"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+)
+
+const (
+	// maxMentions is the number of a message's p tags that notify.
+	maxMentions = 200
+	// Lengths in a notification, in characters.
+	maxNameLength = 60
+	maxTextLength = 200
+)
+
+// reasons is the set of reasons to notify one user of one message. The values are stored.
+type reasons int
+
+const (
+	mentioned reasons = 1 << iota
+	inConversation
+	followsThread
+	inAudience // of @channel or a group mention
+	usedKeyword
+	watchesChannel
+
+	// direct reasons concern few users per message.
+	direct = mentioned | inConversation | followsThread
+)
+
+// wanted returns the reasons that the user's level in a channel allows.
+func (r reasons) wanted(p *notification.Preferences, channel string) reasons {
+	switch p.Channels[channel] {
+	case notification.None:
+		return 0
+	case notification.Mentions:
+		return r &^ (inConversation | watchesChannel)
+	case notification.All:
+		return r
+	default:
+		return r &^ watchesChannel
+	}
+}
+
+func decode(raw []byte) (*nostr.Event, error) {
+	limits := wire.DefaultLimits()
+	limits.Frame = len(raw)
+	return wire.DecodeEvent(raw, limits)
+}
+
+// mentions returns the keys in ev's p tags. A workflow's first p tag only names its owner.
+func mentions(ev *nostr.Event) (keys [][]byte) {
+	skip := ev.Tags.Count("buzz:workflow") > 0
+	for tag := range ev.Tags.All("p") {
+		key, err := nostr.ParsePubKey(tag.Value())
+		if err == nil && !skip && len(keys) < maxMentions {
+			keys = append(keys, key[:])
+		}
+		skip = false
+	}
+	return keys
+}
+
+// mentionsChannel reports whether ev has @channel. @here is meant for those who are not away.
+func mentionsChannel(ev *nostr.Event) bool {
+	for tag := range ev.Tags.All("mention") {
+		if tag.Value() == "channel" {
+			return true
+		}
+	}
+	return false
+}
+
+// postedFor returns the user whose webhook or workflow posted ev. Clients cannot set these tags.
+func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
+	var text string
+	for tag := range ev.Tags.All(kind.WebhookTag) {
+		text = tag[len(tag)-1]
+	}
+	if ev.Kind == nostr.KindChat && ev.Tags.Count(kind.WorkflowTag) > 0 {
+		text, _ = ev.Tags.First("p")
+	}
+	key, err := nostr.ParsePubKey(text)
+	return key, err == nil
+}
+
+// previewColumns selects a preview from m, a row of workflow.recent_messages.
+const previewColumns = `m.id, m.committed_at, m.h, m.channel_name, m.in_conversation, m.body, m.edit, m.profile`
+
+// preview holds what a notification shows of a message.
+type preview struct {
+	ID             []byte
+	Time           time.Time
+	Channel        string
+	ChannelName    string
+	InConversation bool
+	Body           eventlog.JSON
+	Edit           eventlog.JSON
+	Profile        eventlog.JSON
+}
+
+// render returns one line of title and one of text. Neither has control characters.
+func (p *preview) render(hideText bool) (title, text string) {
+	var ev nostr.Event
+	if decoded, err := decode(p.Body); err == nil {
+		ev = *decoded
+	}
+	author := p.author(&ev)
+	title = author
+	if !p.InConversation {
+		title += " in #" + oneLine(cmp.Or(p.ChannelName, p.Channel), maxNameLength)
+	}
+	if edit, err := decode(p.Edit); err == nil {
+		ev.Content = edit.Content
+	}
+	switch {
+	case ev.Kind == nostr.KindApprovalRequested && hideText:
+		return title, "Approval needed"
+	case ev.Kind == nostr.KindApprovalRequested:
+		var request struct{ Message string }
+		_ = json.Unmarshal([]byte(ev.Content), &request) // the title is enough
+		return title, oneLine("Approval needed: "+request.Message, maxTextLength)
+	case hideText:
+		ev.Content = ""
+	}
+	return title, cmp.Or(oneLine(ev.Content, maxTextLength), "New message")
+}
+
+func (p *preview) author(ev *nostr.Event) string {
+	if name, ok := ev.Tags.First(kind.WebhookTag); ok {
+		return oneLine(name, maxNameLength) + " (bot)"
+	}
+	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
+		return "Workflow"
+	}
+	var profile struct {
+		DisplayName string `json:"display_name"`
+		Name        string `json:"name"`
+	}
+	if event, err := decode(p.Profile); err == nil {
+		_ = json.Unmarshal([]byte(event.Content), &profile) // the key stands in for a missing name
+	}
+	return cmp.Or(oneLine(cmp.Or(profile.DisplayName, profile.Name), maxNameLength), ev.PubKey.String()[:8])
+}
+
+// oneLine shortens text to length characters. It collapses whitespace, and drops the characters that
+// could hide or reorder what follows.
+func oneLine(text string, length int) string {
+	var line []rune
+	gap := false
+	for _, r := range text {
+		switch {
+		case unicode.IsSpace(r):
+			gap = len(line) > 0
+		case unicode.In(r, unicode.Cc, unicode.Bidi_Control):
+		case gap:
+			line = append(line, ' ', r)
+			gap = false
+		default:
+			line = append(line, r)
+		}
+		if len(line) > length {
+			return string(line[:length-1]) + "…"
+		}
+	}
+	return string(line)
+}

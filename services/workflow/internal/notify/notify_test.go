@@ -1,0 +1,126 @@
+package notify
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
+)
+
+func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
+	b := newBudgets()
+	now := time.Now()
+	flood := budget{community: 1, payer: nostr.PubKey{1}, bulk: true}
+	announcements := 0
+	for ; b.admit(flood, now); announcements++ {
+		var delay time.Duration
+		for range maxRecipients {
+			delay = b.spend(flood, now)
+		}
+		require.Greater(t, delay, time.Minute)
+	}
+	require.Equal(t, 2, announcements)
+	for _, key := range []budget{{1, flood.payer, false}, {1, nostr.PubKey{2}, true}, {2, flood.payer, true}} {
+		require.True(t, b.admit(key, now), key)
+		require.Zero(t, b.spend(key, now), key)
+	}
+	require.True(t, b.admit(flood, now.Add(time.Hour)))
+}
+
+func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
+	var s slots
+	fill := func(host string) (releases []func()) {
+		for {
+			release, ok := s.acquire(slot{host, maxHostSends})
+			if !ok {
+				return releases
+			}
+			releases = append(releases, release)
+		}
+	}
+	hanging := fill("a")
+	require.Len(t, hanging, maxHostSends)
+	require.Len(t, fill("b"), maxSends-maxHostSends)
+	require.Empty(t, fill("c"), "maintenance needs the remaining workers")
+	hanging[0]()
+	require.Len(t, fill("c"), 1)
+}
+
+func TestParseRetryAfter(t *testing.T) {
+	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+	for value, want := range map[string]time.Duration{
+		"120": 2 * time.Minute, "Tue, 01 Jan 2030 01:00:00 GMT": time.Hour, "4000000000": maxAge,
+		"": 0, "-1": 0, "soon": 0, "Mon, 01 Jan 2001 00:00:00 GMT": 0,
+	} {
+		require.Equal(t, want, parseRetryAfter(value, now), value)
+	}
+}
+
+func TestPreferences_SilentFollowsTheTimeZone(t *testing.T) {
+	var p notification.Preferences
+	night := notification.QuietHours{Start: "22:00", End: "07:00", TimeZone: "Europe/Berlin"}
+	require.NoError(t, p.Apply(notification.Change{QuietHours: &night}, time.Now()))
+	for utc, want := range map[string]bool{
+		"2030-01-01 20:59:00": false, "2030-01-01 21:00:00": true, "2030-01-02 05:59:00": true, "2030-01-02 06:00:00": false,
+		"2030-07-01 20:00:00": true, "2030-07-02 05:00:00": false,
+	} {
+		now, err := time.Parse(time.DateTime, utc)
+		require.NoError(t, err)
+		require.Equal(t, want, p.Silent(now), utc)
+	}
+}
+
+func TestPreferences_RejectInvalidChanges(t *testing.T) {
+	for _, change := range []string{
+		`{"channels":{"a b":"all"}}`, `{"channels":{"a":"some"}}`, `{"keywords":["x"]}`, `{"keywords":["a\u0000b"]}`,
+		`{"paused_until":99999999999}`, `{"quiet_hours":{"start":"7:00","end":"09:00","time_zone":"UTC"}}`,
+		`{"quiet_hours":{"start":"07:00","end":"09:00"}}`,
+		`{"quiet_hours":{"start":"07:00","end":"07:00","time_zone":"UTC"}}`,
+	} {
+		var c notification.Change
+		require.NoError(t, json.Unmarshal([]byte(change), &c))
+		require.Error(t, new(notification.Preferences).Apply(c, time.Now()), change)
+	}
+}
+
+func TestHasKeyword_MatchesWholeWords(t *testing.T) {
+	for text, want := range map[string]bool{
+		"an outage.": true, "outages, then an outage": true, "use c++20": true, "服务故障了": true,
+		"outages": false, "éoutage": false, "abc++": false, "": false,
+	} {
+		require.Equal(t, want, notification.HasKeyword(text, []string{"outage", "c++", "故障"}), text)
+	}
+}
+
+func TestMailer_RejectsUnsafeSettings(t *testing.T) {
+	for _, url := range []string{
+		"smtp+plain://me:hunter2@mail", "http://me:hunter2@mail", "mail:25",
+		"smtp://me:hunter2@mail:0", "smtp://me:hunter2/@m",
+	} {
+		_, err := mailer.New(url, "a@example.com")
+		require.Error(t, err, url)
+		require.NotContains(t, err.Error(), "hunter2")
+	}
+	_, err := mailer.New("smtps://mail", "")
+	require.ErrorContains(t, err, "smtp-from")
+}
+
+func FuzzOneLine(f *testing.F) {
+	f.Add(" a\r\n\u2028b\x00\u202e \xff" + strings.Repeat("é", 20))
+	f.Fuzz(func(t *testing.T, text string) {
+		line := oneLine(text, 10)
+		require.True(t, utf8.ValidString(line))
+		require.LessOrEqual(t, utf8.RuneCountInString(line), 10)
+		require.False(t, strings.ContainsFunc(line, func(r rune) bool {
+			return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control)
+		}))
+	})
+}

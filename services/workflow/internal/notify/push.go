@@ -1,0 +1,185 @@
+package notify
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/SherClockHolmes/webpush-go"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/safehttp"
+)
+
+const (
+	pushTimeout = 8 * time.Second
+	// recordSize is the size of every request's body. Some services accept less than RFC 8030's 4,096.
+	recordSize = 3000
+	// A device's backoff doubles with each failure.
+	minBackoff = 2 * time.Second
+	maxBackoff = 15 * time.Minute
+)
+
+const (
+	// Index: devices_pkey, subscribers_pkey, events_id.
+	sqlPush = `
+SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
+    c.public_key, c.private_key, c.hide_text,
+    workflow.is_unread($1, m.channel_id, $2, m.id) AND m.committed_at > now() - $5::interval
+        AND (s.active_at >= m.committed_at) IS NOT TRUE,
+    greatest(d.retry_at, s.active_until, now()) - now()
+FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c, workflow.recent_messages m
+WHERE d.community_id = $1 AND d.pubkey = $2 AND d.id = $3 AND s.community_id = $1 AND s.pubkey = $2
+    AND c.community_id = $1 AND m.community_id = $1 AND m.id = $4`
+
+	sqlSetBackoff = `
+UPDATE workflow.devices SET failures = $3, retry_at = greatest(retry_at, now() + $4::interval)
+WHERE community_id = $1 AND id = $2`
+
+	sqlDeleteDevice = `DELETE FROM workflow.devices WHERE community_id = $1 AND id = $2 AND pubkey = $3`
+)
+
+// pushArgs is the job that sends one message to one device.
+type pushArgs struct {
+	Community int64        `json:"community"`
+	User      nostr.PubKey `json:"user"`
+	Device    string       `json:"device"`
+	Message   nostr.ID     `json:"message"`
+	Reasons   reasons      `json:"reasons"`
+}
+
+func (pushArgs) Kind() string { return "push" }
+
+// delivery is a row of sqlPush.
+type delivery struct {
+	preview
+	Endpoint, P256dh, Auth string
+	Failures               int
+	Preferences            notification.Preferences
+	BaseURL                string
+	PublicKey, PrivateKey  string
+	HideText               bool
+	// Due is false if the user cannot read the message, has read it, or has used the app since.
+	Due bool
+	// Wait is the rest of the device's backoff or of the user's activity. A user who left just before
+	// the message arrived is notified once that runs out.
+	Wait time.Duration
+}
+
+func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error) {
+	var d delivery
+	err := s.withDB(ctx, job.Community, func() (err error) {
+		rows, _ := s.db.Query(ctx, sqlPush, job.Community, job.User[:], job.Device, job.Message[:], maxAge)
+		d, err = pgx.CollectOneRow(rows, pgx.RowToStructByPos[delivery])
+		return err
+	})
+	switch {
+	case err != nil:
+		return 0, err
+	case !d.Due || job.Reasons.wanted(&d.Preferences, d.Channel) == 0 || d.Preferences.Silent(time.Now()):
+		s.count(ctx, viaPush, outcomeSkipped)
+		return 0, nil
+	case d.Wait > 0:
+		return d.Wait, nil
+	}
+	host := hostOf(d.Endpoint)
+	release, ok := s.sends.acquire(
+		slot{job.Community, maxCommunitySends}, slot{host, maxHostSends}, slot{job.User, maxUserSends})
+	if !ok {
+		return 0, errBusy
+	}
+	defer release()
+	status, retryAfter, err := s.send(ctx, job, &d)
+	if errors.Is(err, context.Canceled) {
+		return 0, err
+	}
+	outcome := classify(status, err)
+	s.count(ctx, viaPush, outcome)
+	switch outcome {
+	case outcomeSent:
+		if d.Failures == 0 {
+			return 0, nil
+		}
+		return 0, s.record(ctx, job.Community, sqlSetBackoff, job.Device, 0, time.Duration(0))
+	case outcomeGone:
+		return 0, s.record(ctx, job.Community, sqlDeleteDevice, job.Device, job.User[:])
+	}
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		err = e.Err // the URL is the device's secret
+	}
+	s.log.InfoContext(ctx, "push service did not accept a notification",
+		slog.String("host", host), slog.Int("status", status), slog.Any("error", err))
+	var wait time.Duration
+	if outcome == outcomeFailed {
+		wait = max(retryAfter, min(minBackoff<<min(d.Failures, 16), maxBackoff))
+	}
+	return wait, s.record(ctx, job.Community, sqlSetBackoff, job.Device, d.Failures+1, wait)
+}
+
+func classify(status int, err error) (outcome string) {
+	switch {
+	case errors.Is(err, safehttp.ErrBlocked), status == http.StatusNotFound, status == http.StatusGone:
+		return outcomeGone
+	case err != nil, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status >= 500:
+		return outcomeFailed
+	case status/100 == 2:
+		return outcomeSent
+	}
+	return outcomeRejected
+}
+
+func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (status int, retryAfter time.Duration, _ error) {
+	push := notification.Push{Tag: job.Message.String(), Timestamp: d.Time.UnixMilli()}
+	push.Title, push.Body = d.render(d.HideText)
+	payload, _ := json.Marshal(push) // it has only strings and a number
+	// The push service replaces a waiting message that has the same topic. The secret keeps it from
+	// learning which users got the same message.
+	topic := sha256.Sum256([]byte(d.Auth + push.Tag))
+	contact := d.BaseURL
+	if !strings.HasPrefix(contact, "https:") {
+		contact = "postmaster@" + hostOf(d.BaseURL) // RFC 8292 allows only https: and mailto:
+	}
+	resp, err := webpush.SendNotificationWithContext(ctx, payload,
+		&webpush.Subscription{Endpoint: d.Endpoint, Keys: webpush.Keys{P256dh: d.P256dh, Auth: d.Auth}},
+		&webpush.Options{
+			HTTPClient: s.client, RecordSize: recordSize, TTL: int(maxAge.Seconds()), Urgency: webpush.UrgencyHigh,
+			Topic:      base64.RawURLEncoding.EncodeToString(topic[:24]),
+			Subscriber: contact, VAPIDPublicKey: d.PublicKey, VAPIDPrivateKey: d.PrivateKey,
+		})
+	if err != nil {
+		return 0, 0, err
+	}
+	defer resp.Body.Close()
+	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection can be reused
+	return resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()), nil
+}
+
+// parseRetryAfter returns the delay in a Retry-After header (RFC 9110), up to maxAge, or 0.
+func parseRetryAfter(value string, now time.Time) time.Duration {
+	var wait time.Duration
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		wait = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(value); err == nil {
+		wait = at.Sub(now)
+	}
+	return min(max(wait, 0), maxAge)
+}
+
+func hostOf(rawURL string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return ""
+	}
+	return strings.ToLower(u.Hostname())
+}

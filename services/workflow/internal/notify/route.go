@@ -1,0 +1,340 @@
+package notify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/riverqueue/river"
+
+	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
+	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
+	"github.com/apiary-relay/apiary/pkg/postgres"
+)
+
+const (
+	// maxSummarySize is the size of a batch's messages, in bytes, beyond which it is not summarized.
+	maxSummarySize = 16 << 10
+	// maxRecipients is the number of users whom one message notifies.
+	maxRecipients = 10_000
+	// routeTurn is the time after which a route job leaves its remaining messages to a new job.
+	routeTurn = 500 * time.Millisecond
+	// maxAge is how long after its commit a message can be routed or pushed.
+	maxAge = 24 * time.Hour
+)
+
+var messageKinds = readstate.Kinds()
+
+const (
+	// Index: events_pkey.
+	sqlMessages = `
+SELECT m.seq, m.channel_id, m.h, m.in_conversation, m.in_thread, m.root_id, m.payer, m.body
+FROM unnest($2::bigint[]) AS q (seq) CROSS JOIN LATERAL (
+    SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.seq = q.seq OFFSET 0) AS m
+WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
+
+	// Index: subscribers_watching.
+	sqlWatchers = `
+SELECT pubkey, keywords, watched FROM workflow.reachable_subscribers
+WHERE community_id = $1 AND (keywords <> '{}' OR watched <> '{}') LIMIT $2`
+
+	// Takes the reasons of the users in $3 from $4, of the channel's members from $5, of the followers
+	// of thread $6 from $8, and of the members of groups $10 from $11.
+	sqlRecipients = `
+SELECT s.pubkey, c.reasons, s.preferences, a.role <> '',
+    ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = $1 AND d.pubkey = s.pubkey),
+    EXISTS (SELECT FROM workflow.email_addresses e WHERE e.community_id = $1 AND e.pubkey = s.pubkey AND e.subscribed)
+FROM (
+    SELECT pubkey, bit_or(reasons) AS reasons FROM (
+        SELECT * FROM unnest($3::bytea[], $4::integer[])
+        UNION ALL
+        SELECT pubkey, $5::integer FROM workflow.channel_members WHERE community_id = $1 AND channel_id = $2 AND $5 <> 0
+        UNION ALL
+        SELECT f, $8::integer FROM workflow.thread_followers($1, $2, $6, $7) AS f WHERE $6::bytea IS NOT NULL
+        UNION ALL
+        SELECT pubkey, $11::integer FROM workflow.group_members WHERE community_id = $1 AND handle = ANY ($10)
+    ) AS c (pubkey, reasons) GROUP BY pubkey
+) AS c
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = c.pubkey OFFSET 0) AS s
+CROSS JOIN LATERAL (SELECT workflow.channel_role($1, $2, s.pubkey, false) OFFSET 0) AS a (role)
+WHERE a.role IS NOT NULL ORDER BY c.reasons & -c.reasons, random() LIMIT $9`
+
+	// The lock keeps an address from being deleted before the foreign key is checked.
+	sqlAddDigestItems = `
+INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons)
+SELECT $1, q.pubkey, q.message, q.reasons
+FROM unnest($2::bytea[], $3::bytea[], $4::integer[]) AS q (pubkey, message, reasons)
+WHERE EXISTS (SELECT FROM workflow.email_addresses a WHERE a.community_id = $1 AND a.pubkey = q.pubkey FOR KEY SHARE)
+ON CONFLICT DO NOTHING`
+)
+
+// Summary describes a batch to the SQL function workflow.may_notify.
+type Summary struct {
+	// Channels is empty if the batch has no messages.
+	Channels  []string
+	Mentioned [][]byte
+	// Text is nil if the other fields cannot tell whom the messages concern.
+	Text *string
+
+	job routeArgs
+}
+
+// Summarize returns the summary of b. Its cost does not grow with the size of the messages.
+func Summarize(b *commitlog.Batch) Summary {
+	s := Summary{job: routeArgs{Community: int64(b.Community)}}
+	var text strings.Builder
+	size := 0
+	complete := true
+	for _, m := range b.Messages {
+		h := m.Envelope.GetHeader()
+		if m.Removed || !slices.Contains(messageKinds, nostr.Kind(h.GetKind())) {
+			continue
+		}
+		s.job.Seqs = append(s.job.Seqs, h.GetSeq())
+		size += len(m.Envelope.GetRaw())
+		if !complete {
+			continue
+		}
+		s.Channels = append(s.Channels, h.GetChannel())
+		complete = size <= maxSummarySize && s.add(m.Envelope.GetRaw(), &text)
+	}
+	if complete {
+		s.Text = new(strings.ToValidUTF8(strings.ReplaceAll(text.String(), "\x00", " "), " "))
+	}
+	return s
+}
+
+// add reports whether the summary can tell whom a message concerns.
+func (s *Summary) add(raw []byte, text *strings.Builder) bool {
+	ev, err := decode(raw)
+	if err != nil || ev.Tags.Count("e") > 0 || ev.Tags.Count(usergroup.Tag) > 0 || mentionsChannel(ev) {
+		return false
+	}
+	s.Mentioned = append(s.Mentioned, mentions(ev)...)
+	text.WriteString(strings.ToLower(ev.Content) + "\n")
+	return true
+}
+
+// Enqueue queues the routing of b's messages, in the transaction that moves the cursor past them.
+func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) error {
+	job := Summarize(b).job
+	if len(job.Seqs) == 0 {
+		return nil
+	}
+	if _, err := s.jobs.InsertTx(ctx, tx, job, &river.InsertOpts{Queue: Queue, Priority: directPriority}); err != nil {
+		return fmt.Errorf("queue notifications: %w", err)
+	}
+	return nil
+}
+
+// routeArgs is the job that finds the recipients of some entries of a community's log. A failover
+// that loses the entries also loses the job.
+type routeArgs struct {
+	Community int64   `json:"community"`
+	Seqs      []int64 `json:"seqs"`
+}
+
+func (routeArgs) Kind() string { return "route" }
+
+// message is a row of sqlMessages.
+type message struct {
+	Seq, ChannelKey          int64
+	Channel                  string
+	InConversation, InThread bool
+	Root, Payer              []byte
+	Body                     eventlog.JSON
+}
+
+// watcher is a row of sqlWatchers.
+type watcher struct {
+	PubKey            []byte
+	Keywords, Watched []string
+}
+
+// recipient is a row of sqlRecipients.
+type recipient struct {
+	PubKey      []byte
+	Reasons     reasons
+	Preferences notification.Preferences
+	Joined      bool
+	Devices     []string
+	HasAddress  bool
+}
+
+// router collects the jobs and digest items of one route job.
+type router struct {
+	*Service
+	community int64
+	watchers  []watcher
+	inserts   []river.InsertManyParams
+	items     struct {
+		users, messages [][]byte
+		reasons         []reasons
+	}
+}
+
+func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, error) {
+	r := &router{Service: s, community: job.Community}
+	return 0, s.withDB(ctx, job.Community, func() error { return r.run(ctx, job.Seqs) })
+}
+
+func (r *router) run(ctx context.Context, seqs []int64) error {
+	rows, _ := r.db.Query(ctx, sqlMessages, r.community, seqs, maxAge)
+	messages, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[message])
+	if err != nil {
+		return fmt.Errorf("read messages: %w", err)
+	}
+	rows, _ = r.db.Query(ctx, sqlWatchers, r.community, maxRecipients)
+	if r.watchers, err = pgx.CollectRows(rows, pgx.RowToStructByPos[watcher]); err != nil {
+		return fmt.Errorf("read keywords: %w", err)
+	}
+	deadline := time.Now().Add(routeTurn)
+	rest := routeArgs{Community: r.community}
+	for i, m := range messages {
+		if i > 0 && time.Now().After(deadline) {
+			rest.Seqs = append(rest.Seqs, m.Seq)
+		} else if err := r.routeMessage(ctx, m); err != nil {
+			return err
+		}
+	}
+	if len(rest.Seqs) > 0 {
+		r.insert(rest, directPriority, 0)
+	}
+	if len(r.inserts) == 0 {
+		return nil
+	}
+	return postgres.InTx(ctx, r.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+		if len(r.items.users) > 0 {
+			_, err := tx.Exec(ctx, sqlAddDigestItems, r.community, r.items.users, r.items.messages, r.items.reasons)
+			if err != nil {
+				return fmt.Errorf("save digest items: %w", err)
+			}
+		}
+		_, err := r.jobs.InsertManyTx(ctx, tx, r.inserts)
+		return err
+	})
+}
+
+// audience holds the candidates for one message's notifications. See sqlRecipients.
+type audience struct {
+	users   [][]byte
+	reasons []reasons
+	members reasons
+	thread  []byte
+	groups  []string
+}
+
+func (a *audience) add(user []byte, r reasons) {
+	a.users = append(a.users, user)
+	a.reasons = append(a.reasons, r)
+}
+
+func (a *audience) isEmpty() bool {
+	return len(a.users) == 0 && a.members == 0 && a.thread == nil && len(a.groups) == 0
+}
+
+func directAudience(m *message, ev *nostr.Event) (a audience) {
+	for _, user := range mentions(ev) {
+		a.add(user, mentioned)
+	}
+	if m.InConversation && !m.InThread {
+		a.members = inConversation
+	}
+	a.thread = m.Root
+	return a
+}
+
+func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
+	if !m.InThread && mentionsChannel(ev) {
+		a.members = inAudience
+	}
+	a.groups = usergroup.Mentions(ev)
+	text := strings.ToLower(ev.Content)
+	for _, w := range r.watchers {
+		if !m.InThread && slices.Contains(w.Watched, m.Channel) {
+			a.add(w.PubKey, watchesChannel)
+		}
+		if ev.Kind != nostr.KindApprovalRequested && notification.HasKeyword(text, w.Keywords) {
+			a.add(w.PubKey, usedKeyword)
+		}
+	}
+	return a
+}
+
+// admit empties an audience that its budget cannot pay for.
+func (r *router) admit(ctx context.Context, a audience, key budget) audience {
+	if a.isEmpty() || r.budgets.admit(key, time.Now()) {
+		return a
+	}
+	r.count(ctx, "any", outcomeLimited)
+	return audience{}
+}
+
+func (r *router) routeMessage(ctx context.Context, m *message) error {
+	ev, err := decode(m.Body)
+	if err != nil {
+		return nil //nolint:nilerr // retrying cannot help, and would hold up the other messages
+	}
+	payer, ok := postedFor(ev)
+	if !ok {
+		payer = nostr.PubKey(m.Payer)
+	}
+	a := r.admit(ctx, directAudience(m, ev), budget{r.community, payer, false})
+	b := r.admit(ctx, r.bulkAudience(m, ev), budget{r.community, payer, true})
+	if a.isEmpty() && b.isEmpty() {
+		return nil
+	}
+	rows, _ := r.db.Query(ctx, sqlRecipients, r.community, m.ChannelKey,
+		slices.Concat(a.users, b.users), slices.Concat(a.reasons, b.reasons), a.members|b.members,
+		a.thread, m.Seq, followsThread, maxRecipients, b.groups, inAudience)
+	recipients, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[recipient])
+	if err != nil {
+		return fmt.Errorf("find recipients: %w", err)
+	}
+	for _, to := range recipients {
+		if !to.Joined {
+			to.Reasons &^= usedKeyword | watchesChannel
+		}
+		to.Reasons = to.Reasons.wanted(&to.Preferences, m.Channel)
+		if to.Reasons != 0 && nostr.PubKey(to.PubKey) != ev.PubKey {
+			r.deliver(ev.ID, to, payer)
+		}
+	}
+	return nil
+}
+
+func (r *router) deliver(id nostr.ID, to *recipient, payer nostr.PubKey) {
+	user := nostr.PubKey(to.PubKey)
+	bulk := to.Reasons&direct == 0
+	delay := r.budgets.spend(budget{r.community, payer, bulk}, time.Now())
+	priority := directPriority
+	if bulk {
+		priority = bulkPriority
+	}
+	for _, device := range to.Devices {
+		r.insert(pushArgs{r.community, user, device, id, to.Reasons}, priority, delay)
+	}
+	// A copy of every message in a channel would make the digest useless.
+	if why := to.Reasons &^ watchesChannel; why != 0 && to.HasAddress && r.mailer != nil {
+		r.items.users = append(r.items.users, to.PubKey)
+		r.items.messages = append(r.items.messages, id[:])
+		r.items.reasons = append(r.items.reasons, why)
+		r.insert(digestArgs{r.community, user, id}, bulkPriority, delay+emailDelay)
+	}
+}
+
+func (r *router) insert(args river.JobArgs, priority int, delay time.Duration) {
+	opts := &river.InsertOpts{Queue: Queue, Priority: priority}
+	if delay > 0 {
+		opts.ScheduledAt = time.Now().Add(delay)
+	}
+	r.inserts = append(r.inserts, river.InsertManyParams{Args: args, InsertOpts: opts})
+}

@@ -1,0 +1,270 @@
+// Package notifyload mentions the members of a private channel while replicas are killed and members
+// are removed, and checks what their push service receives.
+//
+// A notification is expected unless its recipient is removed before it can be delivered. It is
+// forbidden if it goes to someone whom the message does not mention, if the message was sent after
+// the removal, or if it arrives later after the removal than a request can be in flight. To leave
+// jobs waiting at a removal, the push service refuses that member's requests from shortly before it
+// until that time has passed. A notification is repeated if its tag arrives again.
+package notifyload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/tools/internal/local"
+	"github.com/apiary-relay/apiary/tools/internal/pushdevice"
+)
+
+const (
+	channel  = "alerts"
+	members  = 20
+	removals = 6
+
+	killInterval    = 2 * time.Second
+	mentionInterval = 30 * time.Millisecond
+	// pushLatency widens the window in which a kill lands between a send and its commit.
+	pushLatency = 100 * time.Millisecond
+	// inFlight is the longest time from an access check to the end of its request: a job's timeout.
+	inFlight = 15 * time.Second
+	// stallTimeout limits each retried request, and the wait for the last jobs.
+	stallTimeout = 4 * time.Minute
+)
+
+const sqlBusy = `
+SELECT EXISTS (SELECT FROM workflow.river_job WHERE kind IN ('route', 'push') AND finalized_at IS NULL)
+    OR EXISTS (SELECT FROM commitlog.cursors c JOIN commitlog.heads h USING (community_id)
+        WHERE c.consumer = 'workflow' AND c.seq < h.seq)`
+
+type member struct {
+	key    nostr.PubKey
+	device *pushdevice.Device
+
+	// The session's lock guards these.
+	leaving   bool
+	removedAt time.Time
+}
+
+// mention is one message. The session's lock guards it.
+type mention struct {
+	to           *member
+	afterRemoval bool
+	received     int
+}
+
+type session struct {
+	cluster *local.Cluster
+	owner   *sdk.Client
+	members []*member
+
+	mu        sync.Mutex
+	mentions  map[string]*mention // by event ID
+	forbidden int
+}
+
+// Run sends count mentions and prints the RESULT line. It fails if any is missed or forbidden.
+func Run(ctx context.Context, cluster *local.Cluster, count int, out io.Writer) error {
+	s := &session{cluster: cluster, mentions: map[string]*mention{}}
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /{member}", s.receive)
+	service := httptest.NewServer(mux)
+	defer service.Close()
+	var err error
+	if s.owner, err = s.newUser(); err != nil {
+		return err
+	}
+	defer s.owner.Close()
+	if err := s.prepare(ctx, service.URL); err != nil {
+		return fmt.Errorf("prepare: %w", err)
+	}
+	start := time.Now()
+	killCtx, stopKilling := context.WithCancel(ctx)
+	kills := make(chan int)
+	go func() { kills <- s.kill(killCtx) }()
+	err = s.send(ctx, count)
+	stopKilling()
+	fmt.Fprintf(out, "%d kills and %d removals in %s\n", <-kills, removals, time.Since(start).Round(time.Second))
+	if err == nil {
+		err = s.awaitJobs(ctx)
+	}
+	return errors.Join(err, s.report(out))
+}
+
+func (s *session) newUser() (*sdk.Client, error) {
+	key, err := nostr.GenerateSecretKey()
+	if err != nil {
+		return nil, err
+	}
+	return sdk.New(sdk.Config{URL: "http://localhost", Addr: s.cluster.Plan.Gateways[0].Address, Key: key}), nil
+}
+
+// retry repeats a request whatever its error, because each is idempotent.
+func retry[T any](ctx context.Context, request func() (T, error)) error {
+	_, err := backoff.Retry(ctx, request, backoff.WithMaxElapsedTime(stallTimeout))
+	return err
+}
+
+func (s *session) publish(ctx context.Context, ev *nostr.Event) error {
+	if err := s.owner.Sign(ev); err != nil {
+		return err
+	}
+	return retry(ctx, func() (sdk.Receipt, error) { return s.owner.Publish(ctx, ev) })
+}
+
+func (s *session) prepare(ctx context.Context, serviceURL string) error {
+	create := &nostr.Event{Kind: nostr.KindCreateGroup, Tags: nostr.Tags{{"h", channel}, {"name", channel}, {"private"}}}
+	if err := s.publish(ctx, create); err != nil {
+		return err
+	}
+	for i := range members {
+		user, err := s.newUser()
+		if err != nil {
+			return err
+		}
+		m := &member{key: user.PubKey(), device: pushdevice.New()}
+		s.members = append(s.members, m)
+		subscription := m.device.Subscription(serviceURL + "/" + strconv.Itoa(i))
+		err = retry(ctx, func() (any, error) { return user.AddDevice(ctx, subscription) })
+		user.Close()
+		if err := errors.Join(err, s.publish(ctx, sdk.AddMember(channel, m.key, "member"))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// kill kills a workflow or ingest replica at each interval, and returns the number of kills.
+func (s *session) kill(ctx context.Context) (kills int) {
+	for lifecycle.Sleep(ctx, killInterval) {
+		victims := s.cluster.Running("workflow")
+		if kills%4 == 3 || len(victims) == 0 {
+			victims = s.cluster.Running("ingest")
+		}
+		if len(victims) > 0 && s.cluster.Kill(victims[rand.IntN(len(victims))]) == nil { //nolint:gosec // not a secret
+			kills++
+		}
+	}
+	return kills
+}
+
+func (s *session) send(ctx context.Context, count int) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for i, m := range s.members[:removals] {
+		g.Go(func() error {
+			lifecycle.Sleep(ctx, time.Duration(count*(i+1)/(removals+2))*mentionInterval)
+			return s.remove(ctx, m)
+		})
+	}
+	for i := 0; i < count && lifecycle.Sleep(ctx, mentionInterval); i++ {
+		to := s.members[i%members]
+		ev := sdk.Mention(sdk.NewMessage(channel, strconv.Itoa(i)), to.key)
+		g.Go(func() error {
+			if err := s.owner.Sign(ev); err != nil {
+				return err
+			}
+			s.mu.Lock()
+			s.mentions[ev.ID.String()] = &mention{to: to, afterRemoval: !to.removedAt.IsZero()}
+			s.mu.Unlock()
+			return retry(ctx, func() (sdk.Receipt, error) { return s.owner.Publish(ctx, ev) })
+		})
+	}
+	return g.Wait()
+}
+
+func (s *session) remove(ctx context.Context, m *member) error {
+	s.mu.Lock()
+	m.leaving = true
+	s.mu.Unlock()
+	lifecycle.Sleep(ctx, 3*members*mentionInterval)
+	err := s.publish(ctx, sdk.RemoveMember(channel, m.key))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m.removedAt = time.Now()
+	return err
+}
+
+// receive is the push service.
+func (s *session) receive(w http.ResponseWriter, r *http.Request) {
+	i, _ := strconv.Atoi(r.PathValue("member"))
+	to := s.members[i]
+	push, err := to.device.Read(r.Body)
+	if err != nil { // the sender was killed, or the notification will count as missed
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return
+	}
+	status := s.record(to, push.Tag)
+	lifecycle.Sleep(r.Context(), pushLatency)
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", strconv.Itoa(int(2*inFlight.Seconds())))
+	}
+	w.WriteHeader(status)
+}
+
+func (s *session) record(to *member, tag string) (status int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	m := s.mentions[tag]
+	switch {
+	case m == nil || m.to != to || m.afterRemoval || !to.removedAt.IsZero() && time.Since(to.removedAt) > inFlight:
+		s.forbidden++
+	case to.leaving:
+		return http.StatusServiceUnavailable
+	default:
+		m.received++
+	}
+	return http.StatusCreated
+}
+
+// awaitJobs waits until nothing is left that could still send a notification.
+func (s *session) awaitJobs(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
+	defer cancel()
+	db, err := pgx.Connect(ctx, s.cluster.State().DatabaseURL)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = db.Close(ctx) }()
+	for busy := true; busy; lifecycle.Sleep(ctx, time.Second) {
+		if err := db.QueryRow(ctx, sqlBusy).Scan(&busy); err != nil {
+			return fmt.Errorf("wait for notification jobs: %w", err)
+		}
+	}
+	return nil
+}
+
+func (s *session) report(out io.Writer) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var expected, missed, repeated int
+	for _, m := range s.mentions {
+		repeated += max(m.received-1, 0)
+		if m.to.leaving && m.received == 0 {
+			continue
+		}
+		expected++
+		if m.received == 0 {
+			missed++
+		}
+	}
+	fmt.Fprintf(out, `RESULT {"expected":%d,"missed":%d,"forbidden":%d,"repeated":%d}`+"\n",
+		expected, missed, s.forbidden, repeated)
+	if missed != 0 || s.forbidden != 0 {
+		return errors.New("some notifications were missed or forbidden")
+	}
+	return nil
+}

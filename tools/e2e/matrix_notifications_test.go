@@ -1,0 +1,68 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+)
+
+// addDevice returns an ID that no device has if the holder is refused.
+func (h *holder) addDevice(d *device) (id string) {
+	request, err := json.Marshal(d.subscription)
+	require.NoError(h, err)
+	response, ok := h.call(http.MethodPost, "/api/notifications/devices", string(request))
+	if !ok {
+		return "00"
+	}
+	var account notification.Account
+	require.NoError(h, json.Unmarshal([]byte(response), &account))
+	return account.Devices[len(account.Devices)-1].ID
+}
+
+// reachesRow calls a route that this cluster's workflow service refuses, and succeeds if it got there.
+func reachesRow(method, path, body, refusal string) row {
+	return row{
+		name: method + " " + path, covers: []string{method + " " + path},
+		try: func(h *holder) bool { return h.sees(refusal, method, path, body) },
+	}
+}
+
+// A timeout does not keep a user from managing their own notifications.
+var notificationRows = []row{
+	routeRow("GET /api/notifications", "", "", 0, ""),
+	routeRow("POST /api/notifications/preferences", "", `{"paused_until":0}`, 0, ""),
+	routeRow("DELETE /api/notifications/email", "", "", 0, ""),
+	routeRow("PUT /api/notifications/settings", "", `{"hide_text":false}`, moderate, ""),
+	reachesRow(http.MethodPut, "/api/notifications/email", `{"address":"a@example.com"}`, "does not send email"),
+	reachesRow(http.MethodPost, "/api/notifications/email/verify", `{"code":"1"}`, "ask for a new one"),
+	routeRow("POST /api/notifications/activity", "", `{"active":false}`, 0, ""),
+	{
+		name:   "add and remove a device",
+		covers: []string{"POST /api/notifications/devices", "DELETE /api/notifications/devices/{id}"},
+		try: func(h *holder) bool {
+			return h.can(http.MethodDelete, "/api/notifications/devices/"+h.addDevice(newDevice(h.T)), "")
+		},
+	},
+	{
+		name: "receive a push notification", needs: readChannel | sameCommunity,
+		covers: []string{"POST /api/notifications/devices"},
+		prepare: func(h *holder) func() bool {
+			d := newDevice(h.T)
+			if h.addDevice(d) == "00" && h.kind.isToken() {
+				return func() bool { return false }
+			}
+			return func() bool {
+				key := h.cfg.Key.PubKey()
+				message := h.say(nostrtest.Tag("p", key.String()))
+				received := func() bool { return slices.Contains(d.tags(), message.ID.String()) }
+				awaitPushes(h.T, h.c, message, received)
+				return received()
+			}
+		},
+	},
+}
