@@ -77,6 +77,12 @@ auditKey:
   # -- Name of the Secret entry that contains the key, as 64 hex digits.
   secretKey: audit-key
 
+escrowSecret:
+  # -- Secret with the key that encrypts people's keys and tokens. Company sign-in is disabled without it.
+  existingSecret: ""
+  # -- Name of the Secret entry that contains at least 32 random characters, or "NEW,OLD" during a rotation.
+  secretKey: escrow-secret
+
 # Defaults for all components. Each component's block can override any of these keys.
 defaults:
   # -- Number of pods. Ignored when autoscaling is enabled.
@@ -362,6 +368,8 @@ networkPolicy:
   natsTo: []
   # -- NATS port.
   natsPort: 4222
+  # -- Egress rules for the OpenID Connect providers that ingest calls. They apply only with escrowSecret.
+  signInEgress: [{ports: [{port: 443}]}]
   # -- Egress rules for the webhooks that workflows call, and for push services.
   workflowEgress: [{ports: [{port: 80}, {port: 443}]}]
   # -- Egress rules that let workflow reach the SMTP server, if email is configured.

@@ -71,6 +71,8 @@ services:
       # Workflows need a relay key. This one is public, so anyone can forge its signatures and
       # decrypt subscription cursors.
       APIARY_INGEST_RELAY_KEY: "0000000000000000000000000000000000000000000000000000000000000001"
+      # Company sign-in is off unless you export a secret, such as the output of "openssl rand -hex 32".
+      APIARY_INGEST_ESCROW_SECRET: ${APIARY_INGEST_ESCROW_SECRET:-}
     depends_on: {migrate: {condition: service_completed_successfully}}
 
   search:

@@ -84,6 +84,16 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("DELETE /scim/v2/{path...}", scim)
 	r.Handle("GET /api/scim", api.RequireMember(0, ingest))
 
+	r.Handle("GET /api/sign-in", ingest)
+	r.Handle("POST /api/sign-in/start", api.RequireKey(ingest))
+	r.Handle("GET /api/sign-in/callback", httpapi.SignInCallback)
+	r.Handle("POST /api/sign-in/finish", api.RequireKey(ingest))
+	r.Handle("POST /api/sign-in/logout", ingest)
+	r.Handle("GET /api/sign-in/provider", api.RequireMember(0, ingest))
+	r.Handle("PUT /api/sign-in/provider", api.RequireMember(64<<10, ingest))
+	r.Handle("DELETE /api/sign-in/provider", api.RequireMember(0, ingest))
+	r.Handle("GET /api/sign-in/people", api.RequireMember(0, ingest))
+
 	if deps.Audit != nil {
 		audit := proxy(deps.Audit, http.StatusUnauthorized)
 		r.Handle("GET /audit/entries", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))

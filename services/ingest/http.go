@@ -26,6 +26,9 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (s *Service) buildHandler() http.Handler {
 	mux := http.NewServeMux()
+	for pattern, route := range s.login.Routes() {
+		mux.Handle(pattern, s.serveJSON(route))
+	}
 	for pattern, route := range s.groups.Routes() {
 		mux.Handle(pattern, s.serveJSON(route))
 	}

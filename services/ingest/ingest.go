@@ -32,6 +32,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
+	"github.com/apiary-relay/apiary/services/ingest/internal/login"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
@@ -99,6 +100,7 @@ type Service struct {
 	groups      *groups.Store
 	moderation  *moderation.Store
 	people      *people.Store
+	login       *login.Server
 	keyring     *people.Keyring
 	tokens      *tokens.Server
 	huddles     *huddle.Server
@@ -166,6 +168,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key)
+	s.login, err = login.New(login.Deps{
+		People: s.people, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
+		SignIns: x.signIns, Renewals: x.renewals,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("configure ingest: %w", err)
+	}
+	s.members.OnLeaseDue = s.login.Wake
 	limits := wire.DefaultLimits()
 	limits.Frame = batchBytes
 	workers, large := cfg.workers()
@@ -243,6 +253,7 @@ func (s *Service) assemble() {
 	s.group.Add("commits", s.commits, "publisher")
 	s.group.Add("presence", s.presence)
 	s.group.Add("maintenance", lifecycle.Func(s.runJobs), "presence", "publisher")
+	s.group.Add("leases", s.login, "publisher")
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)
 	s.group.Add("open-streams", lifecycle.OnStop(s.waitStreams), "commits", "ephemerals", "verifier")

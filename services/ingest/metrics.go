@@ -69,6 +69,8 @@ type metrics struct {
 	readMarks   metric.Int64Counter
 	regrouped   metric.Int64Counter
 	scim        metric.Int64Counter
+	signIns     metric.Int64Counter
+	renewals    metric.Int64Counter
 	purged      metric.Int64Counter
 	oldEvents   metric.Int64Counter
 	oldFiles    metric.Int64Counter
@@ -114,6 +116,8 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		readMarks:   counter("read_marks", "Read positions that moved."),
 		regrouped:   counter("group_memberships", "Channel memberships that groups added or removed, by change."),
 		scim:        counter("scim_operations", "SCIM operations on users and groups, by reason."),
+		signIns:     counter("sign_ins", "Company sign-ins that returned from the provider, by outcome."),
+		renewals:    counter("lease_renewals", "Attempts to renew a person's lease at the provider, by outcome."),
 		purged:      counter("purged_rows", "Rows purged from deleted communities."),
 		oldEvents:   counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:    counter("retention_files", "Files deleted by retention policies."),

@@ -198,7 +198,7 @@ func TestResolveCommunity(t *testing.T) {
 	}
 }
 
-// A result is valid until the earliest expiry of the key's attestation, its ban or its owner's ban.
+// A result is valid until the earliest expiry of the key's attestation, or of its or its owner's ban or lease.
 func TestCheckAccess_ReportsExpiry(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.ReplicaLagTimeout = 50 * time.Millisecond
@@ -207,14 +207,14 @@ func TestCheckAccess_ReportsExpiry(t *testing.T) {
 	owner := nostrtest.PubKey("owner")
 	names := []string{
 		"member", "permanent agent", "agent for an hour", "agent for a minute", "temporarily banned",
-		"agent of banned owner", "expired agent", "revoked agent",
+		"agent of banned owner", "expired agent", "revoked agent", "leased", "agent of leased owner",
 	}
 	keys := make([]nostr.PubKey, len(names))
 	for i, name := range names {
 		keys[i] = nostrtest.PubKey(name)
 	}
 	bannedOwner := nostrtest.PubKey("temporarily banned owner")
-	community := db.Community(t, "closed", owner, keys[0], keys[4], bannedOwner)
+	community := db.Community(t, "closed", owner, keys[0], keys[4], keys[8], bannedOwner)
 	db.Exec(t, `INSERT INTO ingest.agents (community_id, pubkey, owner, until) VALUES
 		($1, $2, $8, NULL), ($1, $3, $8, now() + interval '1 hour'), ($1, $4, $8, now() + interval '1 minute'),
 		($1, $5, $9, now() + interval '1 hour'),
@@ -224,6 +224,8 @@ func TestCheckAccess_ReportsExpiry(t *testing.T) {
 		($1, $2, $2, now() + interval '1 minute'), ($1, $3, $3, now() + interval '1 minute'),
 		($1, $4, $4, now() - interval '1 minute')`,
 		int64(community), keys[4][:], bannedOwner[:], keys[0][:])
+	db.Exec(t, `INSERT INTO ingest.leases VALUES ($1, $2, now() + interval '1 hour')`, int64(community), keys[8][:])
+	db.Exec(t, `INSERT INTO ingest.agents VALUES ($1, $2, $3)`, int64(community), keys[9][:], keys[8][:])
 
 	before := time.Now()
 	for _, channel := range []string{"", "nowhere"} {
@@ -233,9 +235,11 @@ func TestCheckAccess_ReportsExpiry(t *testing.T) {
 		})
 		require.NoError(t, err)
 		if channel == "" {
-			require.Equal(t, []bool{true, true, true, true, false, false, false, false}, resp.GetAllowed())
+			require.Equal(t, []bool{true, true, true, true, false, false, false, false, true, true}, resp.GetAllowed())
 		}
-		for i, want := range []time.Duration{0, 0, time.Hour, time.Minute, time.Minute, time.Minute, 0, 0} {
+		for i, want := range []time.Duration{
+			0, 0, time.Hour, time.Minute, time.Minute, time.Minute, 0, 0, time.Hour, time.Hour,
+		} {
 			if want == 0 {
 				require.Zero(t, resp.GetValidUntil()[i], names[i])
 				continue

@@ -107,6 +107,9 @@ var matrixColumns = []column{
 		},
 		lacks: allRights,
 	},
+	{name: "leased", revoke: func(s *scene) { s.leasePerson() }},
+	{name: "expired lease", revoke: (*scene).expireLease, lacks: allRights},
+	{name: "logged out of an open community", revoke: (*scene).logOutOfOpenCommunity, lacks: allRights},
 	{
 		name: "timed out",
 		revoke: func(s *scene) {

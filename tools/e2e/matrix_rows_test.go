@@ -14,6 +14,7 @@ import (
 
 var matrixRows = slices.Concat(
 	huddleRows,
+	signInRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
 	notificationRows,
@@ -34,6 +35,11 @@ var matrixExemptions = map[string][]string{
 		"GET /scim/v2/{path...}", "POST /scim/v2/{path...}", "PUT /scim/v2/{path...}", "PATCH /scim/v2/{path...}",
 		"DELETE /scim/v2/{path...}", "GET /api/scim",
 	},
+	"the provider decides, which TestSignIn checks": {
+		"GET /api/sign-in", "POST /api/sign-in/start", "GET /api/sign-in/callback", "POST /api/sign-in/finish",
+		"POST /api/sign-in/logout",
+	},
+	"only an owner can use it, which TestSignIn checks": {"PUT /api/sign-in/provider", "DELETE /api/sign-in/provider"},
 
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},

@@ -110,6 +110,7 @@ func TestAccessMatrix_Split(t *testing.T) {
 }
 
 var matrixConfig = e2e.Configure(func(c *apiary.Config) {
+	allowLoopbackProviders(c)
 	c.Media.MirrorAllow = []string{"127.0.0.1"}
 	c.Workflow.PushAllow = []string{"127.0.0.1"}
 	c.Gateway.TrustedProxies = []string{"127.0.0.1"} // see holder.send

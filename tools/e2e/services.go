@@ -44,6 +44,7 @@ const (
 func testConfig() apiary.Config {
 	cfg := apiary.DefaultConfig()
 	cfg.Ingest.RelayKey = config.NewSecret(nostrtest.Key(RelayKey).Hex())
+	cfg.Ingest.EscrowSecret = config.NewSecret(nostrtest.Key("escrow").Hex())
 	cfg.Gateway.RelayPubkey = nostrtest.PubKey(RelayKey).String()
 	cfg.Gateway.OperatorHosts = []string{OperatorHost}
 	cfg.Gateway.OperatorKeys = []string{nostrtest.PubKey(OperatorKey).String()}

@@ -19,7 +19,7 @@ var chartManaged = []string{
 	"audit.targets", "audit.signing-key", "workflow.targets",
 	"media.targets", "data", "media.s3.bucket", "media.s3.endpoint", "media.s3.region",
 	"media.s3.access-key", "media.s3.secret-key",
-	"gateway.relay-pubkey", "ingest.relay-key", "ingest.presence-replicas",
+	"gateway.relay-pubkey", "ingest.relay-key", "ingest.escrow-secret", "ingest.presence-replicas",
 	"max-limit", "max-content-size", "max-clock-skew", "auth.key", "auth.trusted-keys",
 }
 

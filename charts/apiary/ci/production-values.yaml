@@ -7,6 +7,7 @@ postgres:
   migration: {existingSecret: apiary-owner}
 nats: {existingSecret: apiary-nats, credentialsKey: user.creds, caKey: ca.crt}
 auth: {existingSecret: apiary-auth}
+escrowSecret: {existingSecret: apiary-escrow-secret}
 relayKey: {existingSecret: apiary-relay-key}
 auditKey: {existingSecret: apiary-audit-key}
 communities:

@@ -92,6 +92,10 @@ spec:
         - name: APIARY_AUDIT_SIGNING_KEY
           valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.auditKey.secretKey | quote }}}}
         {{- end }}
+        {{- with $v.escrowSecret.existingSecret }}
+        - name: APIARY_INGEST_ESCROW_SECRET
+          valueFrom: {secretKeyRef: {name: {{ . | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
+        {{- end }}
         {{- range $prefix, $secret := dict "media" $s3.existingSecret "archive" $b.s3.existingSecret }}
         {{- range empty $secret | ternary list (list "access-key" "secret-key") }}
         - name: {{ include "apiary.env" (printf "%s.s3.%s" $prefix .) }}

@@ -160,6 +160,10 @@ Arguments: root, name, component, all (the component table), settings. */ -}}
 - name: APIARY_WORKFLOW_SMTP_FROM
   value: {{ required "email.existingSecret requires email.from" $v.email.from | quote }}
 {{- end }}
+{{- if and (eq .name "ingest") $v.escrowSecret.existingSecret }}
+- name: APIARY_INGEST_ESCROW_SECRET
+  valueFrom: {secretKeyRef: {name: {{ $v.escrowSecret.existingSecret | quote }}, key: {{ $v.escrowSecret.secretKey | quote }}}}
+{{- end }}
 {{- if and (eq .name "media") $v.media.s3.existingSecret }}
 {{- range list "access-key" "secret-key" }}
 - name: {{ include "apiary.env" (printf "media.s3.%s" .) }}

@@ -46,6 +46,9 @@ spec:
       to:
         - {{- include "apiary.podSelector" (dict "root" $ "name" .) | nindent 10 }}
     {{- end }}
+    {{- if and (eq $name "ingest") $.Values.escrowSecret.existingSecret $p.signInEgress }}
+    {{- toYaml $p.signInEgress | nindent 4 }}
+    {{- end }}
     {{- if and (eq $name "workflow") $p.workflowEgress }}
     {{- toYaml $p.workflowEgress | nindent 4 }}
     {{- end }}

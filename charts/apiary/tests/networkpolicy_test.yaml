@@ -24,6 +24,17 @@ tests:
       - contains:
           path: "spec.ingress[0].from"
           content: {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress}}}
+  - it: lets ingest reach sign-in providers only with an escrow secret
+    templates: [templates/networkpolicy.yaml]
+    documentSelector: {path: metadata.name, value: apiary-ingest}
+    asserts:
+      - notContains: {path: spec.egress, content: {ports: [{port: 443}]}}
+  - it: lets ingest reach sign-in providers
+    templates: [templates/networkpolicy.yaml]
+    set: {escrowSecret.existingSecret: escrow}
+    documentSelector: {path: metadata.name, value: apiary-ingest}
+    asserts:
+      - contains: {path: spec.egress, content: {ports: [{port: 443}]}}
   - it: allows all clients when clientsFrom is empty
     templates: [templates/networkpolicy.yaml]
     set: {networkPolicy.clientsFrom: []}

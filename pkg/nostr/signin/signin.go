@@ -60,9 +60,12 @@ type Finished struct {
 	// Key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a
 	// sign-in with Link.
 	Key string `json:"key,omitempty"`
+	// Escrowed is true if the relay keeps the key. Otherwise the person must keep a copy.
+	Escrowed bool `json:"escrowed"`
 	// Name and Picture come from the provider. The client publishes them if the key has no profile.
+	// Picture is a PNG or JPEG file, and is sent only at the first sign-in.
 	Name    string `json:"name,omitempty"`
-	Picture string `json:"picture,omitempty"`
+	Picture []byte `json:"picture,omitempty"`
 }
 
 // Provider holds a community's settings. Only an owner can change them.
@@ -74,6 +77,8 @@ type Provider struct {
 	ClientSecret string `json:"client_secret,omitempty"`
 	// Scopes are requested in addition to openid. The default is profile, email and offline_access.
 	Scopes []string `json:"scopes"`
+	// PromptConsent sends prompt=consent, without which some providers issue no refresh token.
+	PromptConsent bool `json:"prompt_consent"`
 	// GroupsClaim names the claim that lists a person's groups. Dots select a nested claim. The default is
 	// "groups".
 	GroupsClaim string `json:"groups_claim"`
@@ -84,7 +89,8 @@ type Provider struct {
 	AdminGroups  []string `json:"admin_groups"`
 	MemberGroups []string `json:"member_groups"`
 	GuestGroups  []string `json:"guest_groups"`
-	// Required denies access to members who have not signed in, except ExemptKey.
+	// Required denies access to members who have not signed in, except ExemptKey. It needs a closed
+	// community.
 	Required bool `json:"required"`
 	// ForbidEscrow makes everyone link a key of their own.
 	ForbidEscrow bool `json:"forbid_escrow"`

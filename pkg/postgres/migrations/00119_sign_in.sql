@@ -9,6 +9,7 @@ CREATE TABLE ingest.identity_providers (
     client_id         text    NOT NULL,
     client_secret     bytea   NOT NULL, -- sealed
     scopes            text[]  NOT NULL DEFAULT '{}',
+    prompt_consent    boolean NOT NULL DEFAULT false,
     groups_claim      text    NOT NULL DEFAULT 'groups',
     -- The claim that SCIM's externalId matches.
     external_id_claim text    NOT NULL DEFAULT 'sub',
@@ -60,13 +61,14 @@ CREATE INDEX people_sid ON ingest.people (sid) WHERE sid IS NOT NULL;
 CREATE INDEX people_renewal ON ingest.people (renew_at) WHERE renew_at IS NOT NULL;
 
 -- A key with a lease has access until it ends, and so have the key's agents. Keys without a row are
--- not affected.
+-- not affected. until is -infinity once ingest has processed the end.
 CREATE TABLE ingest.leases (
     community_id bigint      NOT NULL REFERENCES ingest.communities (id) ON DELETE CASCADE,
     pubkey       bytea       NOT NULL CHECK (octet_length(pubkey) = 32),
     until        timestamptz NOT NULL DEFAULT '-infinity',
     PRIMARY KEY (community_id, pubkey)
-) WITH (fillfactor = 70);
+);
+CREATE INDEX leases_until ON ingest.leases (until) WHERE until > '-infinity';
 
 -- +goose StatementBegin
 -- Where sign-in is required, a new member has no access before signing in. Agents depend on their
@@ -83,8 +85,9 @@ BEGIN
 END
 $$;
 -- +goose StatementEnd
-CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members
-    FOR EACH ROW WHEN (NEW.role <> 'owner') EXECUTE FUNCTION ingest.require_sign_in();
+CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members FOR EACH ROW
+WHEN (NEW.role <> 'owner' AND current_setting('apiary.restoring', true) IS DISTINCT FROM 'on')
+EXECUTE FUNCTION ingest.require_sign_in();
 
 -- A lease that has ended denies access as a ban does. lapsed tells the two apart.
 CREATE OR REPLACE VIEW ingest.effective_bans AS

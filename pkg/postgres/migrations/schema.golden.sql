@@ -1326,8 +1326,7 @@ CREATE TABLE ingest.leases (
     pubkey bytea NOT NULL,
     until timestamp with time zone DEFAULT '-infinity'::timestamp with time zone NOT NULL,
     CONSTRAINT leases_pubkey_check CHECK ((octet_length(pubkey) = 32))
-)
-WITH (fillfactor='70');
+);
 
 CREATE VIEW ingest.effective_bans AS
  SELECT b.community_id,
@@ -1537,6 +1536,7 @@ CREATE TABLE ingest.identity_providers (
     client_id text NOT NULL,
     client_secret bytea NOT NULL,
     scopes text[] DEFAULT '{}'::text[] NOT NULL,
+    prompt_consent boolean DEFAULT false NOT NULL,
     groups_claim text DEFAULT 'groups'::text NOT NULL,
     external_id_claim text DEFAULT 'sub'::text NOT NULL,
     member_groups text[] DEFAULT '{}'::text[] NOT NULL,
@@ -2780,6 +2780,8 @@ CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
 
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 
+CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
+
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
 CREATE UNIQUE INDEX people_external_id ON ingest.people USING btree (external_id, community_id);
@@ -2901,7 +2903,7 @@ CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN (
 
 CREATE TRIGGER remove_event AFTER DELETE ON ingest.events FOR EACH ROW EXECUTE FUNCTION commitlog.remove_event();
 
-CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members FOR EACH ROW WHEN ((new.role <> 'owner'::text)) EXECUTE FUNCTION ingest.require_sign_in();
+CREATE TRIGGER require_sign_in AFTER INSERT ON ingest.community_members FOR EACH ROW WHEN (((new.role <> 'owner'::text) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.require_sign_in();
 
 CREATE TRIGGER changed AFTER INSERT OR DELETE OR UPDATE OF object_key ON media.blobs FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION media.blob_changed();
 

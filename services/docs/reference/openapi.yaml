@@ -14,6 +14,7 @@ tags:
   - {name: Invites, externalDocs: {url: http-api.md}}
   - {name: Groups, externalDocs: {url: ../how-to/groups.md}}
   - {name: SCIM, externalDocs: {url: ../how-to/scim.md}}
+  - {name: Sign-in, externalDocs: {url: http-api.md}}
   - {name: Audit, externalDocs: {url: audit.md}}
   - {name: Workflows, externalDocs: {url: workflows.md}}
   - {name: Webhooks, externalDocs: {url: ../how-to/webhooks.md}}
@@ -474,6 +475,176 @@ paths:
         "200":
           description: OK
           content: {application/json: {schema: {type: object, properties: {receipt: {type: string}}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in:
+    get:
+      tags: [Sign-in]
+      summary: Find out how to sign in
+      security: []
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  enabled: {type: boolean}
+                  required: {type: boolean}
+                  escrow: {type: boolean}
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/start:
+    post:
+      tags: [Sign-in]
+      summary: Start a sign-in
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                link: {type: boolean}
+                port: {type: integer, maximum: 65535}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  url: {type: string}
+                  state: {type: string}
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/callback:
+    get:
+      tags: [Sign-in]
+      summary: Pass the provider's answer to the client
+      security: []
+      parameters:
+        - {name: state, in: query, schema: {type: string}}
+        - {name: code, in: query, schema: {type: string}}
+        - {name: error, in: query, schema: {type: string}}
+      responses:
+        "303": {description: See Other}
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/finish:
+    post:
+      tags: [Sign-in]
+      summary: Finish a sign-in
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                code: {type: string}
+                state: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  pubkey: {type: string}
+                  role: {type: string}
+                  key: {type: string}
+                  escrowed: {type: boolean}
+                  name: {type: string}
+                  picture: {type: string, contentEncoding: base64}
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/logout:
+    post:
+      tags: [Sign-in]
+      summary: Receive a back-channel logout
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/x-www-form-urlencoded:
+            schema:
+              type: object
+              properties:
+                logout_token: {type: string}
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/provider:
+    get:
+      tags: [Sign-in]
+      summary: Get the provider's settings
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SignInProvider"
+        default: {$ref: "#/components/responses/Error"}
+    put:
+      tags: [Sign-in]
+      summary: Connect a provider or replace its settings
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SignInProvider"
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SignInProvider"
+        default: {$ref: "#/components/responses/Error"}
+    delete:
+      tags: [Sign-in]
+      summary: Disconnect the provider
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+        default: {$ref: "#/components/responses/Error"}
+  /api/sign-in/people:
+    get:
+      tags: [Sign-in]
+      summary: List the people who have signed in
+      parameters: [{name: after, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  next: {type: string}
+                  people:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        pubkey: {type: string}
+                        name: {type: string}
+                        email: {type: string}
+                        escrowed: {type: boolean}
+                        active: {type: boolean}
+                        access_until: {type: integer}
+                        renews: {type: boolean}
         default: {$ref: "#/components/responses/Error"}
   /api/join-policy:
     get:
@@ -1540,6 +1711,22 @@ components:
           properties: {start: {type: string}, end: {type: string}, time_zone: {type: string}}
         paused_until: {$ref: "#/components/schemas/UnixTime"}
         updated_at: {type: integer, readOnly: true, description: "When channels last changed, in Unix seconds."}
+    SignInProvider:
+      type: object
+      properties:
+        issuer: {type: string}
+        client_id: {type: string}
+        client_secret: {type: string, writeOnly: true}
+        scopes: {type: array, items: {type: string}}
+        prompt_consent: {type: boolean}
+        groups_claim: {type: string}
+        external_id_claim: {type: string}
+        admin_groups: {type: array, items: {type: string}}
+        member_groups: {type: array, items: {type: string}}
+        guest_groups: {type: array, items: {type: string}}
+        required: {type: boolean}
+        forbid_escrow: {type: boolean}
+        exempt_key: {type: string}
     Webhook:
       type: object
       properties:

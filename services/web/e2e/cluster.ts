@@ -46,6 +46,7 @@ export default async function setup() {
     APIARY_GATEWAY_OPERATOR_HOSTS: `operator.localhost:${port}`,
     APIARY_GATEWAY_OPERATOR_KEYS: getPublicKey(operatorSecret),
     APIARY_WORKFLOW_PUSH_ALLOW: "127.0.0.1",
+    APIARY_INGEST_SIGN_IN_ALLOW: "127.0.0.1",
     APIARY_INGEST_JOIN_TERMS: "Be **kind**, and keep customer data out of open channels.",
   });
   process.env.CLUSTER_DATA = data;

@@ -1,5 +1,6 @@
 import { lazy } from "react";
 import { useRoute } from "wouter";
+import { FinishingSignIn } from "./account/CompanySignIn";
 import { Join } from "./account/Join";
 import { SignIn } from "./account/SignIn";
 import { PairingPage } from "./pairing";
@@ -10,8 +11,11 @@ import { Workspace } from "./workspace/Workspace";
 
 const Operator = lazy(() => import("./operator/Operator"));
 
-export function App() {
-  return <Async result={useCommunity()}>{(community) => <Screen community={community} />}</Async>;
+/** signingIn is set if the user has just returned from their company's provider. */
+export function App({ signingIn }: { signingIn?: Promise<void> }) {
+  const result = useCommunity();
+  if (signingIn) return <FinishingSignIn result={signingIn} />;
+  return <Async result={result}>{(community) => <Screen community={community} />}</Async>;
 }
 
 function Screen({ community }: { community: Community | null }) {

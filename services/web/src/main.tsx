@@ -11,6 +11,7 @@ import { SWRConfig } from "swr";
 import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
+import { resumeSignIn } from "./account/company";
 import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
 import { restoreSession } from "./relay/session";
@@ -19,6 +20,7 @@ import { cssVariables, styleNonce, theme } from "./ui/theme";
 
 setNonce(styleNonce); // for the scroll lock of dialogs
 restoreSession();
+const signingIn = resumeSignIn();
 startWorker();
 
 createRoot(document.getElementById("root") as HTMLElement).render(
@@ -33,7 +35,7 @@ createRoot(document.getElementById("root") as HTMLElement).render(
         <ModalsProvider>
           <Notifications position="top-center" />
           <Boundary>
-            <App />
+            <App signingIn={signingIn} />
           </Boundary>
         </ModalsProvider>
       </Router>

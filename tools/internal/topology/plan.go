@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -130,6 +131,9 @@ func New(ctx context.Context, cfg Config) (*Plan, error) {
 	if err := p.relayKey(); err != nil {
 		return nil, err
 	}
+	if err := p.escrowSecret(); err != nil {
+		return nil, err
+	}
 	if err := p.nats(ctx, plan); err != nil {
 		return nil, err
 	}
@@ -169,6 +173,14 @@ func (p *planner) relayKey() error {
 	p.relayPubkey = key.PubKey().String()
 	p.env = append(p.env, "APIARY_INGEST_RELAY_KEY_FILE="+path, "APIARY_AUDIT_SIGNING_KEY_FILE="+path)
 	return nil
+}
+
+// escrowSecret loads or generates the escrow secret and passes its path to ingest.
+func (p *planner) escrowSecret() error {
+	path := filepath.Join(p.cfg.Data, "escrow.key")
+	_, _, err := datadir.LoadOrCreate(path, func() ([]byte, error) { return []byte(rand.Text() + rand.Text()), nil })
+	p.env = append(p.env, "APIARY_INGEST_ESCROW_SECRET_FILE="+path)
+	return err
 }
 
 // services plans the replicas of every service and the setup commands.

@@ -21,6 +21,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/syncbuf"
 	"github.com/apiary-relay/apiary/services/apiary/internal/cli"
@@ -28,17 +29,20 @@ import (
 
 // testedElsewhere lists the commands for which testdata/json.txtar checks only a failure.
 var testedElsewhere = map[string]string{
-	"serve":       "TestCommands_SupportJSON starts it with --json",
-	"mcp":         "its output is JSON-RPC; see tools/interop",
-	"git setup":   "the script runs it with exec, to isolate the Git configuration",
-	"import buzz": "TestImportBuzz runs it with --json",
-	"agent run":   "it has no output; see tools/interop",
+	"import buzz":    "TestImportBuzz runs it with --json",
+	"serve":          "TestCommands_SupportJSON starts it with --json",
+	"login":          "it needs a browser; see TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets",
+	"sign-in people": "it needs a sign-in; see the same test",
+	"mcp":            "its output is JSON-RPC; see tools/interop",
+	"git setup":      "the script runs it with exec, to isolate the Git configuration",
+	"agent run":      "it has no output; see tools/interop",
 }
 
 // TestCommands_SupportJSON runs testdata/json.txtar, which must cover every command.
 func TestCommands_SupportJSON(t *testing.T) {
 	dir, database := home(t), pgtest.URL(t)
-	server := serve(t, dir, "--json", "--postgres.url", database)
+	server := serve(t, dir, "--json", "--postgres.url", database, "--ingest.sign-in-allow=127.0.0.1")
+	provider := oidctest.New(t)
 	require.True(t, json.Valid([]byte(server.banner)), server.banner)
 	r := &jsonRunner{ctx: t.Context(), covered: map[string]bool{}, environ: []string{
 		"APIARY_RELAY=" + server.url, "APIARY_DATA=" + filepath.Join(dir, "data"), "DATABASE_URL=" + database,
@@ -51,6 +55,7 @@ func TestCommands_SupportJSON(t *testing.T) {
 			Setup: func(env *testscript.Env) error {
 				env.Vars = append(env.Vars, r.environ...)
 				writeSlackExport(t, env.WorkDir, nil)
+				env.Setenv("ISSUER", provider.URL)
 				env.Setenv("HOME", env.WorkDir)
 				env.Setenv("GATEWAY", strings.TrimPrefix(server.url, "ws://"))
 				return nil

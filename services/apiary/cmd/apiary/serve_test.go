@@ -149,7 +149,7 @@ func TestServe_EndToEnd(t *testing.T) {
 	require.Contains(t, first.banner, "Generated operator key")
 	require.Contains(t, first.banner, "community set localhost --access closed")
 	require.Regexp(t, `admin   http://127\.0\.0\.1:[1-9]\d*\n`, first.banner)
-	for _, name := range []string{"relay.key", "operator.key", "audit.key"} {
+	for _, name := range []string{"relay.key", "operator.key", "audit.key", "escrow.key"} {
 		info, err := os.Stat(filepath.Join(dir, "data", name))
 		require.NoError(t, err)
 		require.Equal(t, os.FileMode(0o600), info.Mode().Perm())

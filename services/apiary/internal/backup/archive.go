@@ -76,11 +76,12 @@ type Manifest struct {
 const (
 	RelayKey    = "relay"
 	AuditKey    = "audit"
+	EscrowKey   = "escrow"
 	OperatorKey = "operator"
 )
 
 // KeyNames lists the keys that an archive can hold.
-func KeyNames() []string { return []string{RelayKey, AuditKey, OperatorKey} }
+func KeyNames() []string { return []string{RelayKey, AuditKey, EscrowKey, OperatorKey} }
 
 // Community describes one community in an archive.
 type Community struct {

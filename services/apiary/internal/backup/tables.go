@@ -71,7 +71,6 @@ var tables = slices.Concat(
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	[]table{
-		// After community_members, whose trigger reads this table.
 		{name: "ingest.identity_providers", key: communityID},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.

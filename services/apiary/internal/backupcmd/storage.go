@@ -35,6 +35,7 @@ type StorageFlags struct {
 	S3           objstore.Config `embed:"" prefix:"media.s3."`
 	RelayKey     config.Secret   `name:"ingest.relay-key" help:"The relay's secret key. By default, it is read from the data directory." placeholder:"HEX"`
 	AuditKey     config.Secret   `name:"audit.signing-key" help:"The relay's audit key. By default, it is read from the data directory." placeholder:"HEX"`
+	EscrowSecret config.Secret   `name:"ingest.escrow-secret" help:"The secret for people's keys. By default, it is read from the data directory." placeholder:"SECRET"`
 	AllowDamaged bool            `help:"Continue despite missing or modified files or a broken audit log." env:"-"`
 }
 
@@ -54,7 +55,9 @@ func (f *StorageFlags) keys() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	keys := map[string]string{backup.RelayKey: f.RelayKey.Reveal(), backup.AuditKey: f.AuditKey.Reveal()}
+	keys := map[string]string{
+		backup.RelayKey: f.RelayKey.Reveal(), backup.AuditKey: f.AuditKey.Reveal(), backup.EscrowKey: f.EscrowSecret.Reveal(),
+	}
 	for _, name := range backup.KeyNames() {
 		if keys[name] == "" && f.hasDataDir() {
 			text, err := os.ReadFile(keyFile(dir, name))

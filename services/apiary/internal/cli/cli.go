@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+	"github.com/apiary-relay/apiary/services/apiary/internal/signincmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/slackcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/webhookcmd"
@@ -33,6 +34,8 @@ import (
 type Commands struct {
 	Serve     serveCmd             `cmd:"" help:"Run all services in one process."`
 	Client    clientcmd.Commands   `cmd:"" help:"Read and publish events as a Nostr client."`
+	Login     signincmd.Login      `cmd:"" help:"Sign in with your company account through a browser, and save your key."`
+	SignIn    signincmd.Commands   `cmd:"" name:"sign-in" help:"Manage a community's company sign-in."`
 	MCP       agentcmd.MCP         `cmd:"" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
 	Agent     agentcmd.Commands    `cmd:"" help:"Run an AI agent as a workspace member."`
 	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`

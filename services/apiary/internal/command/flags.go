@@ -61,8 +61,8 @@ type ClientFlags struct {
 	opened *sdk.Client // left by Resolve for With
 }
 
-// Config loads the key and checks the relay's URL.
-func (f *ClientFlags) Config(env Env) (client.Config, error) {
+// Target checks the relay's URL, and returns a configuration without a key.
+func (f *ClientFlags) Target() (client.Config, error) {
 	if base, _, ok := lookup.InviteLink(f.Relay); ok {
 		f.Relay = base
 	}
@@ -70,15 +70,20 @@ func (f *ClientFlags) Config(env Env) (client.Config, error) {
 	if err != nil || relay.Host == "" || !slices.Contains([]string{"ws", "wss", "http", "https"}, relay.Scheme) {
 		return client.Config{}, Usagef("--relay %q is not a ws://, wss://, http:// or https:// URL", f.Relay)
 	}
-	key, err := f.Load(env)
+	return client.Config{URL: f.Relay, Addr: f.Connect}, nil
+}
+
+// Config is like Target, but also loads the key.
+func (f *ClientFlags) Config(env Env) (client.Config, error) {
+	cfg, err := f.Target()
 	if err != nil {
-		return client.Config{}, err
+		return cfg, err
 	}
-	attestation, err := parseAttestation(f.Attestation, key.PubKey())
-	if err != nil {
-		return client.Config{}, err
+	if cfg.Key, err = f.Load(env); err != nil {
+		return cfg, err
 	}
-	return client.Config{URL: f.Relay, Addr: f.Connect, Key: key, AuthTags: attestation}, nil
+	cfg.AuthTags, err = parseAttestation(f.Attestation, cfg.Key.PubKey())
+	return cfg, err
 }
 
 // parseAttestation validates the value of --attestation for an agent's key and returns the tags to

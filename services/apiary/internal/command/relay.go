@@ -62,6 +62,11 @@ func (f *ClientFlags) explain(op string, relay *sdk.Client, err error) error {
 	return err
 }
 
+// Explain is like the error handling of With, for an operation that has no key yet.
+func (f *ClientFlags) Explain(op string, err error) error {
+	return &opError{op: op, location: f.Location(), err: err}
+}
+
 // Location describes where the relay is, for messages.
 func (f *ClientFlags) Location() string {
 	if f.Connect != "" {
@@ -100,7 +105,7 @@ func (e *opError) Unwrap() error { return e.err }
 
 func (e *opError) Error() string {
 	text := e.op + ": " + Printable(e.cause())
-	if errors.Is(e.err, sdk.ErrDenied) {
+	if errors.Is(e.err, sdk.ErrDenied) && !e.user.IsZero() {
 		text += " (your key: " + e.user.String() + ")" // an admin needs it to grant access
 	}
 	return text

@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"net"
@@ -38,6 +39,7 @@ type process struct {
 
 	relay             identity // zero if ingest.relay-key is set
 	audit             identity // zero if audit.signing-key is set
+	escrow            identity // zero if ingest.escrow-secret is set
 	operator          identity
 	sockets           map[string]string // control socket paths by service, all in one directory
 	createdControlDir bool
@@ -80,6 +82,11 @@ func newProcess(
 		}
 		p.cfg.Services.Audit.SigningKey = config.NewSecret(p.audit.key.Hex())
 	}
+	if !p.cfg.Services.Ingest.EscrowSecret.IsSet() {
+		if err := p.loadEscrowSecret(); err != nil {
+			return nil, err
+		}
+	}
 	for _, service := range []string{Ingest, Search, Media} {
 		if p.sockets[service], err = ControlSocket(dir.Path(), service); err != nil {
 			return nil, err
@@ -91,11 +98,23 @@ func newProcess(
 	return p, nil
 }
 
+// loadEscrowSecret reads or creates escrow.key. A restore can fill it with any value of the setting, so
+// it is not parsed as a key.
+func (p *process) loadEscrowSecret() (err error) {
+	p.escrow.path = p.dir.Path("escrow.key")
+	var text []byte
+	text, p.escrow.created, err = datadir.LoadOrCreate(p.escrow.path, func() ([]byte, error) {
+		return []byte(rand.Text() + rand.Text()), nil
+	})
+	p.cfg.Services.Ingest.EscrowSecret = config.NewSecret(string(text))
+	return err
+}
+
 // discard removes the files that newProcess created. It is safe only before the keys have been used
 // or printed.
 func (p *process) discard() error {
 	var errs []error
-	for _, id := range []identity{p.operator, p.relay, p.audit} {
+	for _, id := range []identity{p.operator, p.relay, p.audit, p.escrow} {
 		if id.created {
 			errs = append(errs, os.Remove(id.path))
 		}

@@ -124,12 +124,16 @@ func (r request) origin() *url.URL {
 // from a key that has access to the community. It applies the key's rate limit and buffers up to
 // maxBody bytes. [httpauth.CallerFrom] gives next the key, also on the other side of a proxy.
 func (a *API) RequireMember(maxBody int, next http.HandlerFunc) http.HandlerFunc {
+	return a.require(a.members(maxBody), next)
+}
+
+func (a *API) require(p httpauth.Policy, next http.HandlerFunc) http.HandlerFunc {
 	counted := func(w http.ResponseWriter, r *http.Request) {
 		a.Metrics.HTTPRequest(r.Context(), nil)
 		w.Header().Set("Cache-Control", "no-store") // next may override it
 		next(w, r)
 	}
-	return a.Auth.Require(a.members(maxBody), http.HandlerFunc(counted), a.fail).ServeHTTP
+	return a.Auth.Require(p, http.HandlerFunc(counted), a.fail).ServeHTTP
 }
 
 // members returns the default policy: rate-limited access for the community's users and their

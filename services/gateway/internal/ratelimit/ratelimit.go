@@ -5,7 +5,7 @@
 //   - Person: the events and requests of all connections, agents and API tokens of one user.
 //   - Public key: HTTP events and requests, invite attempts, and NIP-OA agent and owner quotas.
 //   - IP address (/64 for IPv6): connections, HTTP requests, protocol violations, excess bytes,
-//     invite claims and attestations. Reconnecting or generating new keys does not reset these.
+//     invite claims, sign-ins and attestations. Reconnecting or new keys do not reset these.
 //
 // The violation and byte limits of an IP address throttle only the connections that draw on them,
 // so well-behaved clients behind the same NAT are unaffected. For bytes, each connection has its
@@ -70,6 +70,9 @@ const (
 	maxReadDelay = time.Second
 	// claimsPerMinute limits invite claims per IP address. It is high enough to onboard an office.
 	claimsPerMinute = 60
+	// signInsPerMinute limits sign-in requests per IP address. A sign-in takes two, and after a restore
+	// a whole office signs in at once.
+	signInsPerMinute = 600
 	// attestationsPerMinute limits new NIP-OA attestations per IP address.
 	attestationsPerMinute = 60
 	// inviteAttemptsPerMinute limits how often one key may claim or create an invite.
@@ -98,6 +101,7 @@ func quotaExceeded(wait time.Duration, n int, unit string) error {
 type Limiter struct {
 	cfg                Config
 	violations, claims *limit.Keyed[netip.Prefix]
+	signIns            *limit.Keyed[netip.Prefix]
 	excess             *limit.Keyed[netip.Prefix]
 	attestations       *limit.Keyed[netip.Prefix]
 	events, requests   *limit.Keyed[Caller]
@@ -130,6 +134,7 @@ func New(cfg Config) *Limiter {
 		cfg:            cfg,
 		violations:     perSecond[netip.Prefix](cfg.Violations, maxTrackedIPs),
 		excess:         perSecond[netip.Prefix](cfg.ExcessBytes, maxTrackedIPs),
+		signIns:        perMinute[netip.Prefix](signInsPerMinute, maxTrackedIPs),
 		claims:         perMinute[netip.Prefix](claimsPerMinute, maxTrackedIPs),
 		attestations:   perMinute[netip.Prefix](attestationsPerMinute, maxTrackedIPs),
 		events:         perSecond[Caller](cfg.Events, maxTrackedKeys),
@@ -370,6 +375,12 @@ func (c *Client) CheckJoin(key nostr.PubKey, now time.Time) error {
 		return ErrInviteAttempts
 	}
 	return nil
+}
+
+// AllowSignIn reports whether the client's IP address may start or finish another sign-in.
+func (c *Client) AllowSignIn(now time.Time) (ok bool) {
+	_, ok = c.limiter.signIns.Allow(c.network, 1, now)
+	return ok
 }
 
 // AllowAttestation reports whether the client's IP address may register another agent.

@@ -33,12 +33,13 @@ FROM (
 ) AS source
 ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by`
 
-	// Returns whether a user has access to the community, the user's owner if it is an agent, and its
-	// agent profile (kind 10100).
+	// Returns whether a user has access to the community or only needs to sign in, the user's owner if it
+	// is an agent, and its agent profile (kind 10100).
 	// Indexes: communities_pkey, community_members_pkey, agents_pkey, banned_pubkeys_pkey,
 	// addresses_pkey, events_id.
 	sqlInvitee = `
-SELECT ` + access.Admits("c", "$2") + `, ` + access.OwnerOf("c.id", "$2") + `,
+SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + ` AND ` + access.Member("c.id", "$2") + `,
+    ` + access.OwnerOf("c.id", "$2") + `,
     (SELECT e.body FROM ingest.addresses a
         JOIN ingest.events e ON e.community_id = a.community_id AND e.id = a.id
         WHERE a.community_id = c.id AND a.kind = 10100 AND a.pubkey = $2 AND a.d = '')

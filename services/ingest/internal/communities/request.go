@@ -175,6 +175,8 @@ func rpcError(err error) error {
 		return fault.Wrap(fault.NotFound, "community not found", err)
 	case errors.Is(err, ErrNoOwner):
 		return fault.Wrap(fault.NotFound, "the community has no owner", err)
+	case errors.Is(err, ErrRequiresSignIn):
+		return fault.Wrap(fault.Invalid, "the community requires company sign-in; an owner must turn that off first", err)
 	case errors.Is(err, ErrNoMembers):
 		return fault.Wrap(fault.Invalid, "no_members: add an owner before closing the community",
 			err)

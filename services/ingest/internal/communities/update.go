@@ -31,10 +31,16 @@ RETURNING c.access <> old.access OR c.agents <> old.agents OR c.quotas <> old.qu
 
 	// Index: community_members_pkey.
 	sqlHasMembers = `SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`
+
+	// Index: identity_providers_pkey.
+	sqlRequiresSignIn = `SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND required)`
 )
 
 // ErrNoMembers means that closing the community would lock everyone out.
 var ErrNoMembers = errors.New("the community has no members")
+
+// ErrRequiresSignIn means that opening the community would admit keys without company sign-in.
+var ErrRequiresSignIn = errors.New("the community requires sign-in")
 
 // Values of the access setting. Only members can use a closed community, and any authenticated key
 // can use an open one. A public community also serves anonymous clients.
@@ -100,7 +106,7 @@ func (u Update) quotaPatch() map[string]*int64 {
 
 // UpdateCommunity applies u and returns the resulting ACL version, which changes only if Access,
 // Agents or Quotas does. It returns ErrNoMembers for an attempt to close a community without
-// members.
+// members, and ErrRequiresSignIn for an attempt to open one that requires sign-in.
 func (s *Store) UpdateCommunity(ctx context.Context, community int64, u Update) (uint64, error) {
 	return s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
 		tx.Audit(audit.CommunityUpdated, u.auditObject())
@@ -124,6 +130,13 @@ func (s *Store) UpdateCommunity(ctx context.Context, community int64, u Update) 
 			}
 		}
 		if u.Access != nil && *u.Access != AccessClosed {
+			var required bool
+			if err := tx.Conn.QueryRow(ctx, sqlRequiresSignIn, community).Scan(&required); err != nil {
+				return fmt.Errorf("check for required sign-in: %w", err)
+			}
+			if required {
+				return ErrRequiresSignIn
+			}
 			if err := tx.Exec(ctx, "delete provisional agents", sqlDeleteProvisionalAgents, community); err != nil {
 				return err
 			}

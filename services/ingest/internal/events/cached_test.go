@@ -81,17 +81,26 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 	}
 }
 
-func TestCache_EndsWithAttestation(t *testing.T) {
+func TestCache_EndsWithAttestationOrLease(t *testing.T) {
 	f := storetest.New(t)
 	f.Community = f.NewClosedCommunity()
 	f.CreateChannel("c")
 	end := time.Now().Add(2 * time.Second).Truncate(time.Second)
 	require.NoError(t, f.Attest(f.Community, "bot", "bob", end))
-	f.Submit(f.Chat("bot", "c", "first"))
-	mayType(f, "bot")
+	require.NoError(t, f.Attest(f.Community, "carol's bot", "carol", time.Time{}))
+	_, err := f.Admin.Exec(t.Context(), `INSERT INTO ingest.leases VALUES ($1, $2, $3)`,
+		f.Community, storetest.Key("carol"), end)
+	require.NoError(t, err)
+	names := []string{"bot", "carol", "carol's bot"}
+	for _, name := range names {
+		f.Submit(f.Chat(name, "c", "first"))
+		mayType(f, name)
+	}
 	require.Eventually(t, func() bool { return databaseTime(f) >= end.UnixMicro() }, time.Minute, 20*time.Millisecond)
-	require.False(t, commitCached(f, f.Chat("bot", "c", "second")))
-	require.False(t, mayType(f, "bot"))
+	for _, name := range names {
+		require.False(t, commitCached(f, f.Chat(name, "c", "second")), name)
+		require.False(t, mayType(f, name), name)
+	}
 }
 
 func TestCommitCached_LeavesOtherEventsToCommit(t *testing.T) {

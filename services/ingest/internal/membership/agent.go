@@ -61,10 +61,13 @@ SELECT a.pubkey, EXISTS (SELECT FROM ingest.community_members m
 FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1
 ORDER BY a.pubkey`
 
-	// Index: agents_until.
+	// Also reports whether a lease has run out or is due for renewal, which saves polling for that.
+	// Indexes: agents_until, people_renewal, leases_until.
 	sqlExpiredAttestations = `
-SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
-GROUP BY community_id ORDER BY min(until) LIMIT $1`
+SELECT ARRAY(SELECT community_id FROM ingest.agents WHERE until > '-infinity' AND until <= now()
+        GROUP BY community_id ORDER BY min(until) LIMIT $1),
+    coalesce(least((SELECT min(renew_at) FROM ingest.people),
+        (SELECT min(until) FROM ingest.leases WHERE until > '-infinity')) <= now(), false)`
 
 	// Marks expired attestations as handled by setting until to -infinity.
 	// Indexes: agents_until, agents_pkey.
@@ -268,9 +271,13 @@ func collectKeys(rows pgx.Rows) ([]nostr.PubKey, error) {
 // and returns the number of communities. In a closed community it revokes the agents' connections
 // and bumps the ACL version to invalidate cached access.
 func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) {
-	communities, err := s.db.QueryIDs(ctx, sqlExpiredAttestations, limit)
-	if err != nil {
+	var communities []int64
+	var leaseDue bool
+	if err := s.db.Pool.QueryRow(ctx, sqlExpiredAttestations, limit).Scan(&communities, &leaseDue); err != nil {
 		return 0, fmt.Errorf("find expired attestations: %w", err)
+	}
+	if leaseDue && s.OnLeaseDue != nil {
+		s.OnLeaseDue()
 	}
 	for _, community := range communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {

@@ -41,6 +41,10 @@ WHERE community_id = $1 AND pubkey = $2`
 	// Index: agents_owner.
 	sqlDeleteProvisionalAgentsOf = `DELETE FROM ingest.agents WHERE owner = $2 AND community_id = $1 AND provisional`
 
+	// A key keeps its role while its lease has ended, or while it is banned through its owner.
+	// Indexes: community_members_pkey, and those of access.Banned.
+	sqlModerates = `SELECT ` + access.ModeratorRole(access.RoleOf("$1", "$2")) + ` AND NOT ` + access.Banned("$1", "$2")
+
 	// Returns the owner through whom a non-member agent has access.
 	// Indexes: agents_pkey, communities_pkey, community_members_pkey, banned_pubkeys_pkey.
 	sqlAdmittedBy = `
@@ -74,16 +78,14 @@ func AsModerator(
 }
 
 func requireModerator(ctx context.Context, r txn.Reader) error {
-	role, err := r.Role(ctx, r.Actor)
-	if err != nil {
-		return err
-	}
-	// An agent keeps its own role while it is banned through its owner.
-	banned, err := r.IsBanned(ctx, r.Actor)
-	if err == nil && (banned || !role.Moderates()) {
+	var moderates bool
+	switch err := r.Conn.QueryRow(ctx, sqlModerates, r.Community, r.Actor[:]).Scan(&moderates); {
+	case err != nil:
+		return fmt.Errorf("read role: %w", err)
+	case !moderates:
 		return ErrNotModerator
 	}
-	return err
+	return nil
 }
 
 // Roles returns the community roles of tx.Actor and of the user with the given key.

@@ -11,6 +11,10 @@ import (
 
 // Store provides the membership operations. It is safe for concurrent use.
 type Store struct {
+	// OnLeaseDue, if set before first use, is called by ExpireAttestations while a lease waits to be
+	// renewed or ended. It must not block.
+	OnLeaseDue func()
+
 	db         *events.Store
 	joinPolicy *JoinPolicy
 }

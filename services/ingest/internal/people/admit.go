@@ -43,18 +43,24 @@ UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coa
     sid = nullif($4, ''), refresh_token = $5, renew_at = CASE WHEN $5::bytea IS NOT NULL THEN now() + $6::interval END
 WHERE community_id = $1 AND id = $2`
 
-	// Index: people_pkey.
+	// The external ID follows the claim until SCIM has matched the person, because the settings can name
+	// another claim later. Indexes: people_pkey, people_external_id.
 	sqlSaveClaims = `
-UPDATE ingest.people SET verified_email = $3, groups = coalesce($4::text[], '{}'), role = $5
+UPDATE ingest.people SET verified_email = $3, groups = coalesce($4::text[], '{}'), role = $5,
+    external_id = CASE WHEN user_name IS NULL AND $6 <> '' AND NOT EXISTS (
+        SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $6)
+    THEN $6 ELSE external_id END
 WHERE community_id = $1 AND id = $2`
+
+	// SCIM can have a separate row for an account that signed in before the claim was set correctly.
+	// Index: people_external_id.
+	sqlDeactivated = `
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND external_id = $2 AND NOT active)`
 
 	// Index: http_tokens_pkey.
 	sqlUseOnce = `
 INSERT INTO ingest.http_tokens (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
 )
-
-// Indexes: those of package access.
-var sqlBarred = `SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2")
 
 // Errors of a sign-in. Their messages are meant for clients.
 var (
@@ -117,6 +123,8 @@ type Login struct {
 type Admission struct {
 	PubKey nostr.PubKey
 	Role   access.Role
+	// First is true if the account had no key before, and Escrowed if the relay keeps its key now.
+	First, Escrowed bool
 	// Key is the key from escrow, or nil after a sign-in with OwnKey.
 	Key *nostr.SecretKey
 }
@@ -146,15 +154,20 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		return a, err
 	}
 	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
+	if err != nil {
+		return a, err
+	}
+	a.First = p.PubKey.IsZero()
+	deactivated, err := isDeactivated(ctx, tx, p, l.Claims)
 	switch {
 	case err != nil:
 		return a, err
-	case !p.Active:
+	case deactivated:
 		return a, ErrDeactivated
 	case l.OwnKey.IsZero():
 		a.Key, err = s.release(provider, &p)
 	default:
-		err = s.link(ctx, tx, provider, &p, l.OwnKey)
+		err = link(ctx, tx, provider, &p, l.OwnKey)
 	}
 	if err != nil {
 		return a, err
@@ -168,6 +181,7 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		tx.Audit(audit.KeyReleased, p.object())
 	}
 	a.PubKey = p.PubKey
+	a.Escrowed = p.Escrowed
 	p.Name = cmp.Or(l.Claims.Name, p.Name)
 	a.Role, err = s.apply(ctx, tx, p, l.Claims, role, true)
 	return a, err
@@ -182,6 +196,16 @@ func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Per
 		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson, issuer, c.Subject, c.ExternalID)
 	}
 	return p, err
+}
+
+func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactivated bool, err error) {
+	if !p.Active || c.ExternalID == "" || c.ExternalID == p.ExternalID {
+		return !p.Active, nil
+	}
+	if err := tx.Conn.QueryRow(ctx, sqlDeactivated, tx.Community, c.ExternalID).Scan(&deactivated); err != nil {
+		return false, fmt.Errorf("check deactivation: %w", err)
+	}
+	return deactivated, nil
 }
 
 // release returns p's key from escrow. It sets a new one in p if there is none.
@@ -209,54 +233,43 @@ func (s *Store) release(provider Provider, p *Person) (key *nostr.SecretKey, err
 }
 
 // link sets a key that the client holds in p.
-func (s *Store) link(ctx context.Context, tx *txn.Tx, provider Provider, p *Person, key nostr.PubKey) (err error) {
+func link(ctx context.Context, tx *txn.Tx, provider Provider, p *Person, key nostr.PubKey) error {
 	switch {
 	case key == provider.ExemptKey:
 		return ErrExemptKey
 	case p.PubKey.IsZero():
 		p.PubKey = key
-		p.sealedKey, err = s.takeOver(ctx, tx, *p)
+		return detach(ctx, tx, key, p.Issuer)
 	case p.PubKey != key:
 		return ErrOtherKey
+	case provider.ForbidEscrow: // the person has the key, so nothing is lost
+		p.sealedKey = nil
+		p.Escrowed = false
 	}
-	if provider.ForbidEscrow {
-		p.sealedKey = nil // the person has the key, so nothing is lost
-	}
-	p.Escrowed = p.sealedKey != nil
-	return err
+	return nil
 }
 
-// takeOver detaches p's new key from an account at an earlier issuer, if it has one. That is how
-// people keep their identity when a community changes providers. It returns the key sealed for p, if
-// it was in escrow.
-func (s *Store) takeOver(ctx context.Context, tx *txn.Tx, p Person) ([]byte, error) {
-	holder, err := ByKey(ctx, tx.Reader, p.PubKey)
+// detach takes a key from an account at an earlier issuer, if it has one. That is how people keep their
+// identity when a community changes providers. The copy in escrow does not follow, or an owner could
+// collect keys by connecting a provider of their own and waiting for people to sign in.
+func detach(ctx context.Context, tx *txn.Tx, key nostr.PubKey, issuer string) error {
+	holder, err := ByKey(ctx, tx.Reader, key)
 	switch {
 	case errors.Is(err, ErrNotFound):
-		return nil, nil
+		return nil
 	case err != nil:
-		return nil, err
-	case holder.Issuer == p.Issuer, !holder.Active:
-		return nil, ErrKeyInUse
+		return err
+	case holder.Issuer == issuer, !holder.Active:
+		return ErrKeyInUse
 	}
-	if err := tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, holder.ID, nil, nil); err != nil || !holder.Escrowed {
-		return nil, err
-	}
-	text, err := s.keyring.Open(holder.sealedKey, holder.label(purposeKey)...)
-	if err != nil {
-		return nil, err
-	}
-	return s.keyring.Seal(text, p.label(purposeKey)...)
+	return tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, holder.ID, nil, nil)
 }
 
 // startSession stores p's key and the tokens of l, unless the key is banned.
-func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login) (err error) {
-	var barred bool
-	if err := tx.Conn.QueryRow(ctx, sqlBarred, tx.Community, p.PubKey[:]).Scan(&barred); err != nil {
-		return fmt.Errorf("check ban: %w", err)
-	}
-	if barred {
-		return errBanned
+func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
+	banned, err := tx.IsBanned(ctx, p.PubKey)
+	if err != nil || banned {
+		return cmp.Or(err, error(errBanned))
 	}
 	var token []byte
 	if l.RefreshToken != "" {
@@ -277,7 +290,8 @@ func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login)
 func (s *Store) apply(
 	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
 ) (access.Role, error) {
-	err := tx.Exec(ctx, "store claims", sqlSaveClaims, tx.Community, p.ID, c.VerifiedEmail, c.Groups, claimed)
+	err := tx.Exec(ctx, "store claims", sqlSaveClaims, tx.Community, p.ID, c.VerifiedEmail, c.Groups, claimed,
+		c.ExternalID)
 	if err != nil {
 		return "", err
 	}

@@ -51,18 +51,35 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`
 UPDATE ingest.leases SET until = now() + $3::interval
 WHERE community_id = $1 AND pubkey = $2 AND until > now() + interval '1 minute'`
 
+	// Index: leases_until.
+	sqlExpiredLeases = `
+SELECT community_id FROM ingest.leases WHERE until > '-infinity' AND until <= now()
+GROUP BY community_id ORDER BY min(until) LIMIT $1`
+
+	// Indexes: leases_until, leases_pkey.
+	sqlExpireLeases = `
+UPDATE ingest.leases SET until = '-infinity' WHERE community_id = $1 AND pubkey = ANY (ARRAY(
+    SELECT due.pubkey FROM ingest.leases due
+    WHERE due.until > '-infinity' AND due.until <= now() AND due.community_id = $1 ORDER BY due.until LIMIT $2))
+RETURNING pubkey`
+
 	// Index: people_renewal.
 	sqlDueCommunities = `
 SELECT community_id FROM ingest.people WHERE renew_at <= now() GROUP BY community_id ORDER BY min(renew_at) LIMIT $1`
 
-	// Moving renew_at keeps other replicas from using the same refresh token.
-	// Indexes: people_renewal, people_pkey.
+	// Moving renew_at keeps other replicas from using the same refresh token. An archived community's
+	// renewals are only postponed, because a move leaves one behind whose tokens are in use elsewhere.
+	// Indexes: people_renewal, people_pkey, communities_pkey.
 	sqlClaimDue = `
-UPDATE ingest.people p SET renew_at = now() + $3::interval
-WHERE p.community_id = $1 AND p.id = ANY (ARRAY(
-    SELECT due.id FROM ingest.people due WHERE due.renew_at <= now() AND due.community_id = $1
-    ORDER BY due.renew_at LIMIT $2 FOR UPDATE SKIP LOCKED))
-RETURNING ` + personColumns
+WITH p AS (
+    UPDATE ingest.people SET renew_at = now() + $3::interval
+    WHERE community_id = $1 AND id = ANY (ARRAY(
+        SELECT due.id FROM ingest.people due WHERE due.renew_at <= now() AND due.community_id = $1
+        ORDER BY due.renew_at LIMIT $2 FOR UPDATE SKIP LOCKED))
+    RETURNING *
+)
+SELECT ` + personColumns + ` FROM p
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL)`
 
 	// Index: people_pkey.
 	sqlSaveToken = `UPDATE ingest.people SET refresh_token = $4 WHERE community_id = $1 AND id = $2 AND session = $3`
@@ -77,6 +94,7 @@ type Reason string
 
 // Reasons for ending a lease.
 const (
+	Expired     Reason = "expired"      // it was not renewed in time
 	Refused     Reason = "refused"      // the provider rejected the refresh token
 	NotAdmitted Reason = "not_admitted" // the person is no longer in an admitted group
 	LoggedOut   Reason = "logged_out"   // back-channel logout
@@ -128,6 +146,29 @@ func grantLease(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	return tx.BumpACL(ctx)
 }
 
+// Expire closes the connections that depend on up to limit leases that have run out, in each of up to
+// limit communities. Access checks do not wait for this. Renewals go on, and can restore the leases.
+func (s *Store) Expire(ctx context.Context, limit int) error {
+	communities, err := s.db.QueryIDs(ctx, sqlExpiredLeases, limit)
+	for _, community := range communities {
+		_, expireErr := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
+			rows, _ := tx.Conn.Query(ctx, sqlExpireLeases, community, limit)
+			keys, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
+			for _, key := range keys {
+				tx.Audit(audit.LeaseEnded, audit.User(nostr.PubKey(key)).With("reason", string(Expired)))
+				if err := revoke(ctx, tx, nostr.PubKey(key)); err != nil {
+					return err
+				}
+			}
+			return err
+		})
+		if !errors.Is(expireErr, txn.ErrNoCommunity) {
+			err = errors.Join(err, expireErr)
+		}
+	}
+	return err
+}
+
 // DueCommunities returns up to limit communities that have renewals due, the most overdue first.
 func (s *Store) DueCommunities(ctx context.Context, limit int) ([]int64, error) {
 	return s.db.QueryIDs(ctx, sqlDueCommunities, limit)
@@ -167,7 +208,8 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 	if role == "" {
 		return s.End(ctx, p, NotAdmitted)
 	}
-	if role == p.Role && claims.VerifiedEmail == p.VerifiedEmail && slices.Equal(claims.Groups, p.Groups) {
+	if role == p.Role && claims.VerifiedEmail == p.VerifiedEmail && slices.Equal(claims.Groups, p.Groups) &&
+		(claims.ExternalID == "" || claims.ExternalID == p.ExternalID) {
 		var extended bool
 		err := s.db.Precheck(ctx, p.community, nostr.PubKey{}, func(r txn.Reader) error {
 			tag, err := r.Conn.Exec(ctx, sqlExtendLease, p.community, p.PubKey[:], leaseFor(p.PubKey))
@@ -179,6 +221,12 @@ func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims C
 		}
 	}
 	return s.inSession(ctx, p, func(tx *txn.Tx, p Person) error {
+		switch deactivated, err := isDeactivated(ctx, tx, p, claims); {
+		case err != nil:
+			return err
+		case deactivated:
+			return EndLease(ctx, tx, p, Deactivated)
+		}
 		_, err := s.apply(ctx, tx, p, claims, role, false)
 		return err
 	})

@@ -22,7 +22,7 @@ const (
 	// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
 	providerColumns = `p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id),
     p.issuer, p.client_id, p.client_secret, p.scopes, p.groups_claim, p.external_id_claim,
-    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key`
+    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key, p.prompt_consent`
 
 	// Index: identity_providers_pkey.
 	sqlProvider = `SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`
@@ -35,16 +35,17 @@ const (
 
 	sqlInsertProvider = `
 INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
-    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13)`
+    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13, $14)`
 
 	// Index: people_pkey.
 	sqlEndSessions = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`
 
-	// Identifiers from one provider mean nothing to another. Index: people_pkey.
+	// Identifiers from one provider mean nothing to another. $3 includes the people who never signed in.
+	// Index: people_pkey.
 	sqlForgetExternalIDs = `
 UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
-WHERE community_id = $1 AND issuer IS DISTINCT FROM $2`
+WHERE community_id = $1 AND coalesce(issuer <> $2, $3)`
 
 	// Index: leases_pkey.
 	sqlDeleteLeases = `DELETE FROM ingest.leases WHERE community_id = $1`
@@ -86,6 +87,7 @@ var (
 	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in")
 
 	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer")
+	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in")
 	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
 )
 
@@ -98,8 +100,15 @@ type Provider struct {
 	sealedSecret  []byte
 }
 
-// Label returns labels for Keyring.Seal that bind a value to the community and the issuer.
-func (p Provider) Label(purpose string) []string { return []string{purpose, p.communityUUID, p.Issuer} }
+// label returns the context to which the client secret is bound.
+func (p Provider) label() []string { return []string{purposeClientSecret, p.communityUUID, p.Issuer} }
+
+// StateLabel returns labels for Keyring.Seal that bind the state of a sign-in to the community, and to
+// this connection of its provider. Connecting the same issuer again voids the state. Otherwise an owner
+// could start a sign-in, switch to a provider that intercepts a victim's code for it, and switch back.
+func (p Provider) StateLabel(extra string) []string {
+	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret), extra}
+}
 
 // roleOf returns the role that groups give, or "" if they are not admitted.
 func (p Provider) roleOf(groups []string) access.Role {
@@ -122,7 +131,8 @@ func (p Provider) roleOf(groups []string) access.Role {
 func scanProvider(row pgx.CollectableRow) (p Provider, err error) {
 	var exempt []byte
 	err = row.Scan(&p.Community, &p.communityUUID, &p.Issuer, &p.ClientID, &p.sealedSecret, &p.Scopes, &p.GroupsClaim,
-		&p.ExternalIDClaim, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Required, &p.ForbidEscrow, &exempt)
+		&p.ExternalIDClaim, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Required, &p.ForbidEscrow, &exempt,
+		&p.PromptConsent)
 	copy(p.ExemptKey[:], exempt)
 	return p, err
 }
@@ -150,7 +160,7 @@ func (s *Store) Provider(ctx context.Context, community int64) (p Provider, err 
 
 // ClientSecret decrypts p's client secret.
 func (s *Store) ClientSecret(p Provider) (string, error) {
-	return s.keyring.Open(p.sealedSecret, p.Label(purposeClientSecret)...)
+	return s.keyring.Open(p.sealedSecret, p.label()...)
 }
 
 // Authorize returns ErrNotOwner or ErrNotModerator unless actor has access and at least the given
@@ -191,13 +201,12 @@ func (s *Store) SaveProvider(ctx context.Context, community int64, actor nostr.P
 		if p.Issuer != old.Issuer {
 			b.Queue(sqlEndSessions, community)
 			b.Queue(sqlDeleteLeases, community)
-		}
-		if p.Issuer != old.Issuer && old.Issuer != "" {
-			b.Queue(sqlForgetExternalIDs, community, p.Issuer)
+			b.Queue(sqlForgetExternalIDs, community, p.Issuer, old.Issuer != "")
 		}
 		b.Queue(sqlDeleteProvider, community)
 		b.Queue(sqlInsertProvider, community, p.Issuer, p.ClientID, p.sealedSecret, p.Scopes, p.GroupsClaim,
-			p.ExternalIDClaim, p.AdminGroups, p.MemberGroups, p.GuestGroups, p.Required, p.ForbidEscrow, p.ExemptKey[:])
+			p.ExternalIDClaim, p.AdminGroups, p.MemberGroups, p.GuestGroups, p.Required, p.ForbidEscrow, p.ExemptKey[:],
+			p.PromptConsent)
 		b.Queue(sqlSyncLeases, community, p.Required, p.ExemptKey[:])
 		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("store provider: %w", err)
@@ -223,6 +232,8 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 		return p, errExemptKey
 	case !errors.Is(err, ErrNotFound):
 		return p, err
+	case p.Required && !tx.CommunityState().Closed: // non-members have no lease
+		return p, errNotClosed
 	case p.ClientSecret == "" && p.Issuer != old.Issuer:
 		return p, errNoClientSecret
 	case p.ClientSecret == "":
@@ -231,7 +242,7 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 	if err := tx.Conn.QueryRow(ctx, sqlCommunityUUID, tx.Community).Scan(&p.communityUUID); err != nil {
 		return p, fmt.Errorf("read community: %w", err)
 	}
-	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.Label(purposeClientSecret)...)
+	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.label()...)
 	return p, err
 }
 

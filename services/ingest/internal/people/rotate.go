@@ -77,7 +77,7 @@ func (s *Store) Reseal(ctx context.Context, limit int) (changed int, err error) 
 		update(errors.Join(keyErr, tokenErr), sqlResealPerson, p.community, p.ID, p.sealedKey, key, p.sealedToken, token)
 	}
 	for _, p := range providers {
-		secret, sealErr := s.keyring.reseal(p.sealedSecret, p.Label(purposeClientSecret)...)
+		secret, sealErr := s.keyring.reseal(p.sealedSecret, p.label()...)
 		update(sealErr, sqlResealProvider, p.Community, p.sealedSecret, secret)
 	}
 	return changed, err

@@ -21,7 +21,7 @@ var (
 SELECT coalesce(ch.h, ''), ` + access.ChannelRole("$1", "r.channel_id", "$3") + `, r.owner = $3,
     ` + access.Moderator("$1", "$3") + `,
     ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
-    AND NOT ` + access.Banned("$1", "r.owner") + `
+    AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `)
 FROM media.repositories r
 LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = r.channel_id
 WHERE r.community_id = $1 AND r.name = $2`

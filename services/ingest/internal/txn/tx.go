@@ -21,7 +21,7 @@ var (
 	sqlRole = `SELECT ` + access.RoleOf("$1", "$2")
 
 	// Indexes: banned_pubkeys_pkey, agents_pkey.
-	sqlIsBanned = `SELECT ` + access.Banned("$1", "$2")
+	sqlIsBanned = `SELECT ` + access.Banned("$1", "$2") + ` AND NOT ` + access.Lapsed("$1", "$2")
 
 	// Index: archived_identities_pkey.
 	sqlCurrentKey = `SELECT ` + access.CurrentKey("$1", "$2")
@@ -51,6 +51,7 @@ func (r Reader) Role(ctx context.Context, pubkey nostr.PubKey) (policy.Role, err
 }
 
 // IsBanned reports whether a user is banned, either directly or as the agent of a banned owner.
+// A user who only needs to sign in is not, so it does not decide whether the user has access.
 func (r Reader) IsBanned(ctx context.Context, pubkey nostr.PubKey) (banned bool, err error) {
 	if err := r.Conn.QueryRow(ctx, sqlIsBanned, r.Community, pubkey[:]).Scan(&banned); err != nil {
 		return false, fmt.Errorf("check ban: %w", err)

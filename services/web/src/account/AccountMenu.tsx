@@ -1,22 +1,33 @@
 import { Menu, UnstyledButton, useComputedColorScheme, useMantineColorScheme } from "@mantine/core";
-import { Bell, BotOff, ChevronsUpDown, KeyRound, LogOut, QrCode, SunMoon, UserPen } from "lucide-react";
+import {
+  Bell,
+  BotOff,
+  Building2,
+  ChevronsUpDown,
+  KeyRound,
+  LogOut,
+  QrCode,
+  SunMoon,
+  UserPen,
+} from "lucide-react";
 import type { PropsWithChildren } from "react";
 import { openNotificationSettings } from "../notifications";
 import { forgetDevice } from "../notifications/push";
 import { openPairing } from "../pairing";
 import { signOut, useSession } from "../relay/session";
-import { openDialog, openForm } from "../ui/actions";
+import { openDialog, openForm, showError } from "../ui/actions";
+import { startSignIn, useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
 import { openRevokeAgent } from "./revokeAgent";
 
 export function confirmSignOut() {
-  const { credentials } = useSession.getState();
+  const { credentials, escrowed } = useSession.getState();
   openForm({
     title: "Sign out?",
     body: (
       <>
         Your credentials, drafts and unsent messages will be erased from this browser.
-        {credentials?.type === "key" && <KeyBackup secret={credentials.secret} />}
+        {credentials?.type === "key" && !escrowed && <KeyBackup secret={credentials.secret} />}
       </>
     ),
     submit: "Sign out",
@@ -25,9 +36,18 @@ export function confirmSignOut() {
   });
 }
 
+function LinkAccount() {
+  if (!useSignInInfo().data?.enabled) return null;
+  return (
+    <Menu.Item leftSection={<Building2 />} onClick={() => startSignIn(true).catch(showError)}>
+      Link company account
+    </Menu.Item>
+  );
+}
+
 /** The menu at the bottom of the sidebar. children is the content of its button. */
 export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onEditProfile?(): void }>) {
-  const { credentials } = useSession();
+  const { credentials, escrowed } = useSession();
   const { setColorScheme } = useMantineColorScheme();
   const otherScheme = useComputedColorScheme() === "dark" ? "light" : "dark";
   return (
@@ -54,7 +74,8 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
             Revoke an agent
           </Menu.Item>
         )}
-        {credentials?.type === "key" && (
+        {onEditProfile && !escrowed && <LinkAccount />}
+        {credentials?.type === "key" && !escrowed && (
           <Menu.Item
             leftSection={<KeyRound />}
             onClick={() => openDialog("Back up your key", <KeyBackup secret={credentials.secret} />)}

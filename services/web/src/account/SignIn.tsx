@@ -8,6 +8,9 @@ import { parseCredentials, signIn } from "../relay/session";
 import { type Community, useCommunityName } from "../state/community";
 import { ActionButton, Form, openForm } from "../ui/actions";
 import { Welcome } from "../ui/layout";
+import { Loading } from "../ui/states";
+import { CompanyButton } from "./CompanySignIn";
+import { useSignInInfo } from "./company";
 import { KeyBackup } from "./KeyBackup";
 
 /** The sign-in screen. community is null on an operator host, where new keys are useless. */
@@ -39,18 +42,46 @@ export function SignIn({ community, invited }: { community: Community | null; in
       title={`${invited ? "You're invited to" : "Welcome to"} ${communityName}`}
       subtitle={community.description || "A workspace for your team and its agents."}
     >
-      <Form
-        submit="Create account"
-        onSubmit={(field) => setAccount({ name: field("name"), secret: bytesToHex(generateSecretKey()) })}
-      >
-        <TextInput name="name" label="Your name" autoComplete="name" maxLength={80} required autoFocus />
-      </Form>
+      <NewAccount
+        invited={invited}
+        onCreate={(name) => setAccount({ name, secret: bytesToHex(generateSecretKey()) })}
+      />
       <Divider label="or sign in with" />
       <ExistingAccount />
       <Button variant="default" mt={-6} leftSection={<QrCode />} onClick={() => openPairing()}>
         Another device
       </Button>
     </Welcome>
+  );
+}
+
+/** Offers company sign-in if it provides a key, and a new key unless that would be of no use. */
+function NewAccount({ invited, onCreate }: { invited: boolean; onCreate(name: string): void }) {
+  const { data, error } = useSignInInfo();
+  if (!data && !error) return <Loading />;
+  const escrow = data?.escrow;
+  const offersKey = !escrow || !data.required;
+  return (
+    <>
+      {escrow && <CompanyButton link={false} />}
+      {escrow && offersKey && <Divider label={invited ? "or accept without one" : "or"} />}
+      {offersKey && (
+        <Form
+          submit="Create account"
+          button={escrow ? { variant: "default" } : {}}
+          onSubmit={(field) => onCreate(field("name"))}
+        >
+          <TextInput
+            name="name"
+            label="Your name"
+            autoComplete="name"
+            maxLength={80}
+            required
+            autoFocus={!escrow}
+          />
+        </Form>
+      )}
+    </>
   );
 }
 

@@ -8,6 +8,7 @@ import { Groups } from "./Groups";
 import { Members } from "./Members";
 import { Moderation } from "./Moderation";
 import { Settings } from "./Settings";
+import { SignInSettings } from "./SignInSettings";
 import { Storage } from "./Storage";
 
 /** The screens for owners and admins. The relay checks the role again on every request. */
@@ -33,6 +34,7 @@ export default function Admin() {
       <Route path="/admin/moderation" component={Moderation} />
       <Route path="/admin/audit" component={AuditLog} />
       <Route path="/admin/storage" component={Storage} />
+      <Route path="/admin/sign-in" component={SignInSettings} />
       <Route path="/admin/settings" component={Settings} />
       <Redirect to="/admin/members" replace />
     </Switch>

@@ -49,12 +49,13 @@ export async function api<T>(
   path: string,
   data?: unknown,
   type = "application/json",
+  signer = sign,
 ): Promise<T> {
   const body = typeof data === "string" ? data : JSON.stringify(data);
   const send = async () => {
     const tags = [["u", relayUrl(path)], ["method", method], nonceTag()];
     if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
-    const headers = { Authorization: authorization(await sign(Kind.HttpAuth, tags)), "Content-Type": type };
+    const headers = { Authorization: authorization(await signer(Kind.HttpAuth, tags)), "Content-Type": type };
     const signal = AbortSignal.timeout(requestTimeoutMs);
     return request(path, { method, headers, body, signal, cache: "no-store" });
   };

@@ -33,6 +33,10 @@ interface Session {
   credentials?: Credentials;
   /** The name chosen at sign-up, until it has been published. */
   pendingName?: string;
+  /** The relay keeps the key and releases it after company sign-in, so the user needs no backup. */
+  escrowed?: boolean;
+  /** The name and Base64 picture from company sign-in, until they have been published. */
+  companyProfile?: { name: string; picture?: string };
 }
 
 export const useSession = create(persist<Session>(() => ({}), { name: "session", skipHydration: true }));

@@ -4,6 +4,7 @@ import {
   Archive,
   BellOff,
   BookUser,
+  Building2,
   Compass,
   FolderGit2,
   HardDrive,
@@ -112,6 +113,7 @@ function AdminSection() {
       </NavItem>
       <NavItem to="/admin/audit" icon={<ScrollText />} label="Audit log" />
       <NavItem to="/admin/storage" icon={<HardDrive />} label="Storage" />
+      <NavItem to="/admin/sign-in" icon={<Building2 />} label="Company sign-in" />
       <NavItem to="/admin/settings" icon={<Settings />} label="Settings" />
     </Section>
   );

@@ -2,6 +2,8 @@ import { Button, Group, Loader, Text } from "@mantine/core";
 import { lazy, useEffect } from "react";
 import { Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
+import { CompanyButton } from "../account/CompanySignIn";
+import { fillProfile, useSignInInfo } from "../account/company";
 import { OwnKey } from "../account/OwnKey";
 import { ChannelView } from "../chat/ChannelView";
 import { Permalink } from "../chat/Permalink";
@@ -11,7 +13,8 @@ import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
 import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
-import { connect, useConnection } from "../relay/socket";
+import { useSession } from "../relay/session";
+import { connect, onOnline, useConnection } from "../relay/socket";
 import { type Channel, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
 import { syncGroups } from "../state/groups";
@@ -47,6 +50,7 @@ function start(relayKey: string) {
   syncOutbox();
   syncNotifications();
   watchForUpdates();
+  onOnline(() => void fillProfile().catch(console.warn));
   connect();
 }
 
@@ -98,6 +102,9 @@ function Screens({ channels }: { channels: Channel[] }) {
 }
 
 function NoAccess({ reason }: { reason: unknown }) {
+  const company = useSignInInfo().data;
+  const escrowed = useSession((session) => session.escrowed);
+  const lapsed = describeError(reason).includes("company account");
   if (isClockError(reason)) {
     return (
       <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">
@@ -106,10 +113,17 @@ function NoAccess({ reason }: { reason: unknown }) {
     );
   }
   return (
-    <Welcome title="You don't have access" subtitle={describeError(reason)}>
-      <Text ta="center">If you have an invite link, open it in this browser.</Text>
-      <Button onClick={() => location.reload()}>Try again</Button>
-      <OwnKey />
+    <Welcome
+      title={lapsed ? "Sign in to continue" : "You don't have access"}
+      subtitle={lapsed ? "Your company needs to confirm that you still have access." : describeError(reason)}
+    >
+      {!lapsed && <Text ta="center">If you have an invite link, open it in this browser.</Text>}
+      {/* A key from escrow that is refused for another reason may have been replaced. */}
+      {company?.enabled && <CompanyButton link={lapsed || !escrowed || !company.escrow} />}
+      <Button variant={company?.enabled ? "default" : "filled"} onClick={() => location.reload()}>
+        Try again
+      </Button>
+      {!lapsed && <OwnKey />}
       <Button variant="default" onClick={confirmSignOut}>
         Sign out
       </Button>

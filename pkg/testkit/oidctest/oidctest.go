@@ -1,0 +1,196 @@
+// Package oidctest runs an OpenID Connect provider that a test can make misbehave. The browser tests
+// use an independent provider instead.
+package oidctest
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+)
+
+// ClientID identifies the provider's only client.
+const ClientID = "apiary"
+
+// Claims are the contents of a token.
+type Claims map[string]any
+
+// Provider issues single-use codes and refresh tokens. It is safe for concurrent use.
+type Provider struct {
+	// URL is the issuer.
+	URL string
+
+	clientSecret string
+	key          ed25519.PrivateKey
+
+	mu       sync.Mutex
+	accounts map[string]Claims     // by subject; nil for a disabled account
+	grants   map[string]url.Values // the authorization request of each code and refresh token
+	secrets  []string
+	forge    func(Claims) string
+	failure  string
+	failures int
+}
+
+// New starts a provider on the loopback address. It stops when the test ends.
+func New(tb testing.TB) *Provider {
+	tb.Helper()
+	public, key, err := ed25519.GenerateKey(nil)
+	require.NoError(tb, err)
+	p := &Provider{clientSecret: rand.Text(), key: key, accounts: map[string]Claims{}, grants: map[string]url.Values{}}
+	mux := http.NewServeMux()
+	server := httptest.NewUnstartedServer(mux)
+	p.URL = "http://" + server.Listener.Addr().String()
+	serve := func(pattern string, body any) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { httpjson.Write(w, http.StatusOK, body) })
+	}
+	serve("GET /.well-known/openid-configuration", Claims{
+		"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
+		"jwks_uri": p.URL + "/keys", "id_token_signing_alg_values_supported": []string{"EdDSA", "none"},
+	})
+	serve("GET /keys", Claims{"keys": []Claims{{"kty": "OKP", "crv": "Ed25519", "x": encode(public)}}})
+	mux.HandleFunc("POST /token", p.serveToken)
+	server.Start()
+	tb.Cleanup(server.Close)
+	return p
+}
+
+// Settings returns the minimum with which a community can use p.
+func (p *Provider) Settings() signin.Provider {
+	return signin.Provider{Issuer: p.URL, ClientID: ClientID, ClientSecret: p.clientSecret}
+}
+
+// SetAccount sets the claims of an account, which has none by default. nil disables the account.
+func (p *Provider) SetAccount(subject string, claims Claims) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.accounts[subject] = claims
+}
+
+// Forge makes fn produce the ID tokens from their claims. nil restores valid ones.
+func (p *Provider) Forge(fn func(Claims) string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.forge = fn
+}
+
+// Fail makes the token endpoint respond with an error code, and with a description that repeats the
+// request's secrets. "" ends that.
+func (p *Provider) Fail(code string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failure = code
+}
+
+// Failures returns the number of token requests that have failed.
+func (p *Provider) Failures() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.failures
+}
+
+// Secrets returns the client secret and all refresh tokens so far.
+func (p *Provider) Secrets() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return append(slices.Clone(p.secrets), p.clientSecret)
+}
+
+// Approve acts as the person who signs in on page, and returns the URL to which their browser goes next.
+func (p *Provider) Approve(tb testing.TB, page, subject string) *url.URL {
+	tb.Helper()
+	u, err := url.Parse(page)
+	require.NoError(tb, err)
+	request := u.Query()
+	request.Set("sub", subject)
+	callback, err := url.Parse(request.Get("redirect_uri"))
+	require.NoError(tb, err)
+	code := rand.Text()
+	callback.RawQuery = url.Values{"code": {code}, "state": {request.Get("state")}}.Encode()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.grants[code] = request
+	return callback
+}
+
+func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	code := r.PostFormValue("code")
+	grant := code + r.PostFormValue("refresh_token")
+	request := p.grants[grant]
+	account, known := p.accounts[request.Get("sub")]
+	challenge := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
+	failure := p.failure
+	id, secret, _ := r.BasicAuth()
+	switch {
+	case failure != "":
+	case id != ClientID || secret != p.clientSecret:
+		failure = "invalid_client"
+	case request == nil, known && account == nil, code != "" && encode(challenge[:]) != request.Get("code_challenge"):
+		failure = "invalid_grant"
+	}
+	if failure != "" {
+		p.failures++
+		httpjson.Write(w, http.StatusBadRequest, Claims{"error": failure, "error_description": p.clientSecret + grant})
+		return
+	}
+	delete(p.grants, grant)
+	refreshToken := rand.Text()
+	p.grants[refreshToken] = request
+	p.secrets = append(p.secrets, refreshToken)
+	claims := p.claims(Claims{"sub": request.Get("sub"), "sid": "of " + request.Get("sub"), "nonce": request.Get("nonce")})
+	maps.Copy(claims, account)
+	token := p.Sign(claims)
+	if p.forge != nil {
+		token = p.forge(claims)
+	}
+	httpjson.Write(w, http.StatusOK,
+		Claims{"token_type": "Bearer", "access_token": "unused", "refresh_token": refreshToken, "id_token": token})
+}
+
+// claims adds the claims that every token has.
+func (p *Provider) claims(extra Claims) Claims {
+	now := time.Now()
+	claims := Claims{"iss": p.URL, "aud": ClientID, "iat": now.Unix(), "exp": now.Add(time.Hour).Unix()}
+	maps.Copy(claims, extra)
+	return claims
+}
+
+// LogoutToken returns a back-channel logout token with the given claims, such as sub or sid.
+func (p *Provider) LogoutToken(extra Claims) string {
+	claims := p.claims(extra)
+	claims["jti"] = rand.Text()
+	claims["events"] = Claims{"http://schemas.openid.net/event/backchannel-logout": Claims{}}
+	return p.Sign(claims)
+}
+
+// Sign returns a JWT with p's signature.
+func (p *Provider) Sign(claims Claims) string {
+	content := signingInput("EdDSA", claims)
+	return content + "." + encode(ed25519.Sign(p.key, []byte(content)))
+}
+
+// Unsigned returns a JWT with the algorithm "none".
+func Unsigned(claims Claims) string { return signingInput("none", claims) + "." }
+
+func signingInput(algorithm string, claims Claims) string {
+	payload, _ := json.Marshal(claims) // tests pass plain values
+	return encode([]byte(`{"alg":"`+algorithm+`"}`)) + "." + encode(payload)
+}
+
+func encode(data []byte) string { return base64.RawURLEncoding.EncodeToString(data) }

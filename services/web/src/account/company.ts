@@ -1,0 +1,101 @@
+import { base64 } from "@scure/base";
+import { finalizeEvent, generateSecretKey } from "nostr-tools/pure";
+import { bytesToHex, hexToBytes } from "nostr-tools/utils";
+import useSWR from "swr";
+import { Kind, now, parseObject } from "../relay/events";
+import { api, getPublic, query, relayUrl } from "../relay/http";
+import { upload } from "../relay/media";
+import { me, sign, useSession } from "../relay/session";
+import { saveProfile } from "../state/people";
+
+/** How people sign in to this community. */
+export interface SignInInfo {
+  enabled: boolean;
+  required: boolean;
+  escrow: boolean;
+}
+
+export const signInPath = "api/sign-in";
+
+export const useSignInInfo = () => useSWR(signInPath, getPublic<SignInInfo>);
+
+/** A sign-in that this tab has started. */
+interface Pending {
+  state: string;
+  /** The hex one-time key, unless the user's own key is being linked. */
+  secret?: string;
+  /** The fragment of the page that the user wanted. */
+  returnTo: string;
+}
+
+interface Finished {
+  pubkey: string;
+  key?: string;
+  escrowed: boolean;
+  name?: string;
+  picture?: string;
+}
+
+const pendingItem = "company-sign-in";
+const answerPrefix = "#/sign-in?";
+
+/** Sends a request that is signed with the one-time key, or else with the user's. */
+function post<T>(step: string, body: object, secret?: string) {
+  const signOnce: typeof sign = async (kind, tags) =>
+    finalizeEvent({ kind, tags, content: "", created_at: now() }, hexToBytes(secret ?? ""));
+  return api<T>("POST", `${signInPath}/${step}`, body, undefined, secret ? signOnce : sign);
+}
+
+/** Leaves for the provider. link makes the current key the account's, instead of getting one from escrow. */
+export async function startSignIn(link: boolean) {
+  const secret = link ? undefined : bytesToHex(generateSecretKey());
+  const { url, state } = await post<{ url: string; state: string }>("start", { link }, secret);
+  if (!/^https?:\/\//i.test(url)) throw new Error("The provider's address is not valid.");
+  const returnTo = location.hash.startsWith("#/invite/") ? "" : location.hash;
+  sessionStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo } satisfies Pending));
+  location.assign(url);
+}
+
+/** Finishes the sign-in if the page was opened with a provider's answer, and then reloads it. */
+export function resumeSignIn(): Promise<void> | undefined {
+  if (!location.hash.startsWith(answerPrefix)) return;
+  const answer = new URLSearchParams(location.hash.slice(answerPrefix.length));
+  const pending = parseObject<Pending>(sessionStorage.getItem(pendingItem) ?? "");
+  sessionStorage.removeItem(pendingItem);
+  history.replaceState(null, "", relayUrl(pending.returnTo)); // keeps the code out of the history
+  return finish(answer, pending);
+}
+
+async function finish(answer: URLSearchParams, { state, secret }: Partial<Pending>) {
+  // Anyone can send a link with the answer to their own sign-in.
+  if (!state || answer.get("state") !== state) throw new Error("This sign-in was not started in this tab.");
+  const code = answer.get("code");
+  if (!code) throw new Error(`Your company's provider refused the sign-in (${answer.get("error")}).`);
+  const { pubkey, key, escrowed, name, picture } = await post<Finished>("finish", { code, state }, secret);
+  let { credentials } = useSession.getState();
+  if (secret && key) {
+    const { decrypt, getConversationKey } = await import("nostr-tools/nip44");
+    credentials = { type: "key", secret: decrypt(key, getConversationKey(hexToBytes(secret), pubkey)) };
+  }
+  if (pubkey !== me()) localStorage.clear(); // drafts and unsent messages belong to the previous key
+  useSession.setState({
+    pubkey,
+    credentials,
+    escrowed,
+    companyProfile: name ? { name, picture } : undefined,
+  });
+  location.reload();
+}
+
+/** Publishes the name and picture from the provider, unless the user has a profile. */
+export async function fillProfile() {
+  const { name, picture } = useSession.getState().companyProfile ?? {};
+  if (!name) return;
+  const [existing] = await query({ kinds: [Kind.Profile], authors: [me()] });
+  if (!existing) {
+    const file = picture && new File([new Uint8Array(base64.decode(picture))], "picture");
+    const uploaded = file ? await upload(file).catch(console.warn) : undefined;
+    await saveProfile({ name, ...(uploaded && { picture: uploaded.url }) });
+  }
+  useSession.setState({ companyProfile: undefined });
+}

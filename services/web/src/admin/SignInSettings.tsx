@@ -1,0 +1,245 @@
+import { Button, Checkbox, Fieldset, Group, Stack, TagsInput, Text, TextInput } from "@mantine/core";
+import { npubEncode } from "nostr-tools/nip19";
+import { useState } from "react";
+import useSWR, { mutate } from "swr";
+import { signInPath } from "../account/company";
+import { api, get, HttpError, relayUrl } from "../relay/http";
+import { me } from "../relay/session";
+import { useMyRole } from "../state/people";
+import { CopyField, type Fields, Form, openForm, showSuccess } from "../ui/actions";
+import { formatDateTime } from "../ui/format";
+import { DataTable, Heading, Page } from "../ui/layout";
+import { Person } from "../ui/people";
+import { Async, Status } from "../ui/states";
+
+const providerPath = `${signInPath}/provider`;
+
+interface Provider {
+  issuer: string;
+  client_id: string;
+  scopes: string[];
+  prompt_consent: boolean;
+  groups_claim: string;
+  external_id_claim: string;
+  admin_groups: string[];
+  member_groups: string[];
+  guest_groups: string[];
+  required: boolean;
+  forbid_escrow: boolean;
+  exempt_key: string;
+}
+
+interface Account {
+  id: string;
+  pubkey: string;
+  email: string;
+  escrowed: boolean;
+  active: boolean;
+  /** In Unix seconds. 0 if access has ended. */
+  access_until: number;
+  renews: boolean;
+}
+
+/** Returns null if the community has no provider. */
+const loadProvider = (path: string) =>
+  get<Provider>(path).catch((error) =>
+    error instanceof HttpError && error.status === 404 ? null : Promise.reject(error),
+  );
+
+const reload = () => Promise.all([mutate(providerPath), mutate(signInPath)]);
+
+export function SignInSettings() {
+  const result = useSWR(providerPath, loadProvider);
+  return (
+    <Page title="Company sign-in">
+      <Async result={result}>
+        {(provider) => (
+          <>
+            <Stack className="card">
+              <Heading>Provider</Heading>
+              <Text c="dimmed">
+                Register Apiary at an OpenID Connect provider with these addresses. People then sign in with
+                their company account, and lose access when it is disabled.
+              </Text>
+              <Stack maw={560}>
+                <CopyField label="Redirect URI" value={relayUrl(`${signInPath}/callback`)} />
+                <CopyField label="Back-channel logout URI" value={relayUrl(`${signInPath}/logout`)} />
+                <ProviderForm key={provider?.issuer} provider={provider} />
+              </Stack>
+            </Stack>
+            {provider && <Accounts />}
+          </>
+        )}
+      </Async>
+    </Page>
+  );
+}
+
+const groupFields = [
+  ["admin_groups", "Admin groups", undefined],
+  ["member_groups", "Member groups", "If there are none, every account at the provider can join."],
+  ["guest_groups", "Guest groups", undefined],
+] as const;
+
+function ProviderForm({ provider }: { provider: Provider | null }) {
+  const isOwner = useMyRole() === "owner";
+  const save = async (field: Fields) => {
+    const settings = {
+      issuer: field("issuer"),
+      client_id: field("client_id"),
+      client_secret: field("client_secret"),
+      scopes: field("scopes").split(/\s+/).filter(Boolean),
+      prompt_consent: Boolean(field("prompt_consent")),
+      groups_claim: field("groups_claim"),
+      external_id_claim: field("external_id_claim"),
+      ...Object.fromEntries(groupFields.map(([name]) => [name, field(name).split("\n").filter(Boolean)])),
+      required: Boolean(field("required")),
+      forbid_escrow: !field("escrow"),
+      exempt_key: field("exempt") ? me() : undefined,
+    };
+    const store = async () => {
+      await api("PUT", providerPath, settings);
+      await reload();
+      showSuccess("Settings saved.");
+    };
+    if (!provider || provider.issuer === settings.issuer) return store();
+    openForm({
+      title: "Change the issuer?",
+      body: "Everyone must sign in again. People keep their identity only on a device that already has their key.",
+      submit: "Change issuer",
+      destructive: true,
+      onSubmit: store,
+    });
+  };
+  return (
+    <Fieldset variant="unstyled" m={0} disabled={!isOwner}>
+      <Form submit={provider ? "Save" : "Connect provider"} button={{ mr: "auto" }} onSubmit={save}>
+        {!isOwner && <Text c="dimmed">Only an owner can change these settings.</Text>}
+        <TextInput name="issuer" type="url" label="Issuer URL" defaultValue={provider?.issuer} required />
+        <TextInput name="client_id" label="Client ID" defaultValue={provider?.client_id} required />
+        <TextInput
+          name="client_secret"
+          type="password"
+          autoComplete="new-password"
+          label="Client secret"
+          placeholder={provider ? "Unchanged" : undefined}
+          required={!provider}
+        />
+        <TextInput
+          name="scopes"
+          label="Scopes"
+          defaultValue={provider?.scopes.join(" ") ?? "profile email offline_access"}
+        />
+        <Checkbox
+          name="prompt_consent"
+          label="Ask for consent at each sign-in"
+          description="Some providers, such as Google, do not confirm accounts in the background otherwise."
+          defaultChecked={provider?.prompt_consent}
+        />
+        <Group grow>
+          <TextInput
+            name="groups_claim"
+            label="Groups claim"
+            defaultValue={provider?.groups_claim ?? "groups"}
+          />
+          <TextInput
+            name="external_id_claim"
+            label="Claim for SCIM's externalId"
+            defaultValue={provider?.external_id_claim ?? "sub"}
+          />
+        </Group>
+        {groupFields.map(([name, label, description]) => (
+          <TagsInput
+            key={name}
+            name={name}
+            label={label}
+            description={description}
+            defaultValue={provider?.[name]}
+            splitChars={[]}
+            hiddenInputValuesDivider={"\n"}
+          />
+        ))}
+        <Checkbox
+          name="escrow"
+          label="Keep people's keys for them"
+          description="Nobody handles a key, but the relay's operator and the provider's admins can act as anyone."
+          defaultChecked={!provider?.forbid_escrow}
+        />
+        <Checkbox
+          name="required"
+          label="Require company sign-in"
+          description="Members and guests have no access until they sign in, except with the emergency key."
+          defaultChecked={provider?.required}
+        />
+        <EmergencyKey pubkey={provider?.exempt_key ?? me()} />
+      </Form>
+      {provider && (
+        <Button variant="default" mt="md" onClick={confirmDisconnect}>
+          Disconnect provider
+        </Button>
+      )}
+    </Fieldset>
+  );
+}
+
+function EmergencyKey({ pubkey }: { pubkey: string }) {
+  if (pubkey === me()) {
+    return (
+      <Text c="dimmed">Your key is the emergency key. It works without the provider, so keep it safe.</Text>
+    );
+  }
+  return (
+    <Checkbox
+      name="exempt"
+      label="Make my key the emergency key"
+      description={`It works without the provider. The current one is ${npubEncode(pubkey).slice(0, 20)}….`}
+    />
+  );
+}
+
+function confirmDisconnect() {
+  openForm({
+    title: "Disconnect the provider?",
+    body: "People keep their access on the devices that they use now, and nothing ends it when they leave. Those whose access has already ended are banned.",
+    submit: "Disconnect",
+    destructive: true,
+    onSubmit: () => api("DELETE", providerPath).finally(reload),
+  });
+}
+
+function Accounts() {
+  const [after, setAfter] = useState("");
+  const result = useSWR(`${signInPath}/people?after=${after}`, get<{ people: Account[]; next?: string }>);
+  if (!after && result.data?.people.length === 0) return null;
+  return (
+    <Async result={result}>
+      {({ people, next }) => (
+        <>
+          <Heading>People who have signed in</Heading>
+          <DataTable
+            rows={people}
+            rowKey={({ id }) => id}
+            columns={{
+              Name: ({ pubkey }) => <Person pubkey={pubkey} />,
+              Email: ({ email }) => email,
+              Key: ({ escrowed }) => (escrowed ? "Kept by the relay" : "Self-held"),
+              Access: (account) => <Access {...account} />,
+            }}
+          />
+          {(next || after) && (
+            <Button variant="default" mr="auto" onClick={() => setAfter(next ?? "")}>
+              {next ? "Next page" : "First page"}
+            </Button>
+          )}
+        </>
+      )}
+    </Async>
+  );
+}
+
+function Access({ active, access_until, renews }: Account) {
+  if (!active) return <Status tone="bad">Deactivated</Status>;
+  if (!access_until) return <Status tone="warn">Must sign in</Status>;
+  if (renews) return <Status tone="good">Active</Status>;
+  return <Status tone="info">Until {formatDateTime(access_until)}</Status>;
+}

@@ -1,0 +1,191 @@
+package e2e_test
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
+	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+// lapsedMessage is the refusal for a key whose lease has ended.
+const lapsedMessage = "sign in with your company account"
+
+func allowLoopbackProviders(c *apiary.Config) { c.Ingest.SignInAllow = []string{"127.0.0.1"} }
+
+// company is a closed community with a provider.
+type company struct {
+	*testing.T
+	c        *e2e.Cluster
+	host     string
+	owner    *nostr.SecretKey
+	provider *oidctest.Provider
+}
+
+func newCompany(t *testing.T, c *e2e.Cluster) *company {
+	t.Helper()
+	host := c.CreateCommunity(t, uuid.NewString()+".example", user(t, "owner"))
+	return connectProvider(t, c, host, nostrtest.Key(user(t, "owner")))
+}
+
+func connectProvider(t *testing.T, c *e2e.Cluster, host string, owner *nostr.SecretKey) *company {
+	t.Helper()
+	co := &company{T: t, c: c, host: host, owner: owner, provider: oidctest.New(t)}
+	co.configure(func(*signin.Provider) {})
+	return co
+}
+
+// key returns the nostrtest key of one of the test's users.
+func (co *company) key(name string) *nostr.SecretKey { return nostrtest.Key(user(co.T, name)) }
+
+func (co *company) call(key *nostr.SecretKey, method, path string, request, result any) error {
+	relay := sdk.New(client.Config{
+		URL: "http://" + co.host, Addr: strings.TrimPrefix(co.c.Gateway(0), "ws://"), Key: key,
+	})
+	defer relay.Close()
+	return relay.Call(co.Context(), method, path, request, result)
+}
+
+// configure saves the provider's minimal settings, as modified by change.
+func (co *company) configure(change func(*signin.Provider)) {
+	co.Helper()
+	settings := co.provider.Settings()
+	change(&settings)
+	require.NoError(co, co.call(co.owner, http.MethodPut, signin.ProviderPath, settings, &signin.Provider{}))
+}
+
+// begin starts a sign-in with key, and returns the request that finishes it as subject.
+func (co *company) begin(key *nostr.SecretKey, link bool, subject string) signin.Finish {
+	co.Helper()
+	var started signin.Started
+	require.NoError(co, co.call(key, http.MethodPost, signin.StartPath, signin.Start{Link: link}, &started))
+	answer := co.provider.Approve(co, started.URL, subject).Query()
+	return signin.Finish{Code: answer.Get("code"), State: answer.Get("state")}
+}
+
+func (co *company) finish(key *nostr.SecretKey, request signin.Finish) (result signin.Finished, err error) {
+	err = co.call(key, http.MethodPost, signin.FinishPath, request, &result)
+	return result, err
+}
+
+func (co *company) trySignIn(subject string) (*nostr.SecretKey, error) {
+	once := nostrtest.Key(uuid.NewString())
+	result, err := co.finish(once, co.begin(once, false, subject))
+	if err != nil {
+		return nil, err
+	}
+	text, err := nip44.Decrypt(once, result.PubKey, result.Key)
+	require.NoError(co, err)
+	return nostr.ParseSecretKey(text)
+}
+
+// signIn returns the subject's key from escrow.
+func (co *company) signIn(subject string) *nostr.SecretKey {
+	co.Helper()
+	key, err := co.trySignIn(subject)
+	require.NoError(co, err)
+	return key
+}
+
+func (co *company) link(key *nostr.SecretKey, subject string) (signin.Finished, error) {
+	return co.finish(key, co.begin(key, true, subject))
+}
+
+func (co *company) mustLink(key *nostr.SecretKey, subject string) signin.Finished {
+	co.Helper()
+	result, err := co.link(key, subject)
+	require.NoError(co, err)
+	return result
+}
+
+// enter returns the error that key gets for a query.
+func (co *company) enter(key *nostr.SecretKey) error {
+	return co.call(key, http.MethodPost, "/query", json.RawMessage(`[{"kinds":[0]}]`), new(json.RawMessage))
+}
+
+// logOut sends a back-channel logout and returns the response's status.
+func (co *company) logOut(token string) int {
+	status, _ := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, signin.LogoutPath,
+		http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, url.Values{"logout_token": {token}}.Encode())
+	return status
+}
+
+// count runs a statement in which @community is the community's ID, and returns the number of rows.
+func (co *company) count(statement string) int64 {
+	co.Helper()
+	conn, err := pgx.Connect(co.Context(), co.c.DatabaseURL())
+	require.NoError(co, err)
+	defer conn.Close(co.Context())
+	tag, err := conn.Exec(co.Context(), strings.ReplaceAll(statement, "@community",
+		`(SELECT community_id FROM ingest.community_hosts WHERE host = $1)`), co.host)
+	require.NoError(co, err)
+	return tag.RowsAffected()
+}
+
+// await polls until done returns true.
+func (co *company) await(done func() bool) {
+	co.Helper()
+	for deadline, tick := time.Now().Add(time.Minute), time.Tick(250*time.Millisecond); !done(); <-tick {
+		require.True(co, time.Now().Before(deadline), "the condition was not met")
+	}
+}
+
+// renew makes every renewal due, and waits until all have started.
+func (co *company) renew() {
+	co.count(`UPDATE ingest.people SET renew_at = now() WHERE community_id = @community AND renew_at IS NOT NULL`)
+	co.await(func() bool {
+		return co.count(`SELECT FROM ingest.people WHERE community_id = @community AND renew_at <= now()`) == 0
+	})
+}
+
+// expire lets every lease run out, and waits until ingest has noticed.
+func (co *company) expire() {
+	co.count(`UPDATE ingest.leases SET until = now() WHERE community_id = @community`)
+	co.await(func() bool {
+		return co.count(`SELECT FROM ingest.leases WHERE community_id = @community AND until > '-infinity'`) == 0
+	})
+}
+
+func TestSignIn(t *testing.T) {
+	t.Parallel()
+	c := e2e.New(t, e2e.Configure(allowLoopbackProviders), e2e.Ingests(2))
+	for _, tt := range []struct {
+		name  string
+		run   func(*company)
+		short bool
+	}{
+		{"keeps one key per account", keepsOneKeyPerAccount, true},
+		{"rejects forged tokens", rejectsForgedTokens, true},
+		{"binds a sign-in to its client", bindsSignInToItsClient, true},
+		{"redirects only to clients", redirectsOnlyToClients, true},
+		{"lets only owners configure", letsOnlyOwnersConfigure, true},
+		{"keeps keys from a new issuer", keepsKeysFromNewIssuer, true},
+		{"links self-held keys", linksSelfHeldKeys, false},
+		{"follows groups", followsGroups, false},
+		{"follows external IDs", followsExternalIDs, false},
+		{"requires sign-in", requiresSignIn, false},
+		{"ends access when renewal is refused", endsAccessWhenRefused, false},
+		{"outlasts an outage", outlastsOutage, false},
+		{"obeys back-channel logout", obeysLogout, false},
+		{"keeps former staff out without a provider", keepsFormerStaffOut, false},
+	} {
+		if tt.short || !testing.Short() {
+			t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })
+		}
+	}
+}
