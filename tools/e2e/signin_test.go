@@ -183,6 +183,8 @@ func TestSignIn(t *testing.T) {
 		{"outlasts an outage", outlastsOutage, false},
 		{"obeys back-channel logout", obeysLogout, false},
 		{"keeps former staff out without a provider", keepsFormerStaffOut, false},
+		{"rebinds replaced keys", rebindsReplacedKeys, false},
+		{"claims imported authors", claimsImportedAuthors, false},
 	} {
 		if tt.short || !testing.Short() {
 			t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })

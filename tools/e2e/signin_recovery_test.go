@@ -1,0 +1,87 @@
+package e2e_test
+
+import (
+	"strings"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+// as returns a client that signs with key.
+func (co *company) as(key *nostr.SecretKey) *sdk.Client {
+	relay := sdk.New(client.Config{
+		URL: "http://" + co.host, Addr: strings.TrimPrefix(co.c.Gateway(0), "ws://"), Key: key,
+	})
+	co.Cleanup(func() { relay.Close() })
+	return relay
+}
+
+// replaceKey replaces old as the owner, and returns the new key.
+func (co *company) replaceKey(old, successor nostr.PubKey) nostr.PubKey {
+	co.Helper()
+	receipt, err := co.as(co.owner).Publish(co.Context(), sdk.ReplaceKey(old, successor, ""))
+	require.NoError(co, err)
+	var result sdk.RetiredKey
+	require.True(co, receipt.Response(&result))
+	return result.ReplacedBy
+}
+
+func rebindsReplacedKeys(co *company) {
+	stolen := co.signIn("ada")
+	opened, err := co.as(stolen).Publish(co.Context(), sdk.OpenDM(co.owner.PubKey()))
+	require.NoError(co, err)
+	post := func(key *nostr.SecretKey) error {
+		_, err := co.as(key).Publish(co.Context(), sdk.NewMessage(opened.Channel, "hello"))
+		return err
+	}
+
+	created := co.replaceKey(stolen.PubKey(), nostr.PubKey{})
+	require.Equal(co, created, co.replaceKey(stolen.PubKey(), nostr.PubKey{}), "a retry")
+	escrowed := co.signIn("ada")
+	require.Equal(co, created, escrowed.PubKey())
+	require.NoError(co, post(escrowed))
+	require.ErrorContains(co, co.enter(stolen), "banned", "the new lease does not cover the old key")
+
+	own := co.key("own")
+	co.replaceKey(created, own.PubKey())
+	require.ErrorContains(co, co.enter(own), lapsedMessage, "an admin's key gains nothing without the account")
+	co.mustLink(own, "ada")
+	require.NoError(co, post(own))
+
+	second := co.signIn("ada's second account")
+	co.replaceKey(own.PubKey(), second.PubKey())
+	require.NoError(co, post(second))
+	afresh := co.signIn("ada")
+	require.NoError(co, co.enter(afresh))
+	require.Error(co, post(afresh))
+}
+
+func claimsImportedAuthors(co *company) {
+	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
+	require.NoError(co, err)
+	defer conn.Close()
+	history := ingestv1.NewHistoryServiceClient(conn)
+	found, err := history.FindCommunity(co.Context(), &ingestv1.FindCommunityRequest{Host: co.host})
+	require.NoError(co, err)
+	author := co.key("author").PubKey()
+	_, err = history.ImportAuthors(co.Context(), &ingestv1.ImportAuthorsRequest{
+		Community: found.GetCommunity(), Authors: []*ingestv1.ImportedAuthor{{Pubkey: author[:], Email: "ada@example.com"}},
+	})
+	require.NoError(co, err)
+	_, err = co.link(co.key("author"), "forger")
+	require.ErrorContains(co, err, "banned", "an imported author's key cannot sign in")
+
+	co.provider.SetAccount("impostor", oidctest.Claims{"email": "ada@example.com", "email_verified": false})
+	co.signIn("impostor")
+	co.provider.SetAccount("ada", oidctest.Claims{"email": "Ada@example.com", "email_verified": true})
+	key := co.signIn("ada")
+	retired, err := co.as(key).RetiredKeys(co.Context(), author)
+	require.NoError(co, err)
+	require.Equal(co, sdk.RetiredKey{PubKey: author, Imported: true, ReplacedBy: key.PubKey()}, retired[author])
+}
