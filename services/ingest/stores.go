@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
@@ -56,6 +57,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
 
 	s.channels.Register(commands)
+	curation.Register(commands)
 	conversation.Register(commands,
 		channelquota.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/huddles"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -24,19 +25,19 @@ type huddleListCmd struct {
 
 func (c *huddleListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list huddles", func(ctx context.Context, relay *sdk.Client) error {
-		huddles, err := relay.Huddles(ctx, c.Channel.ID)
+		list, err := huddles.Client{Client: relay}.List(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
 		var users []nostr.PubKey
-		for _, h := range huddles {
+		for _, h := range list {
 			users = append(users, h.Participants...)
 		}
 		names, err := relay.Names(ctx, users...)
 		if err != nil {
 			return err
 		}
-		return command.List(env, huddles, []any{"ID", "STARTED", "PARTICIPANTS"}, func(h sdk.Huddle) []any {
+		return command.List(env, list, []any{"ID", "STARTED", "PARTICIPANTS"}, func(h huddles.Huddle) []any {
 			var participants []string
 			for _, user := range h.Participants {
 				participants = append(participants, formatUser(user, names[user]))
@@ -52,7 +53,7 @@ type huddleStartCmd struct {
 
 func (c *huddleStartCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "start huddle", func(ctx context.Context, relay *sdk.Client) error {
-		id, err := relay.StartHuddle(ctx, c.Channel.ID)
+		id, err := huddles.Client{Client: relay}.Start(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -66,5 +67,5 @@ type huddleEndCmd struct {
 }
 
 func (c *huddleEndCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, sdk.EndHuddle(c.Channel.ID, c.ID), "ended huddle %s", c.ID)
+	return c.execute(ctx, env, huddles.End(c.Channel.ID, c.ID), "ended huddle %s", c.ID)
 }

@@ -175,9 +175,9 @@ func (ch *Channel) ActingRole() Role {
 	return ch.ActorRole
 }
 
-// canManage reports whether the actor manages the channel or owns an agent that owns it. Owning
+// CanManage reports whether the actor manages the channel or owns an agent that owns it. Owning
 // such an agent does not make a private channel visible.
-func (ch *Channel) canManage() bool { return ch.ActingRole().Manages() || ch.OwnsOwner }
+func (ch *Channel) CanManage() bool { return ch.ActingRole().Manages() || ch.OwnsOwner }
 
 // checkWritable rejects commands in missing, hidden and archived channels. Missing and hidden
 // channels get the same verdict.

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -86,7 +87,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if ch.Exists {
 		return AlreadyExists, nil
 	}
-	if v, err := checkUniqueName(ctx, tx, c.Name); err != nil || !v.Accepted() {
+	if v, err := channelquota.CheckName(ctx, tx, c.Name); err != nil || !v.Accepted() {
 		return v, err
 	}
 	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow))
@@ -103,7 +104,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	ch.Exists = true
 	ch.Spec = c.Spec
 	updateState(tx, ch)
-	emitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
+	EmitNotice(tx, ch, notice{Type: "channel_created", Actor: tx.Actor.String()})
 	notify(tx, ch, nostr.KindMemberAdded, tx.Actor)
 	return c.response(ch.H), emitSnapshot(ctx, tx, ch, allParts)
 }

@@ -71,7 +71,7 @@ func CreateDirect(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey
 		return fmt.Errorf("create conversation: %w", err)
 	}
 	updateState(tx, ch)
-	emitNotice(tx, ch, notice{Type: "dm_created", Actor: tx.Actor.String(), Participants: hexKeys})
+	EmitNotice(tx, ch, notice{Type: "dm_created", Actor: tx.Actor.String(), Participants: hexKeys})
 	// The buzz CLI lists conversations by this event.
 	created := txn.Draft{Kind: nostr.KindConversationCreated, Channel: h, Tags: nostr.Tags{{"h", h}, {"d", h}}}
 	for _, key := range keys {

@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -264,7 +265,7 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 	switch {
 	case ch.ActingRole() == "" && !ch.OwnsOwner:
 		return policy.Invalid("not a member")
-	case e.needsManager() && !ch.canManage():
+	case e.needsManager() && !ch.CanManage():
 		return notAuthorized
 	case ch.Type == Direct && isFalse(e.Private):
 		return policy.Invalid("a DM cannot be made public")
@@ -288,7 +289,7 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 		return v, nil
 	}
 	if edit.Name != nil {
-		if v, err := checkUniqueName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {
+		if v, err := channelquota.CheckName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {
 			return v, err
 		}
 	}

@@ -18,11 +18,11 @@ type Change struct {
 func Announce(ctx context.Context, tx *txn.Tx, ch *Channel, changes []Change) error {
 	for _, c := range changes[:min(len(changes), maxNotified)] {
 		if c.Group == "" {
-			emitNotice(tx, ch, notice{Type: "member_left", Actor: c.Key.String(), Target: c.Key.String()})
+			EmitNotice(tx, ch, notice{Type: "member_left", Actor: c.Key.String(), Target: c.Key.String()})
 			notify(tx, ch, nostr.KindMemberRemoved, c.Key)
 			continue
 		}
-		emitNotice(tx, ch, notice{Type: "member_joined", Actor: c.Actor, Target: c.Key.String(), Group: c.Group})
+		EmitNotice(tx, ch, notice{Type: "member_joined", Actor: c.Actor, Target: c.Key.String(), Group: c.Group})
 		notify(tx, ch, nostr.KindMemberAdded, c.Key)
 	}
 	if err := bumpACL(ctx, tx, ch); err != nil {

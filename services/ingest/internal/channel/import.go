@@ -35,11 +35,10 @@ type Source struct {
 	archived bool
 	signer   nostr.PubKey
 	members  map[nostr.PubKey]Role
-	pins     Pins
 }
 
 // ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
-// ignores a pin list that a command could not have set.
+// skips the pin list; see curation.ImportPins.
 func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
 		return nil, policy.Invalid("missing metadata or invalid channel ID")
@@ -66,7 +65,6 @@ func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	}
 	for _, list := range state[1:] {
 		if list.Kind == nostr.KindGroupPins {
-			s.pins, _ = parsePins(list.Tags)
 			continue
 		}
 		for t := range list.Tags.All("p") {
@@ -156,9 +154,6 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 		return 0, false, err
 	}
 	updateState(tx, ch)
-	if len(s.pins) > 0 {
-		s.pins.emit(tx, ch)
-	}
 	tx.Audit(audit.ChannelCreated,
 		audit.Channel(s.h).With("type", string(ch.Type)).With("visibility", visibilityName(ch.Private)))
 	return ch.ID, true, emitSnapshot(ctx, tx, ch, allParts)
@@ -194,20 +189,4 @@ func ImportDeletion(ctx context.Context, tx *txn.Tx, h string) error {
 	}
 	tx.Audit(audit.ChannelDeleted, audit.Channel(h).With("cause", "import"))
 	return cmp.Or(bumpACL(ctx, tx, ch), dropChannel(ctx, tx, ch.ID))
-}
-
-// ImportRemoval applies a kind 9005 command that another relay authorized. It erases and bans the
-// target if that is in channel h.
-func ImportRemoval(ctx context.Context, tx *txn.Tx, h string, target nostr.ID) error {
-	ch, err := Load(ctx, tx, h, tx.Actor)
-	if err != nil {
-		return err
-	}
-	ev, _, err := readEvent(ctx, tx, ch, target)
-	if err != nil || ev == nil {
-		return err
-	}
-	tx.Erase(ev)
-	tx.Audit(audit.EventDeleted, audit.Event(target).In(h))
-	return tx.Exec(ctx, "ban event", sqlBanChannelEvent, tx.Community, target[:], "deleted in channel "+h, tx.Actor[:])
 }

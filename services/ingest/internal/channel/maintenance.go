@@ -192,7 +192,7 @@ func archive(ctx context.Context, tx *txn.Tx, ch *Channel, cause string) error {
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}
-	emitNotice(tx, ch, notice{Type: "channel_auto_archived"})
+	EmitNotice(tx, ch, notice{Type: "channel_auto_archived"})
 	tx.Audit(audit.ChannelUpdated, audit.Channel(ch.H).With("archived", "true").With("cause", cause))
 	return emitSnapshot(ctx, tx, ch, metadataPart)
 }

@@ -272,7 +272,7 @@ func addMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, r
 	if err := setRole(ctx, tx, ch, key, role); err != nil {
 		return err
 	}
-	emitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: key.String()})
+	EmitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: key.String()})
 	notify(tx, ch, nostr.KindMemberAdded, key)
 	return nil
 }

@@ -143,6 +143,6 @@ func announceDeparture(tx *txn.Tx, ch *Channel, key nostr.PubKey) {
 	if tx.Actor == key {
 		n.Type = "member_left"
 	}
-	emitNotice(tx, ch, n)
+	EmitNotice(tx, ch, n)
 	notify(tx, ch, nostr.KindMemberRemoved, key)
 }

@@ -1,12 +1,10 @@
 package channel
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -22,37 +20,12 @@ type notice struct {
 	Visibility   string   `json:"visibility,omitempty"`
 	Participants []string `json:"participants,omitempty"`
 	TTLSeconds   *int32   `json:"ttl_seconds,omitempty"`
-	TargetEvent  string   `json:"target_event_id,omitempty"`
-	removalReason
 }
 
-// removalReason is a moderator's public explanation for deleting a message.
-type removalReason struct {
-	ActionID string `json:"action_id,omitempty"`
-	Code     string `json:"reason_code,omitempty"`
-	Text     string `json:"public_reason,omitempty"`
-}
-
-const (
-	maxReasonBytes = 1024
-	// removalNoticeBytes allows for three fields in which every byte is escaped twice.
-	removalNoticeBytes = 3*7*maxReasonBytes + 1024 + policy.EnvelopeOverhead
-)
-
-func parseRemovalReason(tags nostr.Tags) (r removalReason, v policy.Verdict) {
-	field := func(name string) string {
-		v = cmp.Or(v, policy.CheckOptionalTag(tags, name, maxReasonBytes))
-		value, _ := tags.First(name)
-		return value
-	}
-	r = removalReason{field("action_id"), field("reason_code"), field("public_reason")}
-	return r, v
-}
-
-// emitNotice posts a system message in the channel.
-func emitNotice(tx *txn.Tx, ch *Channel, n notice) {
+// EmitNotice posts a system message (kind 40099) in the channel. content must encode as a JSON object.
+func EmitNotice(tx *txn.Tx, ch *Channel, content any) {
 	tx.Emit(txn.Draft{
-		Kind: nostr.KindSystemMessage, Channel: ch.H, Tags: nostr.Tags{{"h", ch.H}}, Content: encode(n),
+		Kind: nostr.KindSystemMessage, Channel: ch.H, Tags: nostr.Tags{{"h", ch.H}}, Content: encode(content),
 	})
 }
 
@@ -60,22 +33,22 @@ func emitNotice(tx *txn.Tx, ch *Channel, n notice) {
 func emitEditNotices(tx *txn.Tx, before, after *Channel) {
 	actor := tx.Actor.String()
 	if before.Topic != after.Topic {
-		emitNotice(tx, after, notice{Type: "topic_changed", Actor: actor, Topic: &after.Topic})
+		EmitNotice(tx, after, notice{Type: "topic_changed", Actor: actor, Topic: &after.Topic})
 	}
 	if before.Purpose != after.Purpose {
-		emitNotice(tx, after, notice{Type: "purpose_changed", Actor: actor, Purpose: &after.Purpose})
+		EmitNotice(tx, after, notice{Type: "purpose_changed", Actor: actor, Purpose: &after.Purpose})
 	}
 	if before.Private != after.Private {
-		emitNotice(tx, after, notice{Type: "visibility_changed", Actor: actor, Visibility: visibilityName(after.Private)})
+		EmitNotice(tx, after, notice{Type: "visibility_changed", Actor: actor, Visibility: visibilityName(after.Private)})
 	}
 	if before.TTL != after.TTL {
-		emitNotice(tx, after, notice{Type: "ttl_changed", Actor: actor, TTLSeconds: &after.TTL})
+		EmitNotice(tx, after, notice{Type: "ttl_changed", Actor: actor, TTLSeconds: &after.TTL})
 	}
 	switch {
 	case !before.Archived && after.Archived:
-		emitNotice(tx, after, notice{Type: "channel_archived", Actor: actor})
+		EmitNotice(tx, after, notice{Type: "channel_archived", Actor: actor})
 	case before.Archived && !after.Archived:
-		emitNotice(tx, after, notice{Type: "channel_unarchived", Actor: actor})
+		EmitNotice(tx, after, notice{Type: "channel_unarchived", Actor: actor})
 	}
 }
 

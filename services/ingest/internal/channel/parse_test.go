@@ -11,6 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -128,7 +129,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 		{"remove", 9001, []nostrtest.Option{p}, &channel.RemoveUser{Target: alice}, ""},
 		{"join", 9021, []nostrtest.Option{tag("code", "secret")}, &channel.Join{Code: "secret"}, ""},
 		{"leave", 9022, nil, &channel.Leave{}, ""},
-		{"delete", 9005, []nostrtest.Option{tag("e", nostr.ID{1}.String())}, &channel.DeleteEvent{Target: nostr.ID{1}}, ""},
+		{"delete", 9005, []nostrtest.Option{tag("e", nostr.ID{1}.String())}, &curation.DeleteEvent{Target: nostr.ID{1}}, ""},
 		{"delete without target", 9005, nil, nil, "deletion events must reference exactly one target via e tag"},
 		{"delete with malformed target", 9005, []nostrtest.Option{tag("e", "x")}, nil, "missing or invalid e tag"},
 	} {

@@ -25,12 +25,10 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, s.createHandler())
 	command.Register(r, editHandler)
 	command.Register(r, deleteHandler)
-	command.Register(r, deleteEventHandler)
 	command.Register(r, putUserHandler)
 	command.Register(r, removeUserHandler)
 	command.Register(r, joinHandler)
 	command.Register(r, leaveHandler)
 	command.Register(r, createInviteHandler)
-	command.Register(r, pinsHandler)
 	r.OnVanish(removeAgentsOnVanish)
 }

@@ -1,4 +1,5 @@
-// Package channelquota limits how many channels and conversations a user or a community can have.
+// Package channelquota limits how many channels and conversations a user or a community can have,
+// and keeps their names unique on request.
 package channelquota
 
 import (

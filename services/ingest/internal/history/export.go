@@ -17,6 +17,7 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -158,7 +159,7 @@ func (s *Server) eachState(ctx context.Context, community int64, emit func(nostr
 			if ch, err = channel.Read(ctx, r, h); err != nil {
 				return err
 			}
-			pins, err = channel.PinTags(ctx, r, ch)
+			pins, err = curation.PinTags(ctx, r, ch)
 			return err
 		}); err != nil {
 			return err

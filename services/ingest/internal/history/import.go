@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
@@ -233,7 +234,7 @@ func (s *Server) commitRemovals(ctx context.Context, community int64, batch []*v
 		}
 		for _, id := range slices.DeleteFunc(targets(c), func(id nostr.ID) bool { return missing[id] }) {
 			if _, err := s.Store.Modify(ctx, community, c.Event.PubKey, func(tx *txn.Tx) error {
-				return channel.ImportRemoval(ctx, tx, c.Channel, id)
+				return curation.ImportRemoval(ctx, tx, c.Channel, id)
 			}); err != nil {
 				return err
 			}

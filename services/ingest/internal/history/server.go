@@ -23,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
@@ -97,6 +98,9 @@ func (s *Server) ImportChannel(
 	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
 		resp = &ingestv1.ImportChannelResponse{}
 		resp.Channel, resp.Created, err = source.Import(ctx, tx)
+		if resp.GetCreated() {
+			curation.ImportPins(tx, state)
+		}
 		return err
 	})
 	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {

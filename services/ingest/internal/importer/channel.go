@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -133,7 +134,10 @@ func applyChannel(ctx context.Context, c *change) error {
 	case !missing:
 		return source.Update(ctx, c.tx)
 	}
-	_, _, err = source.Import(ctx, c.tx)
+	_, created, err := source.Import(ctx, c.tx)
+	if created {
+		curation.ImportPins(c.tx, state)
+	}
 	return err
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
@@ -86,6 +87,7 @@ func (f *Fixture) build() {
 
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
 	channels.Register(r)
+	curation.Register(r)
 	members.Register(r)
 	moderation.Register(r)
 	repositories.Register(r)

@@ -1,4 +1,4 @@
-package channel
+package channelquota
 
 import (
 	"context"
@@ -20,10 +20,10 @@ WHERE ch.community_id = $1 AND ch.h <> $2 AND ch.type <> 'dm' AND lower(ch.name)
     AND ` + access.SeesChannel("$1", "ch", "$4") + `
 ORDER BY 1 LIMIT 1`
 
-// checkUniqueName rejects a command with a unique_name tag if another channel has the name, ignoring
+// CheckName rejects a command with a unique_name tag if another channel has the name, ignoring
 // case. NIP-29 allows duplicates, so the client must ask for the check. Hidden channels do not
 // count, because the rejection would reveal their names.
-func checkUniqueName(ctx context.Context, tx *txn.Tx, name string) (policy.Verdict, error) {
+func CheckName(ctx context.Context, tx *txn.Tx, name string) (policy.Verdict, error) {
 	if name == "" || tx.Event.Tags.Count("unique_name") == 0 {
 		return policy.Verdict{}, nil
 	}

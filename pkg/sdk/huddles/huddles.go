@@ -1,4 +1,5 @@
-package sdk
+// Package huddles starts, lists and ends huddles. It carries no audio.
+package huddles
 
 import (
 	"context"
@@ -9,7 +10,11 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 )
+
+// Client adds the huddle operations to an SDK client.
+type Client struct{ *sdk.Client }
 
 // Huddle is a voice room in progress.
 type Huddle struct {
@@ -29,44 +34,44 @@ type huddleContent struct {
 }
 
 func huddleCommand(k nostr.Kind, channel, id string) *nostr.Event {
-	event := newCommand(k, "h", channel)
+	event := &nostr.Event{Kind: k, Tags: nostr.Tags{{"h", channel}}}
 	content, _ := json.Marshal(huddleContent{ID: id}) // strings cannot fail
 	event.Content = string(content)
 	return event
 }
 
-// StartHuddle starts a huddle in a channel and returns its ID. The relay ends it unless somebody joins
+// Start starts a huddle in a channel and returns its ID. The relay ends it unless somebody joins
 // within a minute.
-func (c *Client) StartHuddle(ctx context.Context, channel string) (id string, err error) {
+func (c Client) Start(ctx context.Context, channel string) (id string, err error) {
 	id = uuid.NewString()
-	backing := CreateChannel(ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})
+	backing := sdk.CreateChannel(sdk.ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})
 	backing.Tags = append(backing.Tags, nostr.Tag{"ttl", "3600"})
 	if _, err := c.Publish(ctx, backing); err != nil {
 		return "", err
 	}
 	if _, err := c.Publish(ctx, huddleCommand(nostr.KindHuddleStarted, channel, id)); err != nil {
-		_, _ = c.Publish(ctx, DeleteChannel(id)) // otherwise the relay archives it after an hour
+		_, _ = c.Publish(ctx, sdk.DeleteChannel(id)) // otherwise the relay archives it after an hour
 		return "", err
 	}
 	return id, nil
 }
 
-// EndHuddle builds a command that ends a huddle for everyone. The relay accepts it from the user who
+// End builds a command that ends a huddle for everyone. The relay accepts it from the user who
 // started the huddle, and from the channel's owners and admins.
-func EndHuddle(channel, id string) *nostr.Event {
+func End(channel, id string) *nostr.Event {
 	return huddleCommand(nostr.KindHuddleEnded, channel, id)
 }
 
-// huddleHistory is the number of lifecycle events that Huddles reads.
+// huddleHistory is the number of lifecycle events that List reads.
 const huddleHistory = 2000
 
-// Huddles returns the huddles in progress in a channel, newest first. It considers the channel's latest
+// List returns the huddles in progress in a channel, newest first. It considers the channel's latest
 // 2,000 huddle events.
-func (c *Client) Huddles(ctx context.Context, channel string) ([]Huddle, error) {
-	filter := Tagged('h', []string{channel},
+func (c Client) List(ctx context.Context, channel string) ([]Huddle, error) {
+	filter := sdk.Tagged('h', []string{channel},
 		nostr.KindHuddleStarted, nostr.KindHuddleJoined, nostr.KindHuddleLeft, nostr.KindHuddleEnded)
 	filter.Limit = new(huddleHistory)
-	events, err := Collect(c.Events(ctx, filter))
+	events, err := sdk.Collect(c.Events(ctx, filter))
 	if err != nil {
 		return nil, err
 	}

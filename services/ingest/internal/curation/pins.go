@@ -1,4 +1,4 @@
-package channel
+package curation
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -78,34 +79,44 @@ func parsePins(tags nostr.Tags) (Pins, policy.Verdict) {
 
 // Authorize checks that the actor manages the channel. A conversation has no managers, so each of
 // its participants may pin.
-func (Pins) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+func (Pins) Authorize(ch *channel.Channel) policy.Verdict {
+	if v := ch.CheckWritable(); !v.Accepted() {
 		return v
 	}
-	if ch.Type != Direct && !ch.canManage() {
+	if ch.Type != channel.Direct && !ch.CanManage() {
 		return policy.Restricted("only the channel's owners and admins can change its pins")
 	}
 	return policy.Verdict{}
 }
 
 func updatePins(ctx context.Context, tx *txn.Tx, p Pins) (policy.Verdict, error) {
-	ch, err := Load(ctx, tx, tx.Channel, tx.Actor)
+	ch, err := channel.Load(ctx, tx, tx.Channel, tx.Actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
 	v := p.Authorize(ch)
 	if v.Accepted() {
-		p.emit(tx, ch)
+		p.emit(tx, ch.H)
 	}
 	return v, nil
 }
 
-func (p Pins) emit(tx *txn.Tx, ch *Channel) {
-	tx.Emit(txn.Draft{Kind: nostr.KindGroupPins, Channel: ch.H, Tags: append(nostr.Tags{{"d", ch.H}}, p...)})
+func (p Pins) emit(tx *txn.Tx, h string) {
+	tx.Emit(txn.Draft{Kind: nostr.KindGroupPins, Channel: h, Tags: append(nostr.Tags{{"d", h}}, p...)})
+}
+
+// ImportPins gives a new channel the pin list among another relay's state events, which start with its
+// metadata. It ignores a list that a command could not have set.
+func ImportPins(tx *txn.Tx, state []*nostr.Event) {
+	for _, list := range state {
+		if pins, _ := parsePins(list.Tags); list.Kind == nostr.KindGroupPins && len(pins) > 0 {
+			pins.emit(tx, state[0].DTag())
+		}
+	}
 }
 
 // PinTags returns the tags of ch's kind 39005 event, or nil if it has none. It needs no lock.
-func PinTags(ctx context.Context, r txn.Reader, ch *Channel) (nostr.Tags, error) {
+func PinTags(ctx context.Context, r txn.Reader, ch *channel.Channel) (nostr.Tags, error) {
 	var raw eventlog.JSON
 	switch err := r.Conn.QueryRow(ctx, sqlPins, r.Community, ch.ID, postgres.TagKey(ch.H)).Scan(&raw); {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -1,6 +1,7 @@
-package channel
+package curation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -64,6 +66,37 @@ func parseDeleteEvent(c *policy.Candidate) (*DeleteEvent, policy.Verdict) {
 	return &DeleteEvent{id, reason}, v
 }
 
+// notice is the content of the system message about a deletion.
+type notice struct {
+	Type        string `json:"type"`
+	Actor       string `json:"actor,omitempty"`
+	TargetEvent string `json:"target_event_id"`
+	removalReason
+}
+
+// removalReason is a moderator's public explanation for deleting a message.
+type removalReason struct {
+	ActionID string `json:"action_id,omitempty"`
+	Code     string `json:"reason_code,omitempty"`
+	Text     string `json:"public_reason,omitempty"`
+}
+
+const (
+	maxReasonBytes = 1024
+	// removalNoticeBytes allows for three fields in which every byte is escaped twice.
+	removalNoticeBytes = 3*7*maxReasonBytes + 1024 + policy.EnvelopeOverhead
+)
+
+func parseRemovalReason(tags nostr.Tags) (r removalReason, v policy.Verdict) {
+	field := func(name string) string {
+		v = cmp.Or(v, policy.CheckOptionalTag(tags, name, maxReasonBytes))
+		value, _ := tags.First(name)
+		return value
+	}
+	r = removalReason{field("action_id"), field("reason_code"), field("public_reason")}
+	return r, v
+}
+
 // TargetEvent describes the event to delete.
 type TargetEvent struct {
 	Author nostr.PubKey
@@ -79,8 +112,8 @@ var notDeletable = policy.Invalid("target event not found or not yours to delete
 // Authors may delete their own events. An agent's owner and the channel's managers may delete only
 // kinds that all members can read. Relay-signed events and commands cannot be deleted, except for
 // workflow definitions.
-func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+func (d *DeleteEvent) Authorize(ch *channel.Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
+	if v := ch.CheckWritable(); !v.Accepted() {
 		return v
 	}
 	if d.reason != (removalReason{}) && !ch.ActingRole().Manages() {
@@ -106,7 +139,7 @@ func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetE
 // author or the author's owner, and with an event ban otherwise.
 func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdict, error) {
 	actor := tx.Actor
-	ch, err := Load(ctx, tx, tx.Channel, actor)
+	ch, err := channel.Load(ctx, tx, tx.Channel, actor)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
@@ -123,7 +156,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 	}
 	tx.Erase(ev)
 	if kind.Of(ev.Kind).Readers == kind.Public && ev.Kind != nostr.KindWorkflow {
-		emitNotice(tx, ch, notice{
+		channel.EmitNotice(tx, ch, notice{
 			Type: "message_deleted", Actor: actor.String(), TargetEvent: ev.ID.String(), removalReason: d.reason,
 		})
 	}
@@ -143,15 +176,15 @@ func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event)
 	if rules.Readers != kind.Public || rules.Sender == kind.Relay || rules.Sender == kind.Command {
 		return nil
 	}
-	ch, err := Load(ctx, tx, h, tx.Actor)
+	ch, err := channel.Load(ctx, tx, h, tx.Actor)
 	if err == nil && ch.Exists {
-		emitNotice(tx, ch, notice{Type: "message_deleted", TargetEvent: ev.ID.String()})
+		channel.EmitNotice(tx, ch, notice{Type: "message_deleted", TargetEvent: ev.ID.String()})
 	}
 	return err
 }
 
 // readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
-func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
+func readEvent(ctx context.Context, tx *txn.Tx, ch *channel.Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
 	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
 	case errors.Is(err, pgx.ErrNoRows):
@@ -163,4 +196,20 @@ func readEvent(ctx context.Context, tx *txn.Tx, ch *Channel, id nostr.ID) (ev *n
 		return nil, false, fmt.Errorf("decode stored event: %w", err)
 	}
 	return ev, owned, nil
+}
+
+// ImportRemoval applies a kind 9005 command that another relay authorized. It erases and bans the
+// target if that is in channel h.
+func ImportRemoval(ctx context.Context, tx *txn.Tx, h string, target nostr.ID) error {
+	ch, err := channel.Load(ctx, tx, h, tx.Actor)
+	if err != nil {
+		return err
+	}
+	ev, _, err := readEvent(ctx, tx, ch, target)
+	if err != nil || ev == nil {
+		return err
+	}
+	tx.Erase(ev)
+	tx.Audit(audit.EventDeleted, audit.Event(target).In(h))
+	return tx.Exec(ctx, "ban event", sqlBanChannelEvent, tx.Community, target[:], "deleted in channel "+h, tx.Actor[:])
 }
