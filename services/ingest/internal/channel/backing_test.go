@@ -118,6 +118,14 @@ func TestHuddle_ValidatesLifecycle(t *testing.T) {
 	require.Contains(t, f.announce("eve", started, "hall", f.backing("eve", "private", "3600")), "the community has")
 }
 
+// Clients that match a field's name exactly would end another huddle than those that ignore case.
+func TestHuddle_RejectsAmbiguousContent(t *testing.T) {
+	content := fmt.Sprintf(`{"ephemeral_channel_id":%q,"EPHEMERAL_CHANNEL_ID":%q}`, uuid.NewString(), uuid.NewString())
+	_, v := storetest.Check(nostrtest.Event(t, "eve",
+		nostrtest.Kind(nostr.KindHuddleEnded), nostrtest.Channel("hall"), nostrtest.Content(content)))
+	require.Contains(t, v.Message, "huddle content must be")
+}
+
 func TestHuddle_ExpiresPeersAndEnds(t *testing.T) {
 	f := newHuddles(t)
 	id := f.start("bob")

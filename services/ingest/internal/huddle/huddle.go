@@ -119,8 +119,12 @@ func parseBacking(c *policy.Candidate) (string, policy.Verdict) {
 		return "", policy.Invalid(fmt.Sprintf("huddle content exceeds %d bytes", maxContentBytes))
 	}
 	var parsed content
-	err := json.Unmarshal([]byte(c.Event.Content), &parsed)
-	if err != nil || uuid.Validate(parsed.Channel) != nil || !nostr.ValidChannelID(parsed.Channel) {
+	var fields map[string]any
+	text := []byte(c.Event.Content)
+	err := errors.Join(json.Unmarshal(text, &parsed), json.Unmarshal(text, &fields))
+	// Go ignores the case of a field's name and most clients do not. They must all read the same huddle.
+	unambiguous := fields["ephemeral_channel_id"] == parsed.Channel
+	if err != nil || !unambiguous || uuid.Validate(parsed.Channel) != nil || !nostr.ValidChannelID(parsed.Channel) {
 		return "", policy.Invalid("huddle content must be JSON with a UUID in ephemeral_channel_id")
 	}
 	return parsed.Channel, policy.Verdict{}
