@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -17,7 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
-// huddles starts huddles in the open channel "hall", which "owner" owns.
+// huddles starts huddles in the channel "hall", which "owner" owns.
 type huddles struct {
 	*storetest.Fixture
 	server *huddle.Server
@@ -28,6 +29,28 @@ func newHuddles(t *testing.T) *huddles {
 	f := storetest.New(t).WithKey()
 	f.CreateChannel("hall")
 	return &huddles{f, &huddle.Server{DB: f.Events}}
+}
+
+// newPrivateHuddles makes "hall" private, and adds the named users to it and to the community.
+func newPrivateHuddles(t *testing.T, members ...string) *huddles {
+	t.Helper()
+	f := newHuddles(t)
+	require.Zero(t, f.send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "private")))
+	for _, name := range members {
+		f.PutMember(f.Community, name, access.RoleMember)
+		f.put("owner", "hall", name, "member")
+	}
+	return f
+}
+
+func (f *huddles) put(author, h, name, role string) {
+	require.Zero(f.T, f.send(author, nostr.KindPutUser, h, storetest.P(name), nostrtest.Tag("role", role)))
+}
+
+func (f *huddles) isMember(name, h string) bool {
+	return f.Count(`SELECT count(*) FROM ingest.channel_members m
+		JOIN ingest.channels c ON c.community_id = m.community_id AND c.id = m.channel_id
+		WHERE c.h = $1 AND m.pubkey = $2`, h, storetest.Key(name)) > 0
 }
 
 func (f *huddles) send(author string, k nostr.Kind, h string, opts ...nostrtest.Option) policy.Verdict {
@@ -170,4 +193,32 @@ func TestHuddle_LimitsSocketsPerKey(t *testing.T) {
 	}
 	require.Len(t, roster.GetPeers(), huddle.MaxPeersPerKey)
 	require.Equal(t, []string{first}, roster.GetRemoved())
+}
+
+func TestHuddle_ChatFollowsParentAfterKeyReplacement(t *testing.T) {
+	f := newPrivateHuddles(t, "bob", "carol")
+	id := f.start("bob")
+	for _, name := range []string{"bob", "carol"} {
+		admission := uuid.NewString()
+		room := f.join(name, id, admission).GetRoom()
+		successor := "new " + name
+		v := f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"),
+			storetest.P(name), nostrtest.Tag("replaced-by", nostrtest.PubKey(successor).String()), nostrtest.Tag("transfer")))
+		require.True(t, v.Accepted(), v.Message)
+		require.Equal(t, 1, f.Count(`SELECT count(left_revision) FROM ingest.huddle_peers WHERE admission = $1`, admission))
+		require.Empty(t, f.renew(room, admission).GetPeers())
+		require.True(t, f.isMember(successor, id))
+		require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P(successor)))
+		require.False(t, f.isMember(successor, id), successor)
+	}
+}
+
+func TestHuddle_ChatFollowsParentAfterInheritance(t *testing.T) {
+	f := newPrivateHuddles(t, "bob", "carol")
+	id := f.start("bob")
+	f.join("carol", id, uuid.NewString())
+	f.MustAccept(f.Command(f.Community, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
+	require.True(t, f.isMember("carol", id))
+	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
+	require.False(t, f.isMember("carol", id))
 }

@@ -42,15 +42,14 @@ ORDER BY s.joined_revision`
 SELECT id FROM ingest.huddles
 WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`
 
-	// Removes the members of the backing channel whose membership came from the parent channel, and who
-	// have lost it. They could otherwise go on reading the huddle's chat and transcript.
+	// Removes the members of the backing channel who may not take part, however they became members.
+	// They could otherwise go on reading the huddle's chat and transcript.
 	// Indexes: huddles_pkey, channels_pkey, channel_members_pkey, agents_pkey.
 	sqlDropMembers = `
 WITH dropped AS (
     DELETE FROM ingest.channel_members m
     USING ingest.huddles r JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
     WHERE r.community_id = $1 AND r.id = $2 AND m.community_id = $1 AND m.channel_id = r.channel_id
-        AND (m.role = 'bot' OR m.pubkey = r.started_by OR m.added_by = ` + responsible("m.pubkey") + `)
         AND NOT ` + entitled("m.pubkey") + `
     RETURNING m.channel_id, m.pubkey
 ), bumped AS (
