@@ -222,3 +222,22 @@ func TestHuddle_ChatFollowsParentAfterInheritance(t *testing.T) {
 	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
 	require.False(t, f.isMember("carol", id))
 }
+
+func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
+	f := newPrivateHuddles(t, "bob", "guest")
+	f.put("owner", "hall", "guest", "guest")
+	id := f.start("bob")
+	f.join("guest", id, uuid.NewString())
+	f.put("bob", id, "scribe", "bot")
+	f.join("scribe", id, uuid.NewString())
+
+	f.put("guest", id, "eve", "bot")
+	resp, err := f.server.JoinHuddle(t.Context(), &ingestv1.JoinHuddleRequest{
+		Community: f.Community, Channel: id, Parent: "hall", Pubkey: storetest.Key("eve"), Admission: uuid.NewString(),
+		Protocol: 3,
+	})
+	require.NoError(t, err)
+	require.Equal(t, ingestv1.HuddleRefusal_HUDDLE_REFUSAL_NOT_MEMBER, resp.GetRefusal())
+	f.put("guest", id, "mallory", "member")
+	require.False(t, f.isMember("mallory", id))
+}

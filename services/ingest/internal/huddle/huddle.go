@@ -81,12 +81,14 @@ func posts(key string) string {
 }
 
 // entitled is true if the key may take part in huddle r of parent channel p: it can post in p, or it
-// is a bot that someone who can has added to the backing channel.
+// is a bot that someone who can has added to the backing channel. A guest of p cannot add members to
+// p, and so cannot bring a bot either.
 func entitled(key string) string {
 	return `(` + posts(key) + ` OR ` + access.Admitted("$1", key) + ` AND EXISTS (
         SELECT FROM ingest.channel_members bot
         WHERE bot.community_id = $1 AND bot.channel_id = r.channel_id AND bot.pubkey = ` + key + `
-            AND bot.role = 'bot' AND ` + posts("bot.added_by") + ` OFFSET 0))`
+            AND bot.role = 'bot' AND ` + posts("bot.added_by") + `
+            AND ` + access.ChannelRole("$1", "p.id", "bot.added_by") + ` <> 'guest' OFFSET 0))`
 }
 
 // speaks is like entitled, but is false during a timeout.
