@@ -47,6 +47,7 @@ func TestGroups(t *testing.T) {
 	for name, test := range map[string]func(*groupFixture){
 		"a link follows the group":                 testGroupLink,
 		"only what the group gave is removed":      testGroupKeepsOtherMemberships,
+		"a removal ejects from a huddle":           testGroupHuddle,
 		"someone who leaves is not added again":    testGroupRespectsLeaving,
 		"agents leave and the last owner stays":    testGroupAgentsAndOwners,
 		"an admin cannot enter a channel silently": testGroupEscalation,

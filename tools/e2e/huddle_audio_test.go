@@ -355,6 +355,27 @@ func testHuddleAgents(t *testing.T, c *e2e.Cluster) {
 	require.Empty(t, leaked)
 }
 
+func testGroupHuddle(g *groupFixture) {
+	g.add(design, "ann", "ben")
+	g.link(design)
+	g.requireMembers("lead", "ann", "ben")
+	f := &huddleFixture{T: g.T, c: g.c, parent: studio, id: startHuddle(g.socket, studio)}
+	config := func(name string) huddleclient.Config {
+		cfg := f.config(name, 1)
+		cfg.Relay.URL = "ws://" + g.host
+		return cfg
+	}
+	ann := mustJoin(g.T, config("ann"))
+	ben := mustJoin(g.T, config("ben"))
+	f.next(ann, "joined")
+	g.remove(design, "ann")
+	require.Equal(g, "removed", f.ejected(ann))
+	require.Equal(g, "not a member", f.refused(config("ann")).Message)
+	f.next(ben, "left")
+	require.NoError(g, g.admin.DeleteGroup(g.Context(), design))
+	require.Equal(g, "removed", f.ejected(ben))
+}
+
 func testHuddleEnded(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newHuddle(t, c, "bob")

@@ -241,3 +241,21 @@ func TestHuddle_GuestCannotBringOutsiders(t *testing.T) {
 	f.put("guest", id, "mallory", "member")
 	require.False(t, f.isMember("mallory", id))
 }
+
+// No transaction marks the moment at which a sign-in lease runs out.
+func TestHuddle_EjectsWhenSignInExpires(t *testing.T) {
+	f := newPrivateHuddles(t, "bob")
+	id := f.start("owner")
+	require.NoError(t, f.Attest(f.Community, "agent", "bob", time.Now().Add(time.Hour)))
+	f.put("owner", id, "agent", "bot")
+	admissions := []string{uuid.NewString(), uuid.NewString()}
+	f.join("bob", id, admissions[0])
+	room := f.join("agent", id, admissions[1]).GetRoom()
+	f.exec(`INSERT INTO ingest.leases SELECT community_id, pubkey, 'infinity' FROM ingest.community_members
+		WHERE role = 'member'`)
+	require.Len(t, f.renew(room, admissions...).GetPeers(), 2)
+	f.exec(`UPDATE ingest.leases SET until = now()`)
+	roster := f.renew(room, admissions...)
+	require.Empty(t, roster.GetPeers())
+	require.Equal(t, admissions, roster.GetRemoved())
+}
