@@ -62,7 +62,7 @@ CREATE INDEX email_addresses_token ON workflow.email_addresses (token);
 CREATE TABLE workflow.email_codes (
     community_id bigint      NOT NULL,
     id           uuid        NOT NULL,
-    requester    bytea       NOT NULL, -- SHA-256 of the key, or of its owner's if it is an agent
+    requester    bytea       NOT NULL, -- SHA-256 of the key
     mailbox      bytea       NOT NULL, -- SHA-256 of the address, without dots and subaddress
     is_member    boolean     NOT NULL,
     pubkey       bytea,
@@ -129,6 +129,10 @@ WHERE EXISTS (SELECT FROM workflow.devices d WHERE d.community_id = s.community_
 -- The addresses that a community's sign-in provider has verified.
 CREATE VIEW workflow.provider_addresses AS
 SELECT community_id, pubkey, verified_email AS address FROM ingest.people WHERE verified_email <> '';
+
+-- The keys whose lease ran out in the last week without being ended, as when the provider is down.
+CREATE VIEW workflow.overdue_leases AS
+SELECT community_id, pubkey FROM ingest.leases WHERE until BETWEEN now() - interval '7 days' AND now();
 
 -- +goose StatementBegin
 -- Returns a user's role in a community: '' for an admitted non-member, and NULL for a user who is
@@ -217,8 +221,8 @@ $$;
 
 GRANT SELECT, INSERT, UPDATE, DELETE ON workflow.notification_settings, workflow.subscribers, workflow.devices,
     workflow.email_addresses, workflow.email_codes, workflow.digest_items TO apiary_workflow;
-GRANT SELECT ON workflow.recent_messages, workflow.reachable_subscribers, workflow.provider_addresses
-    TO apiary_workflow;
+GRANT SELECT ON workflow.recent_messages, workflow.reachable_subscribers, workflow.provider_addresses,
+    workflow.overdue_leases TO apiary_workflow;
 REVOKE ALL ON FUNCTION workflow.community_role, workflow.is_unread, workflow.thread_followers, workflow.may_notify
     FROM PUBLIC;
 GRANT EXECUTE ON FUNCTION workflow.community_role, workflow.is_unread, workflow.thread_followers, workflow.may_notify

@@ -2131,6 +2131,12 @@ CREATE TABLE workflow.notification_settings (
     hide_text boolean DEFAULT false NOT NULL
 );
 
+CREATE VIEW workflow.overdue_leases AS
+ SELECT leases.community_id,
+    leases.pubkey
+   FROM ingest.leases
+  WHERE ((leases.until >= (now() - '7 days'::interval)) AND (leases.until <= now()));
+
 CREATE VIEW workflow.provider_addresses AS
  SELECT people.community_id,
     people.pubkey,
@@ -3544,6 +3550,8 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.webhooks TO apiary_workflow;
 GRANT SELECT ON TABLE workflow.live_webhook_threads TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.notification_settings TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.overdue_leases TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.provider_addresses TO apiary_workflow;
 

@@ -32,7 +32,9 @@ const (
 AND NOT EXISTS (SELECT FROM workflow.definitions d WHERE d.key = t.definition AND d.version = t.version)
 AND NOT EXISTS (SELECT FROM workflow.runs r WHERE r.definition = t.definition AND r.version = t.version)`
 
-	whereNotAdmitted = `workflow.community_role(community_id, pubkey) IS NULL`
+	// A renewal can still restore an overdue lease, and nobody would notice that push had stopped.
+	whereNotAdmitted = `workflow.community_role(community_id, pubkey) IS NULL
+AND NOT EXISTS (SELECT FROM workflow.overdue_leases l WHERE l.community_id = t.community_id AND l.pubkey = t.pubkey)`
 
 	// Matches all of community $1 if $2 is NULL, or else what user $2 created before $3.
 	wherePurgedDefinition = `community_id = $1 AND ($2::bytea IS NULL OR owner = $2 AND created_at < $3)`
