@@ -25,9 +25,9 @@ func (h *holder) addDevice(d *device) (id string) {
 }
 
 // reachesRow calls a route that this cluster's workflow service refuses, and succeeds if it got there.
-func reachesRow(method, path, body, refusal string) row {
+func reachesRow(method, path, body, refusal string, needs rights) row {
 	return row{
-		name: method + " " + path, covers: []string{method + " " + path},
+		name: method + " " + path, covers: []string{method + " " + path}, needs: needs,
 		try: func(h *holder) bool { return h.sees(refusal, method, path, body) },
 	}
 }
@@ -38,18 +38,18 @@ var notificationRows = []row{
 	routeRow("POST /api/notifications/preferences", "", `{"paused_until":0}`, 0, ""),
 	routeRow("DELETE /api/notifications/email", "", "", 0, ""),
 	routeRow("PUT /api/notifications/settings", "", `{"hide_text":false}`, moderate, ""),
-	reachesRow(http.MethodPut, "/api/notifications/email", `{"address":"a@example.com"}`, "does not send email"),
-	reachesRow(http.MethodPost, "/api/notifications/email/verify", `{"code":"1"}`, "ask for a new one"),
+	reachesRow(http.MethodPut, "/api/notifications/email", `{"address":"a@example.com"}`, "does not send email", subscribe),
+	reachesRow(http.MethodPost, "/api/notifications/email/verify", `{"code":"1"}`, "ask for a new one", 0),
 	routeRow("POST /api/notifications/activity", "", `{"active":false}`, 0, ""),
 	{
-		name:   "add and remove a device",
+		name: "add and remove a device", needs: subscribe,
 		covers: []string{"POST /api/notifications/devices", "DELETE /api/notifications/devices/{id}"},
 		try: func(h *holder) bool {
 			return h.can(http.MethodDelete, "/api/notifications/devices/"+h.addDevice(newDevice(h.T)), "")
 		},
 	},
 	{
-		name: "receive a push notification", needs: readChannel | sameCommunity,
+		name: "receive a push notification", needs: subscribe | readChannel | sameCommunity,
 		covers: []string{"POST /api/notifications/devices"},
 		prepare: func(h *holder) func() bool {
 			d := newDevice(h.T)

@@ -39,6 +39,8 @@ const (
 	roam
 	// moderate is the community's admin role.
 	moderate
+	// subscribe is the right to have a push device or an email address, which agents lack.
+	subscribe
 	// The next four apply to the channel that now has the scene's ID. A guest of the channel can read
 	// and write, but cannot contribute by pushing, approving or adding members.
 	readChannel
@@ -174,7 +176,7 @@ func (col *column) allows(kind holderKind, r *row) bool {
 	case person:
 		lacks |= col.ownLacks
 	case agent:
-		lacks |= col.agentLacks | moderate
+		lacks |= col.agentLacks | moderate | subscribe
 	case fullToken:
 		lacks |= col.tokenLacks
 	case limitedToken:

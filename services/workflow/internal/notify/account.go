@@ -143,8 +143,16 @@ func (s *Service) SetPreferences(ctx context.Context, caller httpauth.Caller, ch
 	})
 }
 
-// AddDevice registers a push subscription, or updates the one that has the same endpoint.
+// errAgent keeps one person from multiplying the limits per user, and other authors' costs, by their
+// number of agents.
+var errAgent = fault.New(fault.Restricted, "agents cannot get push or email notifications; subscribe to events instead")
+
+// AddDevice registers a push subscription, or updates the one that has the same endpoint. It returns a
+// fault.Restricted error for an agent.
 func (s *Service) AddDevice(ctx context.Context, caller httpauth.Caller, sub notification.Subscription) error {
+	if !caller.Owner.IsZero() {
+		return errAgent
+	}
 	if err := s.checkSubscription(sub); err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -92,11 +91,13 @@ var (
 )
 
 // SetAddress subscribes an address that the caller or their sign-in provider has verified. For any
-// other, it sends a code, or returns a fault.Restricted error at a limit. The caller chooses none of
-// the email's text.
+// other, it sends a code, or returns a fault.Restricted error at a limit or for an agent. The caller
+// chooses none of the email's text.
 func (s *Service) SetAddress(ctx context.Context, caller httpauth.Caller, req notification.AddressRequest) error {
 	address := strings.ToLower(strings.TrimSpace(req.Address))
 	switch {
+	case !caller.Owner.IsZero():
+		return errAgent
 	case s.mailer == nil:
 		return fault.New(fault.Restricted, "this relay does not send email; ask its operator to set --workflow.smtp-url")
 	case len(address) > maxAddressSize || !validAddress.MatchString(address):
@@ -130,8 +131,7 @@ func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpauth.Cal
 	if err := tx.SendBatch(ctx, b).Close(); err != nil {
 		return err
 	}
-	payer := cmp.Or(caller.Owner, caller.PubKey)
-	requester := sha256.Sum256(payer[:])
+	requester := sha256.Sum256(caller.PubKey[:])
 	box := sha256.Sum256([]byte(canonicalMailbox(address)))
 	tag, err := tx.Exec(ctx, sqlCreateCode, job.Community, caller.PubKey[:], job.ID, address, newCode(),
 		requester[:], box[:], maxCodesPerUser, maxCodesPerMailbox, maxMemberCodes, maxNonMemberCodes)
