@@ -169,13 +169,18 @@ func (p *Preferences) Silent(now time.Time) bool {
 	return clock >= q.Start && clock < q.End
 }
 
+// maxNearMisses bounds the work per keyword. One member can choose both the keywords and the text.
+const maxNearMisses = 200
+
 // HasKeyword reports whether text, which must be in lowercase, has one of the keywords as a whole
-// word. Scripts that do not separate words match anywhere.
+// word. Scripts that do not separate words match anywhere. It gives up on a keyword after 200
+// occurrences inside other words.
 func HasKeyword(text string, keywords []string) bool {
 	for _, keyword := range keywords {
 		first, size := utf8.DecodeRuneInString(keyword)
 		last, _ := utf8.DecodeLastRuneInString(keyword)
-		for from := 0; from < len(text); from += size {
+		from := 0
+		for range maxNearMisses {
 			i := strings.Index(text[from:], keyword)
 			if i < 0 {
 				break
@@ -186,6 +191,7 @@ func HasKeyword(text string, keywords []string) bool {
 			if !sameWord(before, first) && !sameWord(last, after) {
 				return true
 			}
+			from += size
 		}
 	}
 	return false

@@ -70,6 +70,18 @@ const (
 	maxDebt = 10 * time.Minute
 )
 
+// The limit on the jobs that one author causes for one recipient, per replica. Budgets ignore the
+// number of a recipient's devices, and a job waits for up to a day for a device that stalls.
+const (
+	pairRate  = 0.2 // per second
+	pairBurst = 2000
+)
+
+type pair struct {
+	community   int64
+	payer, user nostr.PubKey
+}
+
 // budgets paces each author's notifications, and bounds those of a community. Bulk ones have separate
 // budgets, so that @channel never delays a direct message. Unlike limit.Keyed, it remembers debts that
 // exceed a burst, because a debt is the schedule of the jobs.

@@ -82,6 +82,7 @@ type Service struct {
 	queries  *limit.FairSemaphore
 	sends    slots
 	budgets  *budgets
+	pairs    *limit.Keyed[pair]
 }
 
 // New returns a Service without connecting to its dependencies.
@@ -89,6 +90,7 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	s = &Service{
 		cfg: cfg, db: deps.DB, ingest: deps.Identities, mailer: deps.Mailer,
 		log: telemetry.Sampled(deps.Log, logInterval), budgets: newBudgets(),
+		pairs:   limit.NewKeyed[pair](pairRate, pairBurst, trackedBudgets),
 		queries: limit.NewFairSemaphore(maxQueries, func(context.Context, time.Duration) {}),
 	}
 	s.client, err = safehttp.New(safehttp.Config{Timeout: pushTimeout, MaxResponseBytes: 4 << 10, Allow: cfg.PushAllow})
@@ -195,7 +197,7 @@ const (
 	outcomeGone = "gone"
 	// outcomeSkipped is a notification that the rules or the user's preferences suppressed.
 	outcomeSkipped = "skipped"
-	// outcomeLimited is a message whose author or community had no budget left. Its transport is "any".
+	// outcomeLimited is a message or a recipient that exceeded a budget. Its transport is "any".
 	outcomeLimited = "limited"
 )
 

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"encoding/json"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/notification"
@@ -33,6 +35,23 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 		require.Zero(t, b.spend(key, now), key)
 	}
 	require.True(t, b.admit(flood, now.Add(time.Hour)))
+}
+
+func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
+	s, err := New(Config{}, Deps{Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
+	require.NoError(t, err)
+	deliver := func(payer, user nostr.PubKey, messages int) (jobs int) {
+		r := &router{Service: s, community: 1}
+		to := &recipient{PubKey: user[:], Reasons: mentioned, Devices: make([]string, notification.MaxDevices)}
+		for range messages {
+			r.deliver(t.Context(), nostr.ID{}, to, payer)
+		}
+		return len(r.inserts)
+	}
+	flooder, user, other := nostr.PubKey{1}, nostr.PubKey{2}, nostr.PubKey{3}
+	require.Less(t, deliver(flooder, user, authorBurst), 3000)
+	require.Equal(t, notification.MaxDevices, deliver(other, user, 1))
+	require.Equal(t, notification.MaxDevices, deliver(flooder, other, 1))
 }
 
 func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
@@ -98,6 +117,13 @@ func TestHasKeyword_MatchesWholeWords(t *testing.T) {
 	} {
 		require.Equal(t, want, notification.HasKeyword(text, []string{"outage", "c++", "故障"}), text)
 	}
+}
+
+func TestHasKeyword_GivesUpOnAKeywordThatFillsTheText(t *testing.T) {
+	flood := strings.Repeat("a", 10_000) + " aa outage"
+	require.False(t, notification.HasKeyword(flood, []string{"aa"}))
+	require.True(t, notification.HasKeyword(flood, []string{"aa", "outage"}))
+	require.True(t, notification.HasKeyword(strings.Repeat("said ", 100)+"ai", []string{"ai"}))
 }
 
 func TestMailer_RejectsUnsafeSettings(t *testing.T) {

@@ -305,14 +305,18 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 		}
 		to.Reasons = to.Reasons.wanted(&to.Preferences, m.Channel)
 		if to.Reasons != 0 && nostr.PubKey(to.PubKey) != ev.PubKey {
-			r.deliver(ev.ID, to, payer)
+			r.deliver(ctx, ev.ID, to, payer)
 		}
 	}
 	return nil
 }
 
-func (r *router) deliver(id nostr.ID, to *recipient, payer nostr.PubKey) {
+func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, payer nostr.PubKey) {
 	user := nostr.PubKey(to.PubKey)
+	if _, ok := r.pairs.Allow(pair{r.community, payer, user}, max(len(to.Devices), 1), time.Now()); !ok {
+		r.count(ctx, "any", outcomeLimited)
+		return
+	}
 	bulk := to.Reasons&direct == 0
 	delay := r.budgets.spend(budget{r.community, payer, bulk}, time.Now())
 	priority := directPriority
