@@ -16,7 +16,7 @@ import (
 var (
 	// Removes users $2, and the agents that users $4 brought, from all channels except conversations,
 	// and deletes their invites. For each affected channel, it bumps the ACL version, schedules a new
-	// member list, and returns whether an owner was removed.
+	// member list, and returns its keys.
 	// Indexes: agents_owner, channel_members_pubkey, channel_invites_pkey, channels_pkey.
 	sqlLeaveChannels = `
 WITH agents AS (
@@ -27,19 +27,19 @@ WITH agents AS (
     WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[] || ARRAY(SELECT pubkey FROM agents))
         AND (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
         AND c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
-    RETURNING m.channel_id, m.pubkey, m.role
+    RETURNING m.channel_id, m.pubkey
 ), invites AS (
     DELETE FROM ingest.channel_invites i
     USING deleted d WHERE i.community_id = $1 AND i.channel_id = d.channel_id AND i.created_by = d.pubkey
 ), left_channels AS (
-    SELECT channel_id, bool_or(role = 'owner') AS owned FROM deleted GROUP BY channel_id
+    SELECT channel_id FROM deleted GROUP BY channel_id
 ), bumped AS (
     UPDATE ingest.channels c SET acl_version = acl_version + 1,
         members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
     FROM left_channels l WHERE c.community_id = $1 AND c.id = l.channel_id
-    RETURNING c.id, c.h, l.owned
+    RETURNING c.id, c.h
 )
-SELECT id, h, owned FROM bumped ORDER BY id`
+SELECT id, h FROM bumped ORDER BY id`
 
 	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
 	// member. It passes over agents whose owners brought them and are in the channel.
@@ -141,30 +141,25 @@ func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([
 	if err != nil {
 		return nil, fmt.Errorf("leave channels: %w", err)
 	}
-	var ids, lostOwner []int64
+	var ids []int64
 	var hs []string
 	hByID := map[int64]string{}
 	var id int64
 	var h string
-	var wasOwner bool
-	_, err = pgx.ForEachRow(rows, []any{&id, &h, &wasOwner}, func() error {
+	_, err = pgx.ForEachRow(rows, []any{&id, &h}, func() error {
 		hs = append(hs, h)
 		ids = append(ids, id)
 		hByID[id] = h
-		if wasOwner {
-			lostOwner = append(lostOwner, id)
-		}
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("leave channels: %w", err)
 	}
-	if len(lostOwner) > 0 {
-		if err := assignOwners(ctx, tx, hByID, sqlInheritChannels, tx.Community, lostOwner); err != nil {
+	if len(ids) > 0 {
+		// An imported channel may never have had an owner, so it does not matter who left.
+		if err := assignOwners(ctx, tx, hByID, sqlInheritChannels, tx.Community, ids); err != nil {
 			return nil, fmt.Errorf("promote new channel owners: %w", err)
 		}
-	}
-	if len(ids) > 0 {
 		if err := assignOwners(ctx, tx, hByID, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
 			return nil, fmt.Errorf("assign channels to community owner: %w", err)
 		}
