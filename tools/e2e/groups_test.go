@@ -53,6 +53,7 @@ func TestGroups(t *testing.T) {
 		"an admin cannot enter a channel silently": testGroupEscalation,
 		"a notice cannot be hidden or forged":      testGroupNotice,
 		"a ban only suspends groups":               testGroupBan,
+		"a ban does not undo a removal":            testGroupBanKeepsRemoval,
 		"a replacement key inherits groups":        testGroupReplacement,
 		"guests see only their own groups":         testGroupGuests,
 		"invalid changes are refused":              testGroupRejections,
@@ -310,6 +311,18 @@ func testGroupBan(f *groupFixture) {
 	f.requireMembers("lead", "ann")
 	f.remove(design, "ann")
 	f.requireMembers("lead")
+}
+
+func testGroupBanKeepsRemoval(f *groupFixture) {
+	f.add(design, "ann")
+	f.link(design)
+	f.requireMembers("lead", "ann")
+	f.inStudio(f.socket, nostr.KindRemoveUser, f.p("ann"))
+	admin := f.dial("admin")
+	admin.MustPublish(nostrtest.Kind(nostr.KindBan), f.p("ann"))
+	admin.MustPublish(nostrtest.Kind(nostr.KindUnban), f.p("ann"))
+	f.add(design, "ben")
+	f.requireMembers("lead", "ben")
 }
 
 func testGroupReplacement(f *groupFixture) {

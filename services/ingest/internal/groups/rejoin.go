@@ -34,6 +34,24 @@ WHERE ` + access.RoleOf("$1", "$2") + ` <> ''
     AND (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle) < $4
 ON CONFLICT DO NOTHING
 RETURNING handle`
+
+	// Returns the linked channels that user $2 has left or was removed from.
+	// Indexes: group_grants_pubkey, channel_members_pkey.
+	sqlLeftChannels = `
+SELECT g.channel_id FROM ingest.group_grants g
+WHERE g.pubkey = $2 AND g.community_id = $1 AND NOT ` + access.InChannel("$1", "g.channel_id", "$2")
+
+	// Keeps links from adding user $2 to the channels in $3 again. The sync ends a grant that no link
+	// calls for any more. Indexes: channels_pkey, community_members_pkey, group_grants_pkey, group_syncs_pkey.
+	sqlKeepOut = `
+WITH granted AS (
+    INSERT INTO ingest.group_grants (community_id, channel_id, pubkey)
+    SELECT $1, c.id, $2 FROM jsonb_to_recordset($3::jsonb) AS q (left_channel bigint)
+    CROSS JOIN LATERAL (SELECT id FROM ingest.channels WHERE community_id = $1 AND id = q.left_channel OFFSET 0) AS c
+    WHERE ` + access.RoleOf("$1", "$2") + ` <> ''
+    ON CONFLICT DO NOTHING RETURNING channel_id
+)
+INSERT INTO ingest.group_syncs (community_id, channel_id) SELECT $1, channel_id FROM granted ON CONFLICT DO NOTHING`
 )
 
 // Former is a membership of a manual group that Rejoin can restore.
@@ -45,14 +63,25 @@ type Former struct {
 	SelfAdded bool      `json:"self_added"`
 	AddedBy   []byte    `json:"added_by"`
 	AddedAt   time.Time `json:"added_at"`
+	// LeftChannel is set instead of the other fields for a linked channel that the user must not rejoin.
+	LeftChannel int64 `json:"left_channel,omitzero" db:"-"`
 }
 
-// Memberships returns a user's manual groups. The result is never nil.
+// Memberships returns a user's manual groups, and the linked channels that the user has left. The
+// result is never nil.
 func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, error) {
 	rows, _ := tx.Conn.Query(ctx, sqlManualMemberships, tx.Community, key[:]) // CollectRows returns the error
 	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Former])
 	if err != nil {
 		return nil, fmt.Errorf("read group memberships: %w", err)
+	}
+	var id int64
+	rows, _ = tx.Conn.Query(ctx, sqlLeftChannels, tx.Community, key[:]) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&id}, func() error {
+		list = append(list, Former{LeftChannel: id})
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read left channels: %w", err)
 	}
 	return list, nil
 }
@@ -60,8 +89,12 @@ func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, e
 // Rejoin restores the manual groups of a user whose ban has ended, and gives them the groups that the
 // provider now names. The next run of Store.Sweep updates the channels.
 func Rejoin(ctx context.Context, tx *txn.Tx, key nostr.PubKey, former []Former) error {
+	former = append([]Former{}, former...) // nil would be NULL
+	if err := tx.Exec(ctx, "keep out of left channels", sqlKeepOut, tx.Community, key[:], former); err != nil {
+		return err
+	}
 	rows, _ := tx.Conn.Query(ctx, sqlRejoin, // CollectRows returns the error
-		tx.Community, key[:], append([]Former{}, former...), usergroup.MaxMembers)
+		tx.Community, key[:], former, usergroup.MaxMembers)
 	handles, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return fmt.Errorf("rejoin groups: %w", err)
