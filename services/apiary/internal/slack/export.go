@@ -240,7 +240,8 @@ func (x *Export) parseConversation(v jsonvalue.Value, vis visibility) (*conversa
 		archived: v.Is("is_archived"), created: seconds(v.Text("created")), creator: cleanName(v.Text("creator")),
 	}
 	c.name = cmp.Or(strings.Trim(cleanName(c.folder), "# "), c.id)
-	c.members = slices.Compact(slices.Sorted(slices.Values(jsonvalue.Each(v.List("members"), jsonvalue.Value.Scalar))))
+	members := slices.Sorted(slices.Values(jsonvalue.Each(v.List("members"), jsonvalue.Value.Scalar)))
+	c.members = slices.Clone(slices.Compact(members)) // frees the space of repeated IDs
 	switch {
 	case !validID.MatchString(c.id):
 		return nil, errors.New("a conversation has no valid ID")

@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -258,6 +260,33 @@ func TestOpen_RejectsHostileArchives(t *testing.T) {
 		_, err := open(t, data)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func liveBytes() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+func TestWrite_DoesNotHoldEarlyReplies(t *testing.T) {
+	var day []string
+	for i := range 12 {
+		day = append(day, fmt.Sprintf(`{"user":"U1","ts":"200.%06d","thread_ts":"100.000001","text":"re","junk":[%s{}]}`,
+			i, strings.Repeat("{},", 20_000)))
+	}
+	c := newConversion(t, "["+strings.Join(day, ",")+"]")
+	var sizes []int64
+	counts, err := c.Write(t.Context(), io.Discard, func() { sizes = append(sizes, liveBytes()) })
+	require.NoError(t, err)
+	require.EqualValues(t, len(day), counts.New)
+	require.Less(t, slices.Max(sizes)-sizes[0], int64(4<<20))
+}
+
+func TestOpen_DoesNotHoldRepeatedMembers(t *testing.T) {
+	x, err := open(t, zipOf(t, "groups.json", `[{"id":"G1","members":[`+strings.Repeat("1,", 1000)+`1]}]`))
+	require.NoError(t, err)
+	require.Less(t, cap(x.byID["G1"].members), 10)
 }
 
 func TestOpen_KeepsMislabeledChannelPrivate(t *testing.T) {

@@ -17,8 +17,6 @@ const (
 	maxTextBytes = 200_000
 	// maxReferences limits the tags for a message's mentions and channel links.
 	maxReferences = 100
-	// maxEarlyReplies limits the replies that wait for a first message later in their day file.
-	maxEarlyReplies = 200
 	// maxEmojiBytes is the relay's limit for a reaction.
 	maxEmojiBytes = 64
 
@@ -44,8 +42,10 @@ func (t *timeline) write(ctx context.Context) error {
 	return t.writeState()
 }
 
+// writeDay reads the file again for replies that precede their first message, because a decoded
+// message can take a hundred megabytes.
 func (t *timeline) writeDay(ctx context.Context, day *zip.File) error {
-	var early []*message
+	early := map[timestamp]bool{}
 	seen := map[timestamp]bool{}
 	if err := t.Export.eachMessage(ctx, day, func(m *message) error {
 		t.progress()
@@ -57,20 +57,21 @@ func (t *timeline) writeDay(ctx context.Context, day *zip.File) error {
 			return nil
 		}
 		seen[m.ts] = true
-		if _, ok := t.ids[m.thread]; m.isReply() && !ok && len(early) < maxEarlyReplies {
-			early = append(early, m)
+		if _, ok := t.ids[m.thread]; m.isReply() && !ok {
+			early[m.ts] = true
 			return nil
 		}
 		return t.writeMessage(m)
-	}); err != nil {
+	}); err != nil || len(early) == 0 {
 		return err
 	}
-	for _, m := range early {
-		if err := t.writeMessage(m); err != nil {
-			return err
+	return t.Export.eachMessage(ctx, day, func(m *message) error {
+		if m.skipped != "" || !early[m.ts] {
+			return nil
 		}
-	}
-	return nil
+		delete(early, m.ts)
+		return t.writeMessage(m)
+	})
 }
 
 // writeMessage writes a message, unless an earlier run did, and then its edit and reactions.
