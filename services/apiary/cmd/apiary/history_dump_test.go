@@ -41,6 +41,18 @@ func testBans(h *historyTest) {
 	h.requireVisible("lenient.test", "bob", "history")
 }
 
+func testReplacedKey(h *historyTest) {
+	h.create("robbed.test", "open")
+	h.create("moved.test", "open")
+	require.NoError(h, h.publish("robbed.test", "stolen", 1, "history"))
+	require.NoError(h, h.publish("robbed.test", "robbed.test", 9035, "",
+		"-", "p "+hexKey("stolen"), "replaced-by "+hexKey("fresh"), "transfer"))
+	key := h.run("export", "robbed.test", "replaced")["source_key"].(string)
+	h.run("import", "moved.test", "replaced", "--source-key", key, "--members")
+	require.Equal(h, []string{hexKey("stolen")}, h.rows("moved.test", "ingest.effective_bans", "encode(pubkey, 'hex')"))
+	h.requireVisible("moved.test", "fresh", "history")
+}
+
 func testBuzzDump(h *historyTest) {
 	h.create("dump.test", "open")
 	var events []*nostr.Event

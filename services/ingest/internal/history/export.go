@@ -56,7 +56,8 @@ ORDER BY ord, id DESC`
 	sqlChannels = `SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`
 
 	// Lists the members who are not banned, and then each ban and timeout with its expiry in Unix
-	// seconds, or 0. Indexes: community_members_pkey, banned_pubkeys_pkey, timeouts_pkey.
+	// seconds, or 0. A replaced key counts as banned, because a thief may hold it.
+	// Indexes: community_members_pkey, banned_pubkeys_pkey, archived_identities_pkey, timeouts_pkey.
 	sqlMemberTags = `
 SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
 WHERE m.community_id = $1
@@ -64,6 +65,9 @@ WHERE m.community_id = $1
 UNION ALL
 SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM expires_at))::bigint, 0)::text]
 FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
+UNION ALL
+SELECT ARRAY['banned', encode(pubkey, 'hex'), '0']
+FROM ingest.archived_identities WHERE community_id = $1 AND replaced_by IS NOT NULL AND NOT imported
 UNION ALL
 SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
 FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`
