@@ -14,6 +14,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,7 +111,7 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 		h.Helper()
 		var got []string
 		for _, content := range h.visible(host, user) {
-			if !strings.HasPrefix(content, "{") {
+			if !strings.HasPrefix(content, "{") && !strings.HasPrefix(content, "nostr:") { // a profile or a notice
 				got = append(got, strings.Replace(content, "https://"+host+"/media/"+file+".txt", "file", 1))
 			}
 		}
@@ -154,6 +155,13 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 	h.fails("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere")
 	requireReads("bo", private+"whisper later reply")
 	requireReads("eve", "")
+
+	// A channel that was deleted here does not return.
+	budget := h.rows(host, "ingest.channels", "name || ' ' || h")
+	budget = slices.DeleteFunc(budget, func(row string) bool { return !strings.HasPrefix(row, "budget ") })
+	require.NoError(h, h.publish(host, "ann", 9008, "", "h "+strings.TrimPrefix(budget[0], "budget ")))
+	require.Subset(h, h.importSlack(host), map[string]string{"channels": "0/0"})
+	require.NotContains(h, h.visible(host, "ann"), "secret")
 
 	out, code := h.clientAs(host, "eve", "channel", "join", "general")
 	require.Zero(h, code, out)

@@ -138,7 +138,7 @@ func (o *output) writeProfile(a *Author) error {
 
 // writeState writes the channel's metadata, members and pins (NIP-29).
 func (t *timeline) writeState() error {
-	state := map[nostr.Kind]nostr.Tags{nostr.KindGroupMetadata: t.metadata()}
+	state := map[nostr.Kind]nostr.Tags{nostr.KindGroupMetadata: append(t.metadata(), t.origin(t.id))}
 	owner := t.owner()
 	for _, id := range t.members {
 		role := "member"

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -98,15 +99,41 @@ func (s *Server) ImportChannel(
 	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
 		resp = &ingestv1.ImportChannelResponse{}
 		resp.Channel, resp.Created, err = source.Import(ctx, tx)
-		if resp.GetCreated() {
-			curation.ImportPins(tx, state)
+		if err != nil || !resp.GetCreated() {
+			return err
 		}
-		return err
+		curation.ImportPins(tx, state)
+		return createOnce(ctx, tx, state[0])
 	})
 	if rejected, ok := errors.AsType[*txn.RejectedError](err); ok {
 		return &ingestv1.ImportChannelResponse{Rejection: rejected.Error()}, nil
 	}
 	return resp, rpcError(err)
+}
+
+// convertedTag marks the events that were converted from another system's export (ADR 94).
+const convertedTag = "imported_from"
+
+// Index: imported_records_pkey.
+const sqlRememberChannel = `
+INSERT INTO ingest.imported_records (community_id, source, type, channel, id, digest) VALUES ($1, $2, $3, $4, '', '')
+ON CONFLICT DO NOTHING`
+
+// createOnce records that a converted channel was created. It returns a *txn.RejectedError the second
+// time, so that a later export does not bring back a channel that was deleted here.
+func createOnce(ctx context.Context, tx *txn.Tx, metadata *nostr.Event) error {
+	if metadata.Tags.Count(convertedTag) == 0 {
+		return nil
+	}
+	tag, err := tx.Conn.Exec(ctx, sqlRememberChannel, tx.Community, metadata.PubKey.String(),
+		int32(importerv1.RecordType_RECORD_TYPE_CHANNEL), metadata.DTag())
+	switch {
+	case err != nil:
+		return fmt.Errorf("record imported channel: %w", err)
+	case tag.RowsAffected() == 0:
+		return &txn.RejectedError{Verdict: policy.Restricted("it was deleted here after an earlier import")}
+	}
+	return nil
 }
 
 // maxMembers keeps the events that ImportMembers emits within one bus message.
