@@ -1966,7 +1966,7 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 3Gi
+              memory: 4Gi
             requests:
               cpu: 25m
               memory: 256Mi

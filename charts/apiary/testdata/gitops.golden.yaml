@@ -1058,7 +1058,7 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 3Gi
+              memory: 4Gi
             requests:
               cpu: 100m
               memory: 256Mi

@@ -259,6 +259,8 @@ spec:
               kubernetes.io/metadata.name: monitoring
   egress:
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    - ports:
+      - port: 443
     - ports: [{port: 5432}]
       to:
         - ipBlock:
@@ -1748,6 +1750,8 @@ spec:
               valueFrom: {secretKeyRef: {name: "apiary-nats", key: "url"}}
             - {name: APIARY_NATS_CREDENTIALS, value: "/etc/apiary/nats/user.creds"}
             - {name: APIARY_NATS_CA, value: "/etc/apiary/nats/ca.crt"}
+            - name: APIARY_INGEST_ESCROW_SECRET
+              valueFrom: {secretKeyRef: {name: "apiary-escrow-secret", key: "escrow-secret"}}
             - name: APIARY_AUTH_KEY
               valueFrom: {secretKeyRef: {name: "apiary-auth", key: ingest.key}}
             - name: APIARY_AUTH_TRUSTED_KEYS
@@ -1910,7 +1914,7 @@ spec:
               sleep: {seconds: 5}
           resources:
             limits:
-              memory: 3Gi
+              memory: 4Gi
             requests:
               cpu: 100m
               memory: 256Mi

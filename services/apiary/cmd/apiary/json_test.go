@@ -29,13 +29,17 @@ import (
 
 // testedElsewhere lists the commands for which testdata/json.txtar checks only a failure.
 var testedElsewhere = map[string]string{
-	"import buzz":    "TestImportBuzz runs it with --json",
-	"serve":          "TestCommands_SupportJSON starts it with --json",
-	"login":          "it needs a browser; see TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets",
-	"sign-in people": "it needs a sign-in; see the same test",
-	"mcp":            "its output is JSON-RPC; see tools/interop",
-	"git setup":      "the script runs it with exec, to isolate the Git configuration",
-	"agent run":      "it has no output; see tools/interop",
+	"import buzz":                        "TestImportBuzz runs it with --json",
+	"serve":                              "TestCommands_SupportJSON starts it with --json",
+	"login":                              "it needs a browser; see TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets",
+	"sign-in people":                     "it needs a sign-in; see the same test",
+	"mcp":                                "its output is JSON-RPC; see tools/interop",
+	"community move":                     "it needs a second relay; see tools/chaos",
+	"client notifications email":         "it needs a mail server; see tools/e2e",
+	"client notifications verify":        "it needs a mail server; see tools/e2e",
+	"client notifications remove-device": "it needs a browser; see tools/e2e",
+	"git setup":                          "the script runs it with exec, to isolate the Git configuration",
+	"agent run":                          "it has no output; see tools/interop",
 }
 
 // TestCommands_SupportJSON runs testdata/json.txtar, which must cover every command.
