@@ -185,6 +185,7 @@ func TestSignIn(t *testing.T) {
 		{"keeps former staff out without a provider", keepsFormerStaffOut, false},
 		{"rebinds replaced keys", rebindsReplacedKeys, false},
 		{"claims imported authors", claimsImportedAuthors, false},
+		{"exempts only owners", exemptsOnlyOwners, false},
 	} {
 		if tt.short || !testing.Short() {
 			t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })

@@ -7,6 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -36,8 +37,15 @@ func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.Pub
 		} else if before != role {
 			tx.Audit(audit.MemberRoleChanged, object)
 		}
-		return membership.Put(ctx, tx, pubkey, role)
+		return changeRole(ctx, tx, pubkey, before, role)
 	})
+}
+
+func changeRole(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, before, after policy.Role) error {
+	if err := membership.Put(ctx, tx, pubkey, after); err != nil {
+		return err
+	}
+	return people.FollowOwnership(ctx, tx, pubkey, before, after)
 }
 
 // InviteOwner returns a single-use invite code that makes its claimant an owner.
@@ -62,6 +70,13 @@ type Removal struct {
 // RemoveMember removes a user from the community and its channels.
 func (s *Store) RemoveMember(ctx context.Context, community int64, pubkey nostr.PubKey) (result Removal, err error) {
 	result.ACLVersion, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
+		role, err := tx.Role(ctx, pubkey)
+		if err != nil {
+			return err
+		}
+		if err := people.FollowOwnership(ctx, tx, pubkey, role, ""); err != nil {
+			return err
+		}
 		before := tx.CommunityState().ACLVersion
 		admittedBy, err := membership.Kick(ctx, tx, pubkey)
 		// Kick bumps the ACL version only if it removed the user from something.

@@ -88,12 +88,12 @@ func (s *Store) transfer(
 		if err := s.checkOwnerQuota(ctx, tx, newOwner); err != nil {
 			return err
 		}
-		if err := membership.Put(ctx, tx, newOwner, policy.RoleOwner); err != nil {
+		if err := changeRole(ctx, tx, newOwner, role, policy.RoleOwner); err != nil {
 			return err
 		}
 		object := audit.Community().With("owner", newOwner.String())
 		if from != nil {
-			if err := membership.Put(ctx, tx, *from, demoteTo); err != nil {
+			if err := changeRole(ctx, tx, *from, policy.RoleOwner, demoteTo); err != nil {
 				return err
 			}
 			object = object.With("previous_owner", from.String()).With("previous_owner_role", string(demoteTo))

@@ -1,0 +1,46 @@
+package e2e_test
+
+import (
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/tools/e2e"
+)
+
+func exemptsOnlyOwners(co *company) {
+	co.configure(func(p *signin.Provider) { p.Required = true })
+	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
+	require.NoError(co, err)
+	defer conn.Close()
+	transfer := func(name string) {
+		_, err := ingestv1.NewDirectoryServiceClient(conn).TransferCommunity(co.Context(), &ingestv1.TransferCommunityRequest{
+			Community: &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: co.host}},
+			NewOwner:  new(co.key(name).PubKey())[:],
+		})
+		require.NoError(co, err)
+	}
+	agent := e2e.DialAgent(co, co.c.Gateway(0), co.host, user(co.T, "agent"), user(co.T, "owner"))
+	sockets := []*e2e.Client{co.dial("owner"), agent}
+	co.c.PutMember(co, co.host, user(co.T, "heir"))
+
+	transfer("heir")
+	require.ErrorContains(co, co.enter(co.owner), lapsedMessage)
+	for _, socket := range sockets {
+		_, reason := socket.WaitClosed()
+		require.Contains(co, reason, lapsedMessage)
+	}
+	require.NoError(co, co.enter(co.key("heir")))
+
+	co.c.SetRole(co, co.host, user(co.T, "owner"), "owner")
+	require.NoError(co, co.enter(co.owner))
+	co.c.SetRole(co, co.host, user(co.T, "heir"), "admin")
+	require.ErrorContains(co, co.enter(co.key("heir")), lapsedMessage)
+
+	// An owner who has an account still depends on it.
+	co.mustLink(co.key("heir"), "heir")
+	co.expire()
+	co.c.SetRole(co, co.host, user(co.T, "heir"), "owner")
+	require.ErrorContains(co, co.enter(co.key("heir")), lapsedMessage)
+}
