@@ -185,7 +185,11 @@ func TestSignIn(t *testing.T) {
 		{"keeps former staff out without a provider", keepsFormerStaffOut, false},
 		{"rebinds replaced keys", rebindsReplacedKeys, false},
 		{"claims imported authors", claimsImportedAuthors, false},
+		{"distrusts edited scopes", distrustsEditedScopes, false},
+		{"requires member groups for guests", requiresMemberGroupsForGuests, false},
+		{"shortens a lease on vanish", shortensLeaseOnVanish, false},
 		{"exempts only owners", exemptsOnlyOwners, false},
+		{"restores a deleted user", restoresDeletedUser, false},
 	} {
 		if tt.short || !testing.Short() {
 			t.Run(tt.name, func(t *testing.T) { tt.run(newCompany(t, c)) })

@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -159,8 +160,11 @@ func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
 	if p.forge != nil {
 		token = p.forge(claims)
 	}
-	httpjson.Write(w, http.StatusOK,
-		Claims{"token_type": "Bearer", "access_token": "unused", "refresh_token": refreshToken, "id_token": token})
+	response := Claims{"token_type": "Bearer", "access_token": "unused", "id_token": token}
+	if strings.Contains(request.Get("scope"), "offline_access") {
+		response["refresh_token"] = refreshToken
+	}
+	httpjson.Write(w, http.StatusOK, response)
 }
 
 // claims adds the claims that every token has.

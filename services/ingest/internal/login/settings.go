@@ -90,6 +90,9 @@ func normalize(p *signin.Provider) error {
 		return fault.New(fault.Invalid, "issuer must not have a query or a fragment")
 	case slices.ContainsFunc(p.Scopes, func(scope string) bool { return !scopeSyntax.MatchString(scope) }):
 		return fault.New(fault.Invalid, "a scope must not contain spaces or quotes")
+	case len(p.GuestGroups) > 0 && len(p.MemberGroups) == 0:
+		// A guest could otherwise become a member by removing the groups' scope from the provider's URL.
+		return fault.New(fault.Invalid, "guest_groups needs member_groups, or a guest without groups would be a member")
 	case len(p.ClientSecret) > maxSecretBytes:
 		return fault.New(fault.Invalid, fmt.Sprintf("client_secret must have at most %d bytes", maxSecretBytes))
 	}

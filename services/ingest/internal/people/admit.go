@@ -30,6 +30,23 @@ UPDATE ingest.people p SET issuer = $2, subject = $3
 WHERE p.community_id = $1 AND p.external_id = $4 AND p.subject IS NULL
 RETURNING ` + personColumns
 
+	// Merges the active SCIM user with external ID $3 into person $2, if neither is matched yet.
+	// Indexes: people_external_id, people_pkey, scim_members_person, scim_members_pkey.
+	sqlAdoptUser = `
+WITH u AS (
+    DELETE FROM ingest.people
+    WHERE community_id = $1 AND external_id = $3 AND subject IS NULL AND user_name IS NOT NULL AND active
+        AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2 AND p.user_name IS NULL)
+    RETURNING id, scim_id, user_name, scim_attributes
+), moved AS (
+    INSERT INTO ingest.scim_members (community_id, handle, person)
+    SELECT $1, s.handle, $2 FROM ingest.scim_members s WHERE s.person = (SELECT id FROM u) AND s.community_id = $1
+    ON CONFLICT DO NOTHING
+)
+UPDATE ingest.people p
+SET external_id = $3, scim_id = u.scim_id, user_name = u.user_name, scim_attributes = u.scim_attributes
+FROM u WHERE p.community_id = $1 AND p.id = $2`
+
 	// Index: people_external_id.
 	sqlInsertPerson = `
 INSERT INTO ingest.people AS p (community_id, issuer, subject, external_id)
@@ -37,10 +54,11 @@ SELECT $1, $2, $3, CASE WHEN NOT EXISTS (
     SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $4) THEN nullif($4, '') END
 RETURNING ` + personColumns
 
-	// Index: people_pkey.
+	// Keeps the earlier refresh token if there is no new one. Index: people_pkey.
 	sqlStartSession = `
 UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif($3, ''), name),
-    sid = nullif($4, ''), refresh_token = $5, renew_at = CASE WHEN $5::bytea IS NOT NULL THEN now() + $6::interval END
+    sid = nullif($4, ''), refresh_token = coalesce($5, refresh_token),
+    renew_at = CASE WHEN $5::bytea IS NULL THEN renew_at ELSE now() + $6::interval END
 WHERE community_id = $1 AND id = $2`
 
 	// The external ID follows the claim until SCIM has matched the person, because the settings can name
@@ -183,12 +201,17 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	a.PubKey = p.PubKey
 	a.Escrowed = p.Escrowed
 	p.Name = cmp.Or(l.Claims.Name, p.Name)
-	a.Role, err = s.apply(ctx, tx, p, l.Claims, role, true)
-	return a, err
+	if a.Role, err = s.apply(ctx, tx, p, l.Claims, role, true); err != nil || l.RefreshToken != "" {
+		return a, err
+	}
+	return a, limitUnrenewable(ctx, tx, p.PubKey)
 }
 
 func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
 	p, err := queryPerson(ctx, tx.Reader, sqlBySubject, issuer, c.Subject)
+	if err == nil && c.ExternalID != "" && c.ExternalID != p.ExternalID {
+		return adoptUser(ctx, tx, p, c.ExternalID)
+	}
 	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
 		p, err = queryPerson(ctx, tx.Reader, sqlBind, issuer, c.Subject, c.ExternalID)
 	}
@@ -196,6 +219,22 @@ func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Per
 		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson, issuer, c.Subject, c.ExternalID)
 	}
 	return p, err
+}
+
+// adoptUser makes p the SCIM user with the given external ID, if there is an unmatched one. That is the
+// only way back for a person who was deleted while they had another external ID, or none.
+func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Person, error) {
+	tag, err := tx.Conn.Exec(ctx, sqlAdoptUser, tx.Community, p.ID, externalID)
+	if err != nil {
+		return p, fmt.Errorf("match SCIM user: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return p, nil
+	}
+	if err := SetActive(ctx, tx, p, true); err != nil {
+		return p, err
+	}
+	return ByID(ctx, tx.Reader, p.ID)
 }
 
 func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactivated bool, err error) {

@@ -22,6 +22,8 @@ const (
 	// so that a provider outage does not end them all at once.
 	MinLease    = 24 * time.Hour
 	leaseSpread = 8 * time.Hour
+	// unrenewableLease is the lease of a sign-in that lacks the refresh token that others have brought.
+	unrenewableLease = time.Hour
 )
 
 const (
@@ -50,6 +52,18 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET until = excluded.until`
 	sqlExtendLease = `
 UPDATE ingest.leases SET until = now() + $3::interval
 WHERE community_id = $1 AND pubkey = $2 AND until > now() + interval '1 minute'`
+
+	// Cached decisions can outlast the new end, until Expire drops them. Index: leases_pkey.
+	sqlShortenLease = `
+UPDATE ingest.leases SET until = now() + $3::interval
+WHERE community_id = $1 AND pubkey = $2 AND until > now() + $3::interval`
+
+	// Returns whether key $2 has no refresh token although another key has one.
+	// Indexes: people_pubkey, people_pkey.
+	sqlLacksRefreshToken = `
+SELECT p.refresh_token IS NULL
+    AND EXISTS (SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.refresh_token IS NOT NULL)
+FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2`
 
 	// Index: leases_until.
 	sqlExpiredLeases = `
@@ -144,6 +158,19 @@ func grantLease(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 		return err
 	}
 	return tx.BumpACL(ctx)
+}
+
+// limitUnrenewable shortens a lease that cannot be renewed, unless the provider gives nobody a refresh
+// token. Someone who is about to leave can avoid one by editing the scopes in the provider's URL.
+func limitUnrenewable(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	var lacks bool
+	if err := tx.Conn.QueryRow(ctx, sqlLacksRefreshToken, tx.Community, key[:]).Scan(&lacks); err != nil {
+		return fmt.Errorf("check for refresh tokens: %w", err)
+	}
+	if !lacks {
+		return nil
+	}
+	return tx.Exec(ctx, "shorten lease", sqlShortenLease, tx.Community, key[:], unrenewableLease)
 }
 
 // Expire closes the connections that depend on up to limit leases that have run out, in each of up to

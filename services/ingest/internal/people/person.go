@@ -127,10 +127,13 @@ type Store struct {
 func New(db *events.Store, keyring *Keyring) *Store { return &Store{db: db, keyring: keyring} }
 
 // Register makes a vanish request erase what the provider has said about the user. The account stays
-// bound to its key, whose lease runs out.
+// bound to its key. Renewals stop, so the lease ends when the next one would have been due at the latest.
 func (s *Store) Register(r *command.Registry) {
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error {
-		return tx.Exec(ctx, "forget claims", sqlForget, tx.Community, tx.Actor[:])
+		if err := tx.Exec(ctx, "forget claims", sqlForget, tx.Community, tx.Actor[:]); err != nil {
+			return err
+		}
+		return tx.Exec(ctx, "shorten lease", sqlShortenLease, tx.Community, tx.Actor[:], RenewalInterval)
 	})
 }
 

@@ -78,7 +78,7 @@ export function SignInSettings() {
 const groupFields = [
   ["admin_groups", "Admin groups", undefined],
   ["member_groups", "Member groups", "If there are none, every account at the provider can join."],
-  ["guest_groups", "Guest groups", undefined],
+  ["guest_groups", "Guest groups", "These need member groups too."],
 ] as const;
 
 function ProviderForm({ provider }: { provider: Provider | null }) {
