@@ -169,7 +169,7 @@ func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
 		"authstate.sqlReadTargets", "events.sqlThreads", "events.sqlVersions", "events.sqlSignedVersions",
 		"events.sqlDeletionTargets", "events.sqlVisibleTargets", "events.sqlDeletionChannel",
 		"authstate.sqlEvents", "authstate.sqlReferenced", "authstate.sqlEditedMessages", "events.sqlEraseEvents",
-		"events.sqlDueReminders", "events.sqlIDExists", "channel.sqlChannelEvent", "moderation.sqlReport",
+		"events.sqlDueReminders", "events.sqlIDExists", "curation.sqlChannelEvent", "moderation.sqlReport",
 	} {
 		require.Contains(t, pgtest.Scans(t, tx, all[name]),
 			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_id"}, name)
