@@ -130,6 +130,17 @@ test("a push message is shown once, and its click opens the message", async ({ o
   expect(await page.evaluate("document.cookie")).toBe("key=");
 });
 
+test("a browser's next user gets no push for the previous one", async ({ owner, newPage }) => {
+  const page = await newPage();
+  await page.addInitScript((await startPushService()).script);
+  await openAs(page, await setUp(owner));
+  await page.waitForFunction("navigator.serviceWorker.controller");
+  // Signing in with another company account erases the storage, but not the subscription.
+  await page.evaluate(`document.cookie = "key=previous"`);
+  await page.reload();
+  await expect.poll(() => page.evaluate("document.cookie")).toBe("key=");
+});
+
 test("the page and the relay share one set of preferences", async ({ owner, newPage }) => {
   const sam = await setUp(owner);
   const page = await newPage();

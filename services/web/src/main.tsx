@@ -12,6 +12,7 @@ import { Router } from "wouter";
 import { useHashLocation } from "wouter/use-hash-location";
 import { App } from "./App";
 import { resumeSignIn } from "./account/company";
+import { dropStrayPush } from "./notifications/push";
 import { startWorker } from "./notifications/worker";
 import { isTransient } from "./relay/http";
 import { restoreSession } from "./relay/session";
@@ -22,6 +23,7 @@ setNonce(styleNonce); // for the scroll lock of dialogs
 restoreSession();
 const signingIn = resumeSignIn();
 startWorker();
+dropStrayPush().catch(console.warn);
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <MantineProvider

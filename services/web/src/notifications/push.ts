@@ -87,6 +87,12 @@ export async function forgetDevice() {
   await Promise.race([Promise.allSettled(steps), timeout(signOutTimeoutMs)]).catch(console.warn);
 }
 
+/** Ends a subscription whose record was erased, as when another user signs in. It shows their messages. */
+export async function dropStrayPush() {
+  const current = await subscription();
+  if (current && !thisDevice()) await Promise.all([current.unsubscribe(), closeNotifications()]);
+}
+
 /** Replaces a subscription that the browser has dropped, and reports one that the relay has. */
 export async function checkPush(account: Account) {
   const id = thisDevice();
