@@ -47,7 +47,8 @@ func (r retiredKeys) add(e Event) {
 		return
 	}
 	entry := RetiredKey{PubKey: key, Imported: imported || r[key].Imported, ReplacedBy: r[key].ReplacedBy}
-	if successor, _ := e.Tags.First("replaced-by"); transferred {
+	if transferred {
+		successor, _ := e.Tags.First("replaced-by")
 		entry.ReplacedBy, _ = nostr.ParsePubKey(successor) // the relay has validated it
 	}
 	r[key] = entry

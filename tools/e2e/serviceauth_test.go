@@ -31,6 +31,7 @@ func wantCallers(method string) []string {
 		{"ingest.v1.DirectoryService/", "gateway operator"},
 		{"ingest.v1.HistoryService/", "operator"},
 		{"ingest.v1.RetentionService/", "operator"},
+		{"ingest.v1.IdentityService/ClaimByEmail", "workflow"},
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},
 		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
