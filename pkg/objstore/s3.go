@@ -1,6 +1,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -109,14 +110,13 @@ func (s *S3) Stream(ctx context.Context, key string, fill func(io.Writer) error)
 	go func() {
 		_, err := s.client.PutObject(ctx, s.bucket, key, r, -1, minio.PutObjectOptions{PartSize: streamPartSize})
 		err = s.wrap("write", key, err)
-		r.CloseWithError(err)
+		_ = r.CloseWithError(err) // cannot fail
 		uploaded <- err
 	}()
 	if err := fill(w); err != nil {
 		// The client would take an error that is io.EOF or io.ErrUnexpectedEOF for the end of the stream.
-		w.CloseWithError(context.Canceled)
-		<-uploaded
-		return err
+		_ = w.CloseWithError(context.Canceled)
+		return cmp.Or(err, <-uploaded)
 	}
 	_ = w.Close() // cannot fail
 	return <-uploaded

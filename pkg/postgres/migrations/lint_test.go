@@ -53,7 +53,8 @@ UNION ALL
 SELECT format('%s (%s for %s)', r.name, privilege_type, grantee::regrole)
 FROM relations r, aclexplode(r.relacl) WHERE grantee <> r.relowner
 UNION ALL
-SELECT format('%s (%s)', name, coalesce(pg_get_indexdef(oid), 'sequence')) FROM relations WHERE relkind IN ('i', 'I', 'S')
+SELECT format('%s (%s)', name, coalesce(pg_get_indexdef(oid), 'sequence'))
+FROM relations WHERE relkind IN ('i', 'I', 'S')
 UNION ALL
 SELECT format('%s.%s (%s -> %s for %s)', pronamespace::regnamespace, proname, pg_get_function_arguments(oid),
     pg_get_function_result(oid), grantee::regrole)

@@ -31,8 +31,8 @@ import (
 var testedElsewhere = map[string]string{
 	"import buzz":                        "TestImportBuzz runs it with --json",
 	"serve":                              "TestCommands_SupportJSON starts it with --json",
-	"login":                              "it needs a browser; see TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets",
-	"sign-in people":                     "it needs a sign-in; see the same test",
+	"login":                              "it needs a browser; see the TestLogin tests",
+	"sign-in people":                     "it needs a sign-in; see the same tests",
 	"mcp":                                "its output is JSON-RPC; see tools/interop",
 	"community move":                     "it needs a second relay; see tools/chaos",
 	"client notifications email":         "it needs a mail server; see tools/e2e",

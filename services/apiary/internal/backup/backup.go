@@ -33,7 +33,8 @@ SELECT c.id, c.uuid::text, ` + sqlHosts + `,
     (SELECT count(*) FROM media.blobs WHERE community_id = c.id),
     (SELECT count(*) FROM media.repositories WHERE community_id = c.id)
 FROM ingest.communities c
-WHERE c.deleting_at IS NULL AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = c.id AND state = 'moved')
+WHERE c.deleting_at IS NULL
+    AND NOT EXISTS (SELECT FROM commitlog.departures WHERE community_id = c.id AND state = 'moved')
     AND ($1 = '' OR c.id = (SELECT community_id FROM ingest.community_hosts WHERE host = $1))
 ORDER BY c.id`
 )
@@ -47,7 +48,7 @@ func (r *Relay) Backup(
 	if m.Schema, err = r.schema(ctx); err != nil {
 		return nil, err
 	}
-	return m, r.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	return m, r.inTx(ctx, snapshotOptions, func(tx pgx.Tx) error {
 		if err := m.describe(ctx, tx, host); err != nil {
 			return err
 		}

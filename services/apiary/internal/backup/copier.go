@@ -80,7 +80,7 @@ func newCopier(ctx context.Context, m *Move, tx pgx.Tx) (*copier, error) {
 
 // round copies the events and objects of a new snapshot, and its other rows with the given steps.
 func (c *copier) round(ctx context.Context, steps ...func(ctx context.Context, snapshot pgx.Tx) error) error {
-	return c.Source.inTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	return c.Source.inTx(ctx, snapshotOptions, func(tx pgx.Tx) error {
 		var since, history int64
 		if err := tx.QueryRow(ctx, sqlSnapshot).Scan(&since, &history); err != nil {
 			return fmt.Errorf("take a snapshot: %w", err)

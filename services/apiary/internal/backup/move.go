@@ -268,7 +268,8 @@ func (m *Move) transfer(ctx context.Context, tx pgx.Tx) error {
 			break
 		}
 	}
-	if err := pgx.BeginFunc(ctx, m.Source.DB, func(freeze pgx.Tx) error { return m.handOver(ctx, c, freeze) }); err != nil {
+	err = pgx.BeginFunc(ctx, m.Source.DB, func(freeze pgx.Tx) error { return m.handOver(ctx, c, freeze) })
+	if err != nil {
 		return err
 	}
 	m.OnStage(Sealed)

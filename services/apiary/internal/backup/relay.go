@@ -22,6 +22,8 @@ SET LOCAL timezone = 'UTC'; SET LOCAL datestyle = 'ISO'; SET LOCAL bytea_output 
 SET LOCAL extra_float_digits = 3; SET LOCAL client_encoding = 'UTF8'; SET LOCAL row_security = off;
 SET LOCAL jit = off; SELECT ingest.begin_backup()`
 
+var snapshotOptions = pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}
+
 // Relay is the storage of a relay, which may be running.
 type Relay struct {
 	// DB connects as the database's owner. It needs two connections.

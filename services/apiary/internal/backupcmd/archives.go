@@ -66,7 +66,7 @@ func (files) list(_ context.Context, dir string) (names []string, err error) {
 }
 
 func (files) open(_ context.Context, name string) (io.ReadCloser, int64, error) {
-	f, err := os.Open(name)
+	f, err := os.Open(name) //nolint:gosec // the operator names the file
 	if err != nil {
 		return nil, 0, err
 	}

@@ -49,7 +49,9 @@ func (c *Move) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	to := &StorageFlags{DataConfig: boot.DataConfig{Data: c.ToData}, URL: c.ToURL, S3: c.ToS3, AllowDamaged: c.AllowDamaged}
+	to := &StorageFlags{
+		DataConfig: boot.DataConfig{Data: c.ToData}, URL: c.ToURL, S3: c.ToS3, AllowDamaged: c.AllowDamaged,
+	}
 	return c.with(ctx, env, false, func(source *backup.Relay) error {
 		return to.with(ctx, env, false, func(target *backup.Relay) error {
 			move := &backup.Move{Source: source, Target: target, Host: string(c.Host), Keys: keys}

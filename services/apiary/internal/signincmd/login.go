@@ -16,7 +16,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/login"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -59,9 +58,7 @@ func (c *Login) Run(ctx context.Context, env command.Env) error {
 	if err := saveKey(env, path, result.SecretKey); err != nil {
 		return fmt.Errorf("save key: %w", err)
 	}
-	err = c.With(ctx, env, "publish profile", func(ctx context.Context, relay *sdk.Client) error {
-		return result.FillProfile(ctx, relay)
-	})
+	err = c.With(ctx, env, "publish profile", result.FillProfile)
 	if err != nil {
 		env.Notef("warning: %v", err)
 	}

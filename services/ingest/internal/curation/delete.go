@@ -184,7 +184,9 @@ func AnnounceRemoval(ctx context.Context, tx *txn.Tx, h string, ev *nostr.Event)
 }
 
 // readEvent returns an event in ch, or nil, and whether one of the actor's agents wrote it.
-func readEvent(ctx context.Context, tx *txn.Tx, ch *channel.Channel, id nostr.ID) (ev *nostr.Event, owned bool, err error) {
+func readEvent(
+	ctx context.Context, tx *txn.Tx, ch *channel.Channel, id nostr.ID,
+) (ev *nostr.Event, owned bool, err error) {
 	var raw eventlog.JSON
 	switch err := tx.Conn.QueryRow(ctx, sqlChannelEvent, tx.Community, id[:], ch.ID, tx.Actor[:]).Scan(&raw, &owned); {
 	case errors.Is(err, pgx.ErrNoRows):

@@ -150,7 +150,8 @@ func (s *Server) sourceChannels(
 	for i, key := range keys {
 		origins[i] = channel.Origin(key)
 	}
-	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels, req.GetCommunity(), req.GetChannels(), origins, req.GetComplete())
+	rows, _ := s.Store.Pool.Query(ctx, sqlSourceChannels,
+		req.GetCommunity(), req.GetChannels(), origins, req.GetComplete())
 	return pgx.CollectRows(rows, pgx.RowTo[int64]) // also reports the query's error
 }
 

@@ -128,7 +128,8 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	// The old key is finished, whatever it or a moderator sends.
 	require.Equal(t, policy.Banned, f.post("bob", "secret"))
 	require.Equal(t, policy.Banned, f.send("bob", nostr.KindVanish, nostrtest.Tag("relay", "ALL_RELAYS")))
-	require.False(t, f.send("owner", nostr.KindIdentityUnarchiveRequest, nostrtest.Tag("-"), storetest.P("bob")).Accepted())
+	require.False(t,
+		f.send("owner", nostr.KindIdentityUnarchiveRequest, nostrtest.Tag("-"), storetest.P("bob")).Accepted())
 	require.Equal(t, membership.TargetBanned, f.send("owner", nostr.KindRelayAddMember, storetest.P("bob")))
 	members := f.MemberList(f.Community)
 	require.NotContains(t, members, hexKey("bob"))
@@ -212,7 +213,8 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 		metadata := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata),
 			nostrtest.Tag("d", h), nostrtest.Tag("private"), nostrtest.Tag("t", channelType))
 		resp, err := server.ImportChannel(t.Context(), &ingestv1.ImportChannelRequest{
-			Community: f.Community, State: [][]byte{nostrtest.Raw(metadata), nostrtest.Raw(nostrtest.Event(t, "source", list...))},
+			Community: f.Community,
+			State:     [][]byte{nostrtest.Raw(metadata), nostrtest.Raw(nostrtest.Event(t, "source", list...))},
 		})
 		require.NoError(t, err)
 		require.Empty(t, resp.GetRejection())

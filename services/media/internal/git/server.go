@@ -147,10 +147,11 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	if err := s.authenticate(r, &caller); err != nil {
 		return err
 	}
-	r = r.WithContext(httpauth.WithCaller(r.Context(), caller))
+	ctx := httpauth.WithCaller(r.Context(), caller)
+	r = r.WithContext(ctx)
 	// A snapshot can take megabytes, so waiting requests must not hold one.
 	person := catalog.User{Community: caller.Community, PubKey: caller.Person()}
-	release, err := s.slots.acquire(r.Context(), person, caller.Network())
+	release, err := s.slots.acquire(ctx, person, caller.Network())
 	if err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ type response struct {
 
 func (w *response) Write(p []byte) (int, error) {
 	w.started = true
-	n, err := w.ResponseWriter.Write(p)
+	n, err := w.ResponseWriter.Write(p) //nolint:gosec // the content types are Git's
 	if err != nil {
 		return n, err
 	}

@@ -28,7 +28,8 @@ e AS (INSERT INTO workflow.email_codes VALUES ($1, gen_random_uuid(), '', '', tr
 INSERT INTO workflow.devices SELECT $1, name, key, '', '', '', '' FROM users`, community)
 	f.exec(`
 INSERT INTO ingest.leases (community_id, pubkey, until) VALUES
-    ($1, sha256('ended'), '-infinity'), ($1, sha256('overdue'), now()), ($1, sha256('gone'), now() - interval '8 days')`,
+    ($1, sha256('ended'), '-infinity'), ($1, sha256('overdue'), now()),
+    ($1, sha256('gone'), now() - interval '8 days')`,
 		community)
 
 	require.NoError(t, f.prune(t.Context(), time.Now()))

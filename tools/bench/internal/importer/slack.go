@@ -135,12 +135,12 @@ func writeSlackExport(path string, total int) error {
 func slackDay(random *rand.Rand, day time.Time, count int) (messages []object) {
 	user := func() string { return fmt.Sprint("U", random.IntN(users)) }
 	for i := range count {
-		text := "*note* <@" + user() + "> "
+		text := []byte("*note* <@" + user() + "> ")
 		for range 5 + random.IntN(15) {
-			text += fmt.Sprintf("word%d ", int(random.ExpFloat64()*2000))
+			text = fmt.Appendf(text, "word%d ", int(random.ExpFloat64()*2000))
 		}
 		ts := fmt.Sprintf("%d.%06d", day.Unix()+int64(600*i+random.IntN(600)), random.IntN(1_000_000))
-		m := object{"type": "message", "user": user(), "ts": ts, "text": text}
+		m := object{"type": "message", "user": user(), "ts": ts, "text": string(text)}
 		switch roll := random.IntN(100); {
 		case roll < 20 && i > 0:
 			messages[0]["thread_ts"] = messages[0]["ts"]

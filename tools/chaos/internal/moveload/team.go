@@ -43,7 +43,9 @@ steps: [{id: wait, action: delay, duration: 2s}, {id: echo, action: send_message
 	releaseWorkflow = `
 name: Release
 trigger: {on: message_posted}
-steps: [{id: gate, action: request_approval, from: any, message: Proceed}, {id: go, action: send_message, text: released}]`
+steps:
+  - {id: gate, action: request_approval, from: any, message: Proceed}
+  - {id: go, action: send_message, text: released}`
 
 	// patience is how long a write may be retried, and how long a reply may take.
 	patience = 3 * time.Minute
@@ -91,7 +93,9 @@ func newTeam(ctx context.Context, s *suite, events int, gitDir string) (t *team,
 	}
 	for _, event := range append(setup,
 		&nostr.Event{Kind: nostr.KindGitRepository, Tags: nostr.Tags{{"d", "code"}, {"buzz-channel", chat}}},
-		&nostr.Event{Kind: nostr.KindWorkflow, Content: echoWorkflow, Tags: nostr.Tags{{"h", echoes}, {"d", uuid.NewString()}}},
+		&nostr.Event{
+			Kind: nostr.KindWorkflow, Content: echoWorkflow, Tags: nostr.Tags{{"h", echoes}, {"d", uuid.NewString()}},
+		},
 		&nostr.Event{
 			Kind: nostr.KindWorkflow, Content: releaseWorkflow, Tags: nostr.Tags{{"h", releases}, {"d", uuid.NewString()}},
 		},
@@ -121,13 +125,14 @@ func (t *team) close() {
 
 // config sends each new connection to the gateway that the route names, as an ingress would.
 func (t *team) config(key *nostr.SecretKey) sdk.Config {
-	return sdk.Config{URL: "ws://" + host, Key: key, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		address, err := os.ReadFile(t.route)
 		if err != nil {
 			return nil, err
 		}
 		return new(net.Dialer).DialContext(ctx, "tcp", string(address))
-	}}
+	}
+	return sdk.Config{URL: "ws://" + host, Key: key, DialContext: dial}
 }
 
 // routed returns the repository as the current route reaches it.

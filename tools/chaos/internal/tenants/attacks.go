@@ -97,7 +97,7 @@ func hold(ctx context.Context, start string, request func(body io.Reader) error)
 	defer cancel()
 	err := request(io.MultiReader(strings.NewReader(start), stalled{bodyCtx}))
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // the attack has ended
+		return nil // the attack has ended
 	}
 	return err
 }
@@ -155,7 +155,7 @@ func (ab *abuser) buildPackBomb(context.Context) error {
 func (ab *abuser) pushPackBomb(ctx context.Context, u *user) error {
 	report, err := u.push(ctx, ab.pack, ab.tip)
 	if ctx.Err() != nil || strings.Contains(report, "out of memory") {
-		return nil
+		return nil //nolint:nilerr // the attack has ended, or was stopped as expected
 	}
 	return errors.Join(err, fmt.Errorf("unexpected report %q", report))
 }
