@@ -24,6 +24,7 @@ import (
 func wantCallers(method string) []string {
 	for _, rule := range []struct{ prefix, callers string }{
 		{"ingest.v1.AgentService/Attest", "gateway media"},
+		{"ingest.v1.DirectoryService/ReconnectClients", "operator"},
 		{"ingest.v1.DirectoryService/InviteOwner", "operator"},
 		{"ingest.v1.DirectoryService/PutMember", "operator"},
 		{"ingest.v1.DirectoryService/RemoveMember", "operator"},
