@@ -114,7 +114,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
   await test.step("the answer to someone else's sign-in is refused", async () => {
     const victim = await newPage();
     await victim.goto(`${owner.origin}/api/sign-in/callback?code=stolen&state=0.theirs`);
-    await expect(victim.getByText("This sign-in was not started in this tab.")).toBeVisible();
+    await expect(victim.getByText("This sign-in was not started in this browser.")).toBeVisible();
   });
   provider.stop();
 });

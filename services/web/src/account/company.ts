@@ -19,7 +19,10 @@ export const signInPath = "api/sign-in";
 
 export const useSignInInfo = () => useSWR(signInPath, getPublic<SignInInfo>);
 
-/** A sign-in that this tab has started. */
+/**
+ * A sign-in that this browser has started. It is in localStorage, because Chromium can lose a tab's
+ * sessionStorage on the way to the provider after the site's data was cleared.
+ */
 interface Pending {
   state: string;
   /** The hex one-time key, unless the user's own key is being linked. */
@@ -52,7 +55,7 @@ export async function startSignIn(link: boolean) {
   const { url, state } = await post<{ url: string; state: string }>("start", { link }, secret);
   if (!/^https?:\/\//i.test(url)) throw new Error("The provider's address is not valid.");
   const returnTo = location.hash.startsWith("#/invite/") ? "" : location.hash;
-  sessionStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo } satisfies Pending));
+  localStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo } satisfies Pending));
   location.assign(url);
 }
 
@@ -60,15 +63,15 @@ export async function startSignIn(link: boolean) {
 export function resumeSignIn(): Promise<void> | undefined {
   if (!location.hash.startsWith(answerPrefix)) return;
   const answer = new URLSearchParams(location.hash.slice(answerPrefix.length));
-  const pending = parseObject<Pending>(sessionStorage.getItem(pendingItem) ?? "");
-  sessionStorage.removeItem(pendingItem);
+  const pending = parseObject<Pending>(localStorage.getItem(pendingItem) ?? "");
+  localStorage.removeItem(pendingItem);
   history.replaceState(null, "", relayUrl(pending.returnTo)); // keeps the code out of the history
   return finish(answer, pending);
 }
 
 async function finish(answer: URLSearchParams, { state, secret }: Partial<Pending>) {
   // Anyone can send a link with the answer to their own sign-in.
-  if (!state || answer.get("state") !== state) throw new Error("This sign-in was not started in this tab.");
+  if (!state || answer.get("state") !== state) throw new Error("This sign-in was not started in this browser.");
   const code = answer.get("code");
   if (!code) throw new Error(`Your company's provider refused the sign-in (${answer.get("error")}).`);
   const { pubkey, key, escrowed, name, picture } = await post<Finished>("finish", { code, state }, secret);
