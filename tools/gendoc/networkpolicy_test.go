@@ -54,7 +54,7 @@ func expectedEdges() []string {
 	}
 	// Add the migration job, NATS clustering, operator commands and helm test.
 	edges = append(edges, "migrate -> postgres", "nats -> nats", "operator -> ingest", "operator -> search",
-		"operator -> gateway")
+		"operator -> media", "operator -> gateway")
 	slices.Sort(edges)
 	return edges
 }
