@@ -71,7 +71,8 @@ export function resumeSignIn(): Promise<void> | undefined {
 
 async function finish(answer: URLSearchParams, { state, secret }: Partial<Pending>) {
   // Anyone can send a link with the answer to their own sign-in.
-  if (!state || answer.get("state") !== state) throw new Error("This sign-in was not started in this browser.");
+  if (!state || answer.get("state") !== state)
+    throw new Error("This sign-in was not started in this browser.");
   const code = answer.get("code");
   if (!code) throw new Error(`Your company's provider refused the sign-in (${answer.get("error")}).`);
   const { pubkey, key, escrowed, name, picture } = await post<Finished>("finish", { code, state }, secret);
