@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	notify "github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -133,7 +134,7 @@ func newNotifyFixture(t *testing.T, c *e2e.Cluster) *notifyFixture {
 	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateGroup},
 		nostr.Tag{"h", hall}, nostr.Tag{"name", hall}, nostr.Tag{"private"})
 	f.sam = f.join("sam")
-	f.must(f.sam.AddDevice(t.Context(), f.device.subscription))
+	f.must(notify.For(f.sam).AddDevice(t.Context(), f.device.subscription))
 	return f
 }
 
@@ -180,7 +181,7 @@ func (f *notifyFixture) mention(text string) *nostr.Event {
 
 func (f *notifyFixture) prefer(change notification.Change) {
 	f.Helper()
-	f.must(f.sam.SetNotificationPreferences(f.Context(), change))
+	f.must(notify.For(f.sam).SetPreferences(f.Context(), change))
 }
 
 func (f *notifyFixture) setLevel(channel string, level notification.Level) {
@@ -265,9 +266,9 @@ func testPushReasons(f *notifyFixture) {
 	f.requirePushes("Olga in #hall: look here", "Olga in #hall: all hands", "Olga in #hall: fire drill",
 		"Olga in #hall: "+strings.Repeat("<", 199)+"…", "Olga: psst")
 
-	_, err = f.sam.SetNotificationSettings(f.Context(), notification.Settings{HideText: true})
+	_, err = notify.For(f.sam).SetSettings(f.Context(), notification.Settings{HideText: true})
 	require.ErrorContains(f, err, "only owners and admins")
-	f.must(f.owner.SetNotificationSettings(f.Context(), notification.Settings{HideText: true}))
+	f.must(notify.For(f.owner).SetSettings(f.Context(), notification.Settings{HideText: true}))
 	f.mention("secret")
 	f.requirePushes("Olga in #hall: New message")
 }
@@ -299,7 +300,7 @@ func testPushGroups(f *notifyFixture) {
 	f.c.PutMember(f, f.host, user(f.T, "outsider"))
 	outsider := f.client("outsider")
 	elsewhere := newDevice(f.T)
-	f.must(outsider.AddDevice(f.Context(), elsewhere.subscription))
+	f.must(notify.For(outsider).AddDevice(f.Context(), elsewhere.subscription))
 	_, err := f.owner.CreateGroup(f.Context(), usergroup.Request{Handle: "oncall"})
 	require.NoError(f, err)
 	update := usergroup.Update{Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
@@ -416,7 +417,7 @@ func testPushChecksWhenSending(f *notifyFixture) {
 }
 
 func testPushProviderErrors(f *notifyFixture) {
-	devices := func() []notification.Device { return f.must(f.sam.Notifications(f.Context())).Devices }
+	devices := func() []notification.Device { return f.must(notify.For(f.sam).Account(f.Context())).Devices }
 	f.device.respond(http.StatusBadRequest)
 	f.mention("refused for good")
 	f.requirePushes("Olga in #hall: refused for good")
@@ -429,7 +430,7 @@ func testPushProviderErrors(f *notifyFixture) {
 	require.False(f, devices()[0].Failing)
 
 	for _, status := range []int{http.StatusNotFound, http.StatusGone} {
-		f.must(f.sam.AddDevice(f.Context(), f.device.subscription))
+		f.must(notify.For(f.sam).AddDevice(f.Context(), f.device.subscription))
 		f.device.respond(status)
 		f.mention("gone")
 		f.requirePushes("Olga in #hall: gone")
@@ -438,7 +439,7 @@ func testPushProviderErrors(f *notifyFixture) {
 
 	internal := f.device.subscription
 	internal.Endpoint = "https://169.254.169.254/latest"
-	f.must(f.sam.AddDevice(f.Context(), internal))
+	f.must(notify.For(f.sam).AddDevice(f.Context(), internal))
 	f.mention("blocked")
 	f.requirePushes()
 	require.Empty(f, devices())
@@ -446,22 +447,23 @@ func testPushProviderErrors(f *notifyFixture) {
 
 func testPushDevices(f *notifyFixture) {
 	kim := f.join("kim")
-	id := f.must(f.sam.Notifications(f.Context())).Devices[0].ID
-	_, err := kim.RemoveDevice(f.Context(), id)
+	id := f.must(notify.For(f.sam).Account(f.Context())).Devices[0].ID
+	_, err := notify.For(kim).RemoveDevice(f.Context(), id)
 	require.ErrorContains(f, err, "device not found")
-	_, err = kim.AddDevice(f.Context(), pushdevice.New().Subscription(f.device.subscription.Endpoint))
+	_, err = notify.For(kim).AddDevice(f.Context(), pushdevice.New().Subscription(f.device.subscription.Endpoint))
 	require.ErrorContains(f, err, "an endpoint one user")
 
-	f.must(kim.AddDevice(f.Context(), f.device.subscription)) // the browser's next user
+	f.must(notify.For(kim).AddDevice(f.Context(), f.device.subscription)) // the browser's next user
 	f.mention("for the previous user")
 	f.requirePushes()
 
 	for _, endpoint := range []string{"http://push.example/", "https://user@push.example/", "file:///etc", ""} {
-		_, err = f.sam.AddDevice(f.Context(), pushdevice.New().Subscription(endpoint))
+		_, err = notify.For(f.sam).AddDevice(f.Context(), pushdevice.New().Subscription(endpoint))
 		require.ErrorContains(f, err, "must be an https URL", endpoint)
 	}
 	for i := range notification.MaxDevices + 1 {
-		_, err = f.sam.AddDevice(f.Context(), pushdevice.New().Subscription(fmt.Sprint("https://push.example/", i)))
+		_, err = notify.For(f.sam).AddDevice(f.Context(),
+			pushdevice.New().Subscription(fmt.Sprint("https://push.example/", i)))
 		require.Equal(f, i == notification.MaxDevices, err != nil, err)
 	}
 }
@@ -478,5 +480,5 @@ func testPushQueuesNothingInVain(f *notifyFixture) {
 func testPushErasure(f *notifyFixture) {
 	f.publish(f.sam, &nostr.Event{Kind: nostr.KindVanish}, nostr.Tag{"relay", "ALL_RELAYS"})
 	f.await(`SELECT NOT EXISTS (SELECT FROM workflow.subscribers WHERE community_id = ` + ofCommunity + `)`)
-	require.Empty(f, f.must(f.sam.Notifications(f.Context())).Devices)
+	require.Empty(f, f.must(notify.For(f.sam).Account(f.Context())).Devices)
 }

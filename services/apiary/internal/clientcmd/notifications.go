@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -46,7 +47,7 @@ func (c *accountFlags) run(
 
 func (c *accountFlags) change(ctx context.Context, env command.Env, change notification.Change) error {
 	return c.run(ctx, env, "set preferences", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.SetNotificationPreferences(ctx, change)
+		return notifications.For(relay).SetPreferences(ctx, change)
 	})
 }
 
@@ -80,7 +81,7 @@ type showAccountCmd struct {
 
 func (c *showAccountCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "read preferences", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.Notifications(ctx)
+		return notifications.For(relay).Account(ctx)
 	})
 }
 
@@ -115,7 +116,7 @@ type levelCmd struct {
 func (c *levelCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "set level", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
 		levels := map[string]notification.Level{c.Channel.ID: c.Level}
-		return relay.SetNotificationPreferences(ctx, notification.Change{Channels: levels})
+		return notifications.For(relay).SetPreferences(ctx, notification.Change{Channels: levels})
 	})
 }
 
@@ -139,7 +140,7 @@ type removeDeviceCmd struct {
 
 func (c *removeDeviceCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "remove device", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.RemoveDevice(ctx, c.ID)
+		return notifications.For(relay).RemoveDevice(ctx, c.ID)
 	})
 }
 
@@ -150,7 +151,7 @@ type setEmailCmd struct {
 
 func (c *setEmailCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "set address", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.SetEmail(ctx, c.Address)
+		return notifications.For(relay).SetEmail(ctx, c.Address)
 	})
 }
 
@@ -161,7 +162,7 @@ type verifyEmailCmd struct {
 
 func (c *verifyEmailCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "verify address", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.VerifyEmail(ctx, c.Code)
+		return notifications.For(relay).VerifyEmail(ctx, c.Code)
 	})
 }
 
@@ -171,7 +172,7 @@ type removeEmailCmd struct {
 
 func (c *removeEmailCmd) Run(ctx context.Context, env command.Env) error {
 	return c.run(ctx, env, "remove address", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.RemoveEmail(ctx)
+		return notifications.For(relay).RemoveEmail(ctx)
 	})
 }
 
@@ -183,6 +184,6 @@ type hideTextCmd struct {
 func (c *hideTextCmd) Run(ctx context.Context, env command.Env) error {
 	settings := notification.Settings{HideText: c.State == "on"}
 	return c.run(ctx, env, "change settings", func(ctx context.Context, relay *sdk.Client) (notification.Account, error) {
-		return relay.SetNotificationSettings(ctx, settings)
+		return notifications.For(relay).SetSettings(ctx, settings)
 	})
 }

@@ -47,8 +47,8 @@ steps:
   - {id: gate, action: request_approval, from: any, message: Proceed}
   - {id: go, action: send_message, text: released}`
 
-	// patience is how long a write may be retried, and how long a reply may take.
-	patience = 3 * time.Minute
+	// retryTimeout is how long a write may be retried, and how long a reply may take.
+	retryTimeout = 3 * time.Minute
 )
 
 // team holds the users of the community. They use the SDK and retry as it does, so any other error
@@ -148,7 +148,7 @@ func inChannel(channel string, kind nostr.Kind) nostr.Filter {
 }
 
 func (t *team) publish(ctx context.Context, event *nostr.Event) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	if _, err := t.owner.Publish(ctx, event); err != nil {
 		return fmt.Errorf("publish kind %d: %w", event.Kind, err)
@@ -156,9 +156,9 @@ func (t *team) publish(ctx context.Context, event *nostr.Event) error {
 	return nil
 }
 
-// await returns the events that match filter once there are at least n, or patience has run out.
+// await returns the events that match filter once there are at least n, or after retryTimeout.
 func (t *team) await(ctx context.Context, filter nostr.Filter, n int) ([]sdk.Event, error) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(retryTimeout)
 	for {
 		events, err := sdk.Collect(t.owner.Events(ctx, filter))
 		if err != nil || len(events) >= n || time.Now().After(deadline) {
@@ -201,7 +201,8 @@ func (t *team) during(ctx context.Context, do func(context.Context) error) error
 		}
 		stop()
 		activities.Wait()
-		for deadline := time.Now().Add(patience); t.undelivered() > 0 && time.Now().Before(deadline) && ctx.Err() == nil; {
+		deadline := time.Now().Add(retryTimeout)
+		for t.undelivered() > 0 && time.Now().Before(deadline) && ctx.Err() == nil {
 			lifecycle.Sleep(ctx, time.Second)
 		}
 		return nil

@@ -27,6 +27,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/pushdevice"
 )
@@ -139,7 +140,7 @@ func (s *session) prepare(ctx context.Context, serviceURL string) error {
 		m := &member{key: user.PubKey(), device: pushdevice.New()}
 		s.members = append(s.members, m)
 		subscription := m.device.Subscription(serviceURL + "/" + strconv.Itoa(i))
-		err = retry(ctx, func() (any, error) { return user.AddDevice(ctx, subscription) })
+		err = retry(ctx, func() (any, error) { return notifications.For(user).AddDevice(ctx, subscription) })
 		user.Close()
 		if err := errors.Join(err, s.publish(ctx, sdk.AddMember(channel, m.key, "member"))); err != nil {
 			return err
