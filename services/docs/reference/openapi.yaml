@@ -1,7 +1,7 @@
 openapi: "3.1.0"
 info:
   title: Apiary HTTP API
-  version: unreleased
+  version: 0.1.0
   description: The hostname selects the community. The linked pages describe permissions and limits.
 servers: [{url: "http://localhost:3000"}]
 security: [{nip98: []}]
