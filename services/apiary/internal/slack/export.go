@@ -2,6 +2,7 @@
 //
 // [Open] validates the whole export. An [Import] then copies its files and writes its events. Memory
 // use depends on the numbers of people, day files and threads, but not on the number of messages.
+// Apart from the ZIP file's directory, it is bounded whatever the export contains.
 package slack
 
 import (
@@ -25,8 +26,15 @@ import (
 )
 
 const (
-	maxAuthors       = 500_000
-	maxConversations = 500_000
+	// maxIndexBytes limits the estimated size of an export's authors and conversations, which stay in
+	// memory. It holds about 100,000 people who are in 50 channels each.
+	maxIndexBytes = 256 << 20
+	// An author or conversation costs recordBytes, and an item of a list entryBytes, besides their text.
+	recordBytes = 512
+	entryBytes  = 24
+	// A day's timestamps and a conversation's threads are in memory while it is converted.
+	maxDayMessages = 1_000_000
+	maxThreads     = 1_000_000
 	// maxMembers keeps a member list within the import's limit for a line.
 	maxMembers = 40_000
 	// maxParticipants is the relay's limit for a direct conversation.
@@ -49,6 +57,7 @@ type Export struct {
 	Files int64
 
 	archive       *archive
+	room          int // bytes left of maxIndexBytes
 	authors       map[string]*Author
 	botNames      map[string]string // by bot ID
 	conversations []*conversation
@@ -94,12 +103,16 @@ type conversation struct {
 // Open reads and validates a whole export, so that a damaged or hostile one fails before anything is
 // written. It calls progress after each message.
 func Open(ctx context.Context, r io.ReaderAt, size int64, progress func()) (*Export, error) {
+	return openWithin(ctx, r, size, progress, maxIndexBytes)
+}
+
+func openWithin(ctx context.Context, r io.ReaderAt, size int64, progress func(), room int) (*Export, error) {
 	a, err := openArchive(r, size)
 	if err != nil {
 		return nil, err
 	}
 	x := &Export{
-		archive: a, authors: map[string]*Author{}, botNames: map[string]string{},
+		archive: a, room: room, authors: map[string]*Author{}, botNames: map[string]string{},
 		byID: map[string]*conversation{}, withFiles: map[*zip.File]bool{},
 	}
 	if err := x.readUsers(); err != nil {
@@ -109,19 +122,41 @@ func Open(ctx context.Context, r io.ReaderAt, size int64, progress func()) (*Exp
 		return nil, err
 	}
 	for _, c := range x.conversations {
-		for _, day := range a.days[c.folder] {
-			if err := x.eachMessage(ctx, day, func(m *message) error {
-				progress()
-				return x.survey(day, m)
-			}); err != nil {
-				return nil, err
-			}
-		}
-		if err := x.addUsers(c.members); err != nil {
+		if err := x.surveyConversation(ctx, c, progress); err != nil {
 			return nil, err
 		}
 	}
 	return x, nil
+}
+
+// reserve accounts for something that stays in memory.
+func (x *Export) reserve(overhead int, texts ...string) error {
+	x.room -= overhead
+	for _, text := range texts {
+		x.room -= len(text)
+	}
+	if x.room < 0 {
+		return fmt.Errorf("the lists of people and conversations need more than %d MiB of memory", maxIndexBytes>>20)
+	}
+	return nil
+}
+
+func (x *Export) surveyConversation(ctx context.Context, c *conversation, progress func()) error {
+	threads := map[timestamp]bool{}
+	for _, day := range x.archive.days[c.folder] {
+		before := x.Messages
+		if err := x.eachMessage(ctx, day, func(m *message) error {
+			progress()
+			threads[m.thread] = true
+			if len(threads) > maxThreads || x.Messages-before == maxDayMessages {
+				return fmt.Errorf("more than %d messages in a day or %d threads in a conversation", maxDayMessages, maxThreads)
+			}
+			return x.survey(day, m)
+		}); err != nil {
+			return err
+		}
+	}
+	return x.addUsers(c.members)
 }
 
 // Authors returns everyone who needs a key, ordered by ID.
@@ -135,13 +170,23 @@ func (x *Export) addAuthor(a Author) error {
 	if known != nil && (known.name != "" || known.updated > 0) {
 		return nil
 	}
-	if known == nil && len(x.authors) == maxAuthors {
-		return fmt.Errorf("more than %d authors", maxAuthors)
-	}
 	a.name = cmp.Or(cleanName(a.name), cleanName(a.handle))
 	a.handle = cleanName(a.handle)
+	if known != nil && a.name == "" && a.updated == 0 {
+		return nil
+	}
 	x.authors[a.ID] = &a
-	return nil
+	return x.reserve(recordBytes, a.ID, a.Email, a.name, a.handle, a.title)
+}
+
+// nameBot records the first name of a bot.
+func (x *Export) nameBot(id, name string) error {
+	name = cleanName(name)
+	if !validID.MatchString(id) || name == "" || x.botNames[id] != "" {
+		return nil
+	}
+	x.botNames[id] = name
+	return x.reserve(recordBytes, id, name)
 }
 
 // cleanName returns a short line that does not keep a larger string in memory.
@@ -156,14 +201,11 @@ func (x *Export) readUsers() error {
 			if !validID.MatchString(u.Text("id")) {
 				return errors.New("a user has no valid ID")
 			}
-			if team := u.Text("team_id"); validID.MatchString(team) {
+			if team := u.Text("team_id"); validID.MatchString(team) && x.authors[u.Text("id")] == nil {
 				teams[team]++
 			}
 			a := parseUser(u)
-			if id := u.Text("profile.bot_id"); validID.MatchString(id) {
-				x.botNames[id] = cleanName(a.name)
-			}
-			return x.addAuthor(a)
+			return cmp.Or(x.nameBot(u.Text("profile.bot_id"), a.name), x.addAuthor(a))
 		}); err != nil {
 			return err
 		}
@@ -215,13 +257,12 @@ func (x *Export) readConversations() error {
 				return err
 			case x.byID[c.id] != nil || folders[c.folder]: // the messages would have two audiences
 				return fmt.Errorf("conversation %s has the ID or the folder of another", c.id)
-			case len(x.conversations) == maxConversations:
-				return fmt.Errorf("more than %d conversations", maxConversations)
 			}
 			folders[c.folder] = true
 			x.byID[c.id] = c
 			x.conversations = append(x.conversations, c)
-			return nil
+			texts := append([]string{c.folder, c.name, c.topic, c.purpose, c.creator}, c.members...)
+			return x.reserve(recordBytes+entryBytes*(len(c.members)+len(c.pins)), texts...)
 		}); err != nil {
 			return err
 		}
@@ -270,9 +311,11 @@ func (x *Export) parseConversation(v jsonvalue.Value, vis visibility) (*conversa
 func (x *Export) survey(day *zip.File, m *message) error {
 	x.Messages++
 	// An old integration is named only in the notice of its installation.
-	if id := m.Text("bot_id"); m.Text("subtype") == "bot_add" && validID.MatchString(id) && len(x.botNames) < maxAuthors {
+	if m.Text("subtype") == "bot_add" {
 		_, label, _ := strings.Cut(m.Text("text"), "|")
-		x.botNames[id] = cmp.Or(x.botNames[id], cleanName(strings.TrimSuffix(label, ">")))
+		if err := x.nameBot(m.Text("bot_id"), strings.TrimSuffix(label, ">")); err != nil {
+			return err
+		}
 	}
 	if m.skipped != "" {
 		return nil

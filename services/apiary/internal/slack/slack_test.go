@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -289,6 +290,41 @@ func TestOpen_DoesNotHoldRepeatedMembers(t *testing.T) {
 	require.Less(t, cap(x.byID["G1"].members), 10)
 }
 
+func TestOpen_BoundsWhatStaysInMemory(t *testing.T) {
+	list := func(format string) string {
+		var items []string
+		for i := range 200 {
+			items = append(items, strings.ReplaceAll(format, "N", strconv.Itoa(i)))
+		}
+		return strings.Join(items, ",")
+	}
+	const room = 64 << 10
+	for name, data := range map[string][]byte{
+		"users":         zipOf(t, "users.json", "["+list(`{"id":"UN"}`)+"]"),
+		"conversations": zipOf(t, "groups.json", "["+list(`{"id":"GN"}`)+"]"),
+		"members":       zipOf(t, "groups.json", `[{"id":"G1","members":[`+list(`"UN"`)+"]}]"),
+		"aliases":       zipOf(t, dayFile, "["+list(`{"ts":"1.000001","username":"aN"}`)+"]"),
+		"bots":          zipOf(t, dayFile, "["+list(`{"ts":"1.000001","subtype":"bot_add","bot_id":"BN","text":"|a"}`)+"]"),
+	} {
+		_, err := openWithin(t.Context(), bytes.NewReader(data), int64(len(data)), func() {}, room)
+		require.ErrorContains(t, err, "of memory", name)
+	}
+	// An author without a name is charged once, not for each message.
+	data := zipOf(t, dayFile, "["+list(`{"ts":"1.000001","user":"U9"}`)+"]")
+	_, err := openWithin(t.Context(), bytes.NewReader(data), int64(len(data)), func() {}, room)
+	require.NoError(t, err)
+}
+
+func TestWrite_IgnoresMentionsPastTheTextLimit(t *testing.T) {
+	text := strings.Repeat("<@U1>", maxTextBytes/maxNameBytes+1) + "<@U2>"
+	x, err := open(t, zipOf(t, dayFile, `[{"user":"U1","ts":"1.000001","text":"`+text+`"}]`,
+		"users.json", `[{"id":"U1","name":"`+strings.Repeat("a", maxNameBytes)+`"},{"id":"U2","name":"bo"}]`))
+	require.NoError(t, err)
+	message := events(t, &Import{Export: x}, nostr.KindChat)[0]
+	require.NotContains(t, message.Content, "@U")
+	require.Equal(t, 1, message.Tags.Count("p"))
+}
+
 func TestOpen_KeepsMislabeledChannelPrivate(t *testing.T) {
 	x, err := open(t, zipOf(t, "channels.json", `[{"id":"C1","name":"general","is_private":true}]`))
 	require.NoError(t, err)
@@ -300,14 +336,15 @@ func TestOpen_KeepsMislabeledChannelPrivate(t *testing.T) {
 // FuzzImport checks that an export that passes Open converts to valid events. It varies both the ZIP
 // structure and the JSON inside.
 func FuzzImport(f *testing.F) {
-	f.Add(zipOf(f, dayFile, richDay), users, channels, richDay)
+	f.Add(zipOf(f, dayFile, "[]"), users, channels, richDay)
+	dir := f.TempDir()
 	f.Fuzz(func(t *testing.T, archive []byte, users, channels, day string) {
 		for _, data := range [][]byte{archive, zipOf(t, "users.json", users, "channels.json", channels, dayFile, day)} {
 			x, err := open(t, data)
 			if err != nil {
 				continue
 			}
-			im := &Import{Export: x, Dir: t.TempDir(), Skip: func(_, _, _ string) {}}
+			im := &Import{Export: x, Dir: dir, Skip: func(_, _, _ string) {}}
 			for _, ev := range events(t, im, nostr.KindChat) {
 				require.Less(t, len(ev.Content), 256<<10)
 				require.NotNil(t, x.byID[strings.Split(sourceOf(ev), "/")[1]])

@@ -127,20 +127,32 @@ func (t *timeline) compose(m *message) (*nostr.Event, error) {
 			ev.Tags = append(ev.Tags, tag)
 		}
 	}
+	// A name can be eighty times as long as its mention. Those past the end of the text are not looked up.
+	expanded := 0
+	bounded := func(resolve func(id, label string) string) func(id, label string) string {
+		return func(id, label string) string {
+			if expanded > maxTextBytes {
+				return ""
+			}
+			name := resolve(id, label)
+			expanded += len(name)
+			return name
+		}
+	}
 	convert := mrkdwn.Converter{
-		User: func(id, label string) string {
+		User: bounded(func(id, label string) string {
 			name := t.Export.userName(id, label)
 			if name != "" {
 				refer("p", t.Key(id).String())
 			}
 			return name
-		},
-		Channel: func(id, label string) string {
+		}),
+		Channel: bounded(func(id, label string) string {
 			if c := t.Export.byID[id]; c != nil && c.visibility == public {
 				refer("channel", t.channelID(c), c.name)
 			}
 			return t.Export.channelName(id, label)
-		},
+		}),
 	}
 	text := strings.TrimSpace(convert.Message(m.Value))
 	if m.Text("subtype") == "me_message" {
