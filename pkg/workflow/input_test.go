@@ -128,6 +128,29 @@ func TestSchedule_AcceptsCrontabSyntax(t *testing.T) {
 	}
 }
 
+// FuzzInputs covers what the caller of a workflow's webhook controls.
+func FuzzInputs(f *testing.F) {
+	const id = "0b1c2d3e-4f50-4162-8374-8596a7b8c9da"
+	f.Add("application/json", samplePayload, id+" "+id+" 2 "+strings.Repeat("e1", 32))
+	f.Add("application/x-www-form-urlencoded", `text=a&b=1&b={"c":2}&payload=`, "")
+	f.Add("text/plain; charset=utf-8", "a", "")
+	d, err := workflow.Parse(withStep("action: send_message, text: " +
+		"'{{trigger.text}} {{trigger.alerts.*.status}} {{trigger.Message.AlarmName}} {{inputs.b.1.c}} {{trigger.0}}'"))
+	require.NoError(f, err)
+	f.Fuzz(func(t *testing.T, contentType, body, header string) {
+		fromWebhook, _ := d.ReadPayload(contentType, []byte(body))
+		fromCommand, _ := workflow.ParseInputs([]byte(body))
+		for _, inputs := range []map[string]string{fromWebhook, fromCommand} {
+			d.Steps[1].Render(workflow.NewScope(&workflow.Trigger{Inputs: inputs}, nil))
+		}
+		if chain, err := workflow.ParseChain(header); err == nil {
+			again, err := workflow.ParseChain(chain.String())
+			require.NoError(t, err)
+			require.Equal(t, chain, again)
+		}
+	})
+}
+
 func TestReadPayload_AcceptsWhatSendersSend(t *testing.T) {
 	const form = "application/x-www-form-urlencoded"
 	d := mustParse(t, withStep("action: send_message, text: '{{trigger.text}} {{trigger.0.a}} {{inputs.b.1}}'"))

@@ -93,11 +93,19 @@ func FuzzParse(f *testing.F) {
 	for _, tc := range invalidDefinitions {
 		f.Add(tc.source[:min(len(tc.source), 512)])
 	}
+	f.Add(withTrigger("on: schedule, cron: '*/5 1-3 * JAN 1-5', timezone: Europe/Paris"))
+	f.Add(withCondition(`str_contains(trigger_text, 'a') && int(trigger_n) / 2 > 1`))
+	f.Add(withStep("action: send_message, text: '{{trigger.text | truncate(5)}} {{trigger.author | npub}}'"))
+	f.Add(withStep("action: call_webhook, url: 'https://a.test/{{trigger.text}}', headers: {A: b}, body: '{{trigger.a}}'"))
+	f.Add(withStep("action: request_approval, from: 'role:admin', message: a, timeout: 1h"))
 	f.Fuzz(func(t *testing.T, source string) {
 		d, err := workflow.Parse(source)
 		if err != nil {
 			require.ErrorAs(t, err, new(*workflow.Error))
 			return
+		}
+		if d.Schedule != nil {
+			d.Schedule.Next(time.Unix(1_800_000_000, 0))
 		}
 		scope := workflow.NewScope(&workflow.Trigger{Text: source}, nil)
 		for _, step := range d.Steps {
