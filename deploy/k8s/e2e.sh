@@ -45,15 +45,19 @@ connected() {
 	kill -0 "$load" 2>/dev/null || fail "the clients exited"
 	grep -q 'subscribers connected' "$work/load.log"
 }
+ended() { k get job "$1" -o 'jsonpath={.status.conditions[*].type}' | grep -qwE 'Complete|Failed'; }
 # finish JOB waits for a Job and prints its log.
 finish() {
-	await k wait --for='jsonpath={.status.conditions[0].status}=True' --timeout=10s "job/$1" >/dev/null 2>&1
+	await ended "$1"
 	k logs "job/$1"
 	[ "$(k get job "$1" -o 'jsonpath={.status.succeeded}')" = 1 ] || fail "the Job $1 failed"
 }
+# events FILE writes the sorted events. It omits the state at the end of an export, which is signed anew.
 events() {
-	k exec clients -- /service export chat.example /tmp/events.jsonl --ingest apiary-ingest-peers:7401 >/dev/null &&
-		k exec clients -- sort /tmp/events.jsonl >"$1"
+	local count
+	count=$(k exec clients -- /service export chat.example /tmp/events.jsonl --ingest apiary-ingest-peers:7401 |
+		awk '$1 == "exported" {print $2}') &&
+		k exec clients -- head -n "$count" /tmp/events.jsonl | sort >"$1"
 }
 
 step "create namespace $namespace in context $(kubectl config current-context)"
@@ -126,7 +130,9 @@ k delete pvc -l app.kubernetes.io/instance=apiary
 
 step restore
 helm install "${release[@]}" --set-json 'communities=[]' >/dev/null
-helm template "${release[@]}" --set "restore.archive=$archive" --show-only templates/restore.yaml | k create -f -
+# A Helm that was built from source assumes a version of Kubernetes that the chart rejects.
+helm template "${release[@]}" --kube-version 1.30.0 --set "restore.archive=$archive" \
+	--show-only templates/restore.yaml | k create -f -
 finish apiary-restore
 await events "$work/after.jsonl"
 [ -s "$work/before.jsonl" ] && [ -z "$(comm -23 "$work/before.jsonl" "$work/after.jsonl")" ] || fail "events are missing"
