@@ -40,6 +40,8 @@ FROM unnest($2::bigint[]) AS q (seq) CROSS JOIN LATERAL (
     SELECT * FROM workflow.recent_messages m WHERE m.community_id = $1 AND m.seq = q.seq OFFSET 0) AS m
 WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
 
+	sqlPerson = `SELECT workflow.person($1, $2)`
+
 	// Index: subscribers_watching.
 	sqlWatchers = `
 SELECT pubkey, keywords, watched FROM workflow.reachable_subscribers
@@ -278,14 +280,25 @@ func (r *router) admit(ctx context.Context, a audience, key budget) audience {
 	return audience{}
 }
 
+// payerOf returns the person who is charged for a message's notifications.
+func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nostr.PubKey, error) {
+	person := m.Payer
+	if user, ok := postedFor(ev); ok {
+		if err := r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person); err != nil {
+			return nostr.PubKey{}, fmt.Errorf("find payer: %w", err)
+		}
+	}
+	return nostr.PubKey(person), nil
+}
+
 func (r *router) routeMessage(ctx context.Context, m *message) error {
 	ev, err := decode(m.Body)
 	if err != nil {
 		return nil //nolint:nilerr // retrying cannot help, and would hold up the other messages
 	}
-	payer, ok := postedFor(ev)
-	if !ok {
-		payer = nostr.PubKey(m.Payer)
+	payer, err := r.payerOf(ctx, m, ev)
+	if err != nil {
+		return err
 	}
 	a := r.admit(ctx, directAudience(m, ev), budget{r.community, payer, false})
 	b := r.admit(ctx, r.bulkAudience(m, ev), budget{r.community, payer, true})
