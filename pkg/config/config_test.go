@@ -458,10 +458,6 @@ func TestParse_DefaultsToProcessEnvironment(t *testing.T) {
 	require.Equal(t, "env:1", a.Listen)
 }
 
-func TestLoopback(t *testing.T) {
-	require.Equal(t, "127.0.0.1:9090", config.Loopback(config.PortAdmin))
-}
-
 func TestUsageError_NamesCommand(t *testing.T) {
 	for args, command := range map[string]string{
 		"":                      "app",

@@ -95,3 +95,7 @@ func TestParse_ValidatesCommandStructs(t *testing.T) {
 		"store: max-conns is -1", "other: max-conns is 0",
 	}, "\n"))
 }
+
+func TestLoopback(t *testing.T) {
+	require.Equal(t, "127.0.0.1:9090", config.Loopback(config.PortAdmin))
+}
