@@ -379,6 +379,7 @@ func (b *buzzTest) testLocalDecisionsStay(commit string, packs []string) {
 	b.exec(`UPDATE media.repositories SET pusher = owner`)
 	b.sql(`DELETE FROM community_bans;
 		UPDATE channel_members SET role = 'admin' WHERE pubkey = @newbie;
+		INSERT INTO channel_members (channel_id, pubkey, role) VALUES (uid('turning'), @newbie, 'member');
 		UPDATE channels SET topic = 'new', visibility = 'open' WHERE name IN ('lobby', 'turning')`)
 	b.push(&packs)
 	b.share("secret", "alice", "damaged file")

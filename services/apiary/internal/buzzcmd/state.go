@@ -206,7 +206,7 @@ func (im *importer) addChannel(ch channelRow, all []membership) {
 		switch {
 		case direct, s.admits(m.key, im.Buzz.Open): // a DM is identified by all of its participants
 			list.Tags = append(list.Tags, nostr.Tag{"p", m.key.String()})
-			s.addMembership(ch.id, m)
+			s.addMembership(ch, m)
 		case s.isBanned(m.key):
 			s.skip("channel members", id, bannedReason)
 		default:
@@ -227,15 +227,17 @@ func (im *importer) addChannel(ch channelRow, all []membership) {
 	s.add(r)
 }
 
-func (s *state) addMembership(channel string, m membership) {
+func (s *state) addMembership(ch channelRow, m membership) {
 	if owner, ok := s.agentOwners[m.addedBy]; ok {
 		m.addedBy = owner
 	}
-	r := seal(&record{Type: channelMemberRecord, Channel: channel, Id: m.key.String(), Role: m.role})
-	r.User = m.addedBy[:] // is not part of the digest, because it is never updated
+	r := seal(&record{Type: channelMemberRecord, Channel: ch.id, Id: m.key.String(), Role: m.role})
+	// These matter only for a new member, so they are not part of the digest.
+	r.User = m.addedBy[:]
+	r.OpenChannel = !ch.private
 	s.records = append(s.records, r)
 	if m.hidden {
-		s.add(&record{Type: hiddenRecord, Channel: channel, Id: m.key.String()})
+		s.add(&record{Type: hiddenRecord, Channel: ch.id, Id: m.key.String()})
 	}
 }
 

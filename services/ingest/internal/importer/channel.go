@@ -22,8 +22,9 @@ import (
 const (
 	// Indexes: channels_h_key, channel_members_pkey.
 	sqlChannel = `
-SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', coalesce((SELECT m.role FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4), '')
+SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', c.visibility = 'private',
+    coalesce((SELECT m.role FROM ingest.channel_members m
+        WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4), '')
 FROM ingest.channels c WHERE c.community_id = $1 AND c.h = $2`
 
 	// Index: channel_members_pkey.
@@ -56,16 +57,16 @@ var channelRoles = []channel.Role{
 
 // sourceChannel is a channel that came from the source.
 type sourceChannel struct {
-	id     int64
-	direct bool
-	role   channel.Role // of the record's key
+	id              int64
+	direct, private bool
+	role            channel.Role // of the record's key
 }
 
 // channel finds channel h. It returns errNoChannel or errForeignChannel unless h came from the source.
 func (c *change) channel(ctx context.Context, h string) (ch sourceChannel, err error) {
 	var imported bool
 	err = c.tx.Conn.QueryRow(ctx, sqlChannel, c.tx.Community, h, c.from.origins, c.key[:]).
-		Scan(&ch.id, &imported, &ch.direct, &ch.role)
+		Scan(&ch.id, &imported, &ch.direct, &ch.private, &ch.role)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, errNoChannel
@@ -162,6 +163,8 @@ func applyChannelMember(ctx context.Context, c *change) error {
 		return rejection("DM participants cannot be added")
 	case c.known && ch.role == "":
 		return errRemovedHere
+	case ch.private && c.GetOpenChannel() && ch.role == "":
+		return rejection("the channel is private here, but anyone can join it at the source")
 	case !slices.Contains(channelRoles, role), len(c.GetUser()) != 0 && len(c.GetUser()) != len(c.key):
 		return errMalformed
 	default:

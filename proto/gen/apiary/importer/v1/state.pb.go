@@ -150,7 +150,9 @@ type Record struct {
 	// secret_hash is the SHA-256 of a workflow's webhook secret.
 	SecretHash []byte `protobuf:"bytes,12,opt,name=secret_hash,json=secretHash,proto3" json:"secret_hash,omitempty"`
 	// disabled overrides a workflow's definition.
-	Disabled      bool `protobuf:"varint,13,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Disabled bool `protobuf:"varint,13,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	// open_channel states that anyone can join a member's channel at the source.
+	OpenChannel   bool `protobuf:"varint,14,opt,name=open_channel,json=openChannel,proto3" json:"open_channel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -272,6 +274,13 @@ func (x *Record) GetSecretHash() []byte {
 func (x *Record) GetDisabled() bool {
 	if x != nil {
 		return x.Disabled
+	}
+	return false
+}
+
+func (x *Record) GetOpenChannel() bool {
+	if x != nil {
+		return x.OpenChannel
 	}
 	return false
 }
@@ -647,7 +656,7 @@ var File_apiary_importer_v1_state_proto protoreflect.FileDescriptor
 
 const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\xdd\x02\n" +
+	"\x1eapiary/importer/v1/state.proto\x12\x12apiary.importer.v1\"\x80\x03\n" +
 	"\x06Record\x122\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x1e.apiary.importer.v1.RecordTypeR\x04type\x12\x18\n" +
 	"\achannel\x18\x02 \x01(\tR\achannel\x12\x0e\n" +
@@ -664,7 +673,8 @@ const file_apiary_importer_v1_state_proto_rawDesc = "" +
 	"\bmax_uses\x18\v \x01(\x05R\amaxUses\x12\x1f\n" +
 	"\vsecret_hash\x18\f \x01(\fR\n" +
 	"secretHash\x12\x1a\n" +
-	"\bdisabled\x18\r \x01(\bR\bdisabled\"N\n" +
+	"\bdisabled\x18\r \x01(\bR\bdisabled\x12!\n" +
+	"\fopen_channel\x18\x0e \x01(\bR\vopenChannel\"N\n" +
 	"\x06Source\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
