@@ -105,13 +105,13 @@ func TestAlerts_HaveRunbooksAndTests(t *testing.T) {
 func TestMonitoring_CitedMetricsExist(t *testing.T) {
 	t.Parallel()
 	code := readAll(t, productionFiles(t, ".go", "pkg", "services"))
-	metrics := captures("^\\| `(apiary_\\w+)`", page(t, "how-to/operate.md"))
+	metrics := captures("^\\| `(apiary_\\w+)`", page(t, "how-to/monitoring.md"))
 	require.NotEmpty(t, metrics)
 	// Helper functions can add the prefixes, and the Prometheus exporter adds the suffix.
 	parts := regexp.MustCompile(`^(apiary_[a-z]+_)(log_)?(\w+?)(_total|_seconds|_bytes)?$`)
 	for _, metric := range metrics {
 		if !regexp.MustCompile(parts.ReplaceAllString(metric, `"($1)?($2)?$3($4)?"`)).MatchString(code) {
-			t.Errorf("operate.md: unknown metric %s", metric)
+			t.Errorf("monitoring.md: unknown metric %s", metric)
 		}
 	}
 }
