@@ -40,13 +40,24 @@ func anchors(text string) []string {
 func TestIndex_ListsEveryPage(t *testing.T) {
 	t.Parallel()
 	for _, name := range findFiles(t, ".md", docsDir) {
-		dir := docsDir + "/"
-		if strings.HasPrefix(name, dir+"adr/") {
-			dir += "adr/"
+		if name == docsDir+"/README.md" {
+			continue
 		}
-		index := dir + "README.md"
-		if name != index && !strings.Contains(readFile(t, index), "("+strings.TrimPrefix(name, dir)+")") {
+		index := nearestIndex(t, name)
+		if !strings.Contains(readFile(t, index), "("+strings.TrimPrefix(name, path.Dir(index)+"/")+")") {
 			t.Errorf("%s does not link to %s", index, name)
 		}
 	}
+}
+
+// nearestIndex returns the closest README.md in or above the directory of name, other than name itself.
+func nearestIndex(t *testing.T, name string) string {
+	t.Helper()
+	for dir := path.Dir(name); dir != docsDir; dir = path.Dir(dir) {
+		index := path.Join(dir, "README.md")
+		if _, err := fs.Stat(root(t), index); err == nil && index != name {
+			return index
+		}
+	}
+	return docsDir + "/README.md"
 }
