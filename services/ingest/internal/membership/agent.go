@@ -279,6 +279,7 @@ func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) 
 	if leaseDue && s.OnLeaseDue != nil {
 		s.OnLeaseDue()
 	}
+	var failures error // a community that is moving must not delay the others
 	for _, community := range communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 			rows, err := tx.Conn.Query(ctx, sqlExpireAttestations, community, limit)
@@ -294,8 +295,8 @@ func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) 
 			}
 			return tx.BumpACL(ctx)
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
-			return 0, fmt.Errorf("expire attestations: %w", err)
+			failures = errors.Join(failures, fmt.Errorf("expire attestations: %w", err))
 		}
 	}
-	return len(communities), nil
+	return len(communities), failures
 }

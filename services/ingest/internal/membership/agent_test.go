@@ -286,3 +286,18 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, remove(closed), "the owner is no longer a member")
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
 }
+
+func TestExpireAttestations_ContinuesAfterMovingCommunity(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewClosedCommunity()
+	for _, community := range []int64{f.Community, closed} {
+		require.NoError(t, f.Attest(community, "bot", "bob", time.Now().Add(time.Hour)))
+		_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.agents SET until = now() WHERE community_id = $1`, community)
+		require.NoError(t, err)
+	}
+	f.Seal(f.Community)
+	revocations := f.RecordRevocations()
+	_, err := f.Members.ExpireAttestations(t.Context(), 10)
+	require.ErrorContains(t, err, "moving")
+	require.Len(t, *revocations, 1)
+}

@@ -158,14 +158,15 @@ func (s *Store) ExpireBans(ctx context.Context, limit int) (int, error) {
 	if err != nil {
 		return 0, fmt.Errorf("find expired bans: %w", err)
 	}
+	var failures error // a community that is moving must not delay the others
 	for _, community := range communities {
 		if _, err := s.db.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 			return liftBans(ctx, tx, sqlDeleteExpiredBans, community)
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
-			return 0, fmt.Errorf("expire bans: %w", err)
+			failures = errors.Join(failures, fmt.Errorf("expire bans: %w", err))
 		}
 	}
-	return len(communities), nil
+	return len(communities), failures
 }
 
 // PruneTimeouts deletes up to limit timeouts that ended before the given time and returns the

@@ -221,6 +221,21 @@ func TestBan_Expires(t *testing.T) {
 	}
 }
 
+func TestExpireBans_ContinuesAfterMovingCommunity(t *testing.T) {
+	f := storetest.New(t)
+	closed := f.NewClosedCommunity()
+	for _, community := range []int64{f.Community, closed} {
+		f.ModerateIn(community, moderation.BanPubKey(nostrtest.PubKey("bob")))
+		_, err := f.Admin.Exec(t.Context(),
+			`UPDATE ingest.banned_pubkeys SET expires_at = now() WHERE community_id = $1`, community)
+		require.NoError(t, err)
+	}
+	f.Seal(f.Community)
+	_, err := f.Moderation.ExpireBans(t.Context(), 10)
+	require.ErrorContains(t, err, "moving")
+	f.MustAccept(f.CandidateIn(closed, "bob"))
+}
+
 func TestTimeout_BlocksWritesUntilLifted(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	closed, end := f.NewClosedCommunity(), time.Now().Add(time.Hour)

@@ -96,6 +96,13 @@ func (f *Fixture) ModerateIn(community int64, change moderation.Change) uint64 {
 	return done.ACLVersion
 }
 
+// Seal makes writes to a community fail, as during the handover of a move.
+func (f *Fixture) Seal(community int64) {
+	f.T.Helper()
+	_, err := f.Admin.Exec(f.T.Context(), `INSERT INTO commitlog.departures VALUES ($1, 1, 'sealed')`, community)
+	require.NoError(f.T, err)
+}
+
 // HoldLock holds a community's lock until release is called or the test ends.
 func (f *Fixture) HoldLock(community int64) (release func()) {
 	f.T.Helper()
