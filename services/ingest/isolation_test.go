@@ -12,6 +12,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
 func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
@@ -52,4 +54,31 @@ SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wai
 		requireVerdict(t, fault.Accepted, "", v)
 	}
 	require.NoError(t, calls.Wait())
+}
+
+func TestPublish_SealedCommunityIsReportedAndSparesOthers(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	sealed := h.createCommunity(r, "sealed.example", ingestv1.Access_ACCESS_OPEN)
+	other := h.createCommunity(r, "other.example", ingestv1.Access_ACCESS_OPEN)
+	db := pgtest.New(t)
+	_, err := db.Exec(t.Context(),
+		`INSERT INTO commitlog.departures VALUES ($1, 1, 'sealed', now() - interval '1 hour')`, sealed)
+	require.NoError(t, err)
+
+	c := h.openStream(r)
+	const n = 8
+	refs := c.send(append(notes(t, sealed, "alice", "refused", n), notes(t, other, "alice", "stored", n)...)...)
+	for i, v := range c.verdicts(refs...) {
+		if i < n {
+			requireVerdict(t, policy.Overloaded.Reason, policy.Overloaded.Message, v)
+		} else {
+			requireVerdict(t, fault.Accepted, "", v)
+		}
+	}
+
+	findings, err := diagnose.Probes(db, nil, 0)["moves"](t.Context())
+	require.NoError(t, err)
+	require.Len(t, findings, 1)
+	require.Contains(t, findings[0].String(), "sealed.example")
 }

@@ -43,6 +43,13 @@ UNION ALL
 SELECT false, format('replication slot %s is inactive and retains WAL, which can fill the disk', slot_name),
     format('Reconnect its standby, or run "SELECT pg_drop_replication_slot(%L)".', slot_name)
 FROM pg_replication_slots WHERE NOT active AND restart_lsn IS NOT NULL`
+
+	// A move that is killed during its handover leaves no other trace.
+	sqlMoves = `
+SELECT true, format('%s is read-only, because its move has been unfinished for over a minute', (
+        SELECT host FROM ingest.community_hosts WHERE community_id = d.community_id AND is_primary LIMIT 1)),
+    'Finish the rerouting, or run "apiary community move" again, with --abandon to undo it.'
+FROM commitlog.departures d WHERE state = 'sealed' AND changed_at < now() - interval '1 minute'`
 )
 
 // maxLag is how far behind a consumer may be.
@@ -54,6 +61,7 @@ func Probes(db *pgxpool.Pool, b *bus.Bus, replicas int) map[string]clusterstatus
 	return map[string]clusterstatus.Probe{
 		"postgres-settings":    query(db, sqlSettings),
 		"postgres-replication": query(db, sqlReplication),
+		"moves":                query(db, sqlMoves),
 		"commit-log":           func(ctx context.Context) (findings, error) { return checkConsumers(ctx, db) },
 		"migrations":           func(ctx context.Context) (findings, error) { return checkSchema(ctx, db) },
 		"clock":                func(ctx context.Context) (findings, error) { return checkClock(ctx, db) },

@@ -122,6 +122,8 @@ func fragment(t *testing.T, expr ast.Expr) reflect.Value {
 
 // allowedSeqScans lists the statements that intentionally scan a whole table.
 var allowedSeqScans = map[string]string{
+	// One row per move, read only by "apiary doctor".
+	"diagnose.sqlMoves": "Seq Scan departures",
 	// The sweep checks every vanished user. There are few of them.
 	"events.sqlUnfinishedVanished": "Seq Scan vanished",
 	// Communities are scanned only while a reminder is due.
