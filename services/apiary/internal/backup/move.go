@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -66,6 +67,13 @@ UPDATE commitlog.departures SET state = 'moved', changed_at = now() WHERE commun
 
 	sqlArchiveSource = `
 UPDATE ingest.communities SET archived_at = coalesce(archived_at, now()), acl_version = acl_version + 1 WHERE id = $1`
+
+	// Lists the escrow secrets that community $1 depends on, or that any does if $1 is 0.
+	sqlEscrowSecrets = `
+SELECT ARRAY(SELECT DISTINCT encode(substr(sealed, 1, 4), 'hex') FROM (
+    SELECT community_id, client_secret FROM ingest.identity_providers
+    UNION ALL SELECT community_id, escrowed_key FROM ingest.people WHERE escrowed_key IS NOT NULL
+) AS q (community_id, sealed) WHERE $1::bigint IN (0, community_id))`
 
 	sqlDeleteSomeEvents = `
 DELETE FROM ingest.events WHERE community_id = $1
@@ -208,6 +216,9 @@ func (m *Move) register(ctx context.Context) error {
 	if err := m.compareKeys(ctx); err != nil {
 		return err
 	}
+	if err := m.compareEscrowSecrets(ctx); err != nil {
+		return err
+	}
 	if m.to.ID == 0 {
 		m.to.ID = id
 		m.state = stateCopying
@@ -233,6 +244,21 @@ func (m *Move) compareKeys(ctx context.Context) error {
 	if source != target {
 		m.Target.Warnf("the target has another relay key, so it signs the community's state again, and a " +
 			"workflow step that is running at the handover may post twice; give all cells the same keys")
+	}
+	return nil
+}
+
+// compareEscrowSecrets warns unless the target's data shows that it can decrypt the community's.
+func (m *Move) compareEscrowSecrets(ctx context.Context) error {
+	var needed, known []string
+	err := errors.Join(m.Source.DB.QueryRow(ctx, sqlEscrowSecrets, m.from.ID).Scan(&needed),
+		m.Target.DB.QueryRow(ctx, sqlEscrowSecrets, 0).Scan(&known))
+	if err != nil {
+		return fmt.Errorf("compare escrow secrets: %w", err)
+	}
+	if slices.ContainsFunc(needed, func(id string) bool { return !slices.Contains(known, id) }) {
+		m.Target.Warnf("company sign-in and people's keys depend on the source's escrow secret; make sure that the " +
+			`target's --ingest.escrow-secret includes it, and run "apiary doctor" there before you discard it`)
 	}
 	return nil
 }

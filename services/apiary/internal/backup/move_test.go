@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -186,13 +187,95 @@ func TestMove_KeepsSourceReadOnlyUntilRerouted(t *testing.T) {
 	require.Zero(t, source.number(`count(archived_at) FROM ingest.communities`))
 }
 
+// unfenced lists the copied tables that need no fence trigger, by reason.
+var unfenced = map[string]string{
+	"written under the community lock, apart from pruning and the times of sweeps and token use": `
+ingest.communities ingest.channels ingest.huddles ingest.events commitlog.entries ingest.community_members
+ingest.invites ingest.agents ingest.revoked_agents ingest.api_tokens ingest.channel_members ingest.channel_invites
+ingest.deleted_channels ingest.key_notices ingest.verified_emails ingest.addresses ingest.tombstones
+ingest.address_tombstones ingest.vanished ingest.imported_records ingest.reactions ingest.replies ingest.reply_counts
+ingest.reminders ingest.commands ingest.attachments ingest.channel_files ingest.banned_pubkeys ingest.timeouts
+ingest.archived_identities ingest.banned_events ingest.decided_reports ingest.report_decisions ingest.allowed_kinds
+ingest.blocked_networks ingest.moderation_actions ingest.identity_providers ingest.groups ingest.group_members
+ingest.group_channels ingest.group_grants ingest.group_syncs ingest.scim_members workflow.versions`,
+	"written together with a fenced row": `
+media.communities workflow.approvals workflow.secrets workflow.webhook_deliveries workflow.river_job`,
+	"written together with a cursor, apart from access records": "audit.logs audit.checkpoints audit.blocks",
+
+	"a lost write does no harm": "commitlog.gaps commitlog.purges workflow.skips workflow.webhook_threads",
+}
+
 func TestTables_AreFenced(t *testing.T) {
-	var unfenced []string
+	var covered, copied []string
 	require.NoError(t, pgtest.New(t).QueryRow(t.Context(), `
-SELECT array_agg(c.oid::regclass::text) FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
-WHERE c.relkind = 'r' AND c.relnamespace::regnamespace::text IN ('media', 'workflow') AND a.attname = 'community_id'
-    AND NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgname = 'fence')`).Scan(&unfenced))
-	require.Empty(t, unfenced, "a move would lose writes to these tables; add the trigger commitlog.fence")
+SELECT array_agg(tgrelid::regclass::text) FROM pg_trigger
+WHERE tgname = 'fence' AND tgrelid::regclass::text <> ALL ($1)`,
+		strings.Fields(excluded["would be sent late or twice"])).Scan(&covered))
+	for _, names := range unfenced {
+		covered = append(covered, strings.Fields(names)...)
+	}
+	for _, table := range tables {
+		copied = append(copied, table.name)
+	}
+	require.ElementsMatch(t, copied, covered, "give each new table the trigger commitlog.fence, or add it to unfenced")
+}
+
+// addPeople gives one.example a provider, a person who has signed in, a group and a push device.
+func (r testRelay) addPeople() {
+	r.t.Helper()
+	r.exec(`
+INSERT INTO ingest.community_members VALUES (1, sha256('ann'), 'member');
+INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, required, exempt_key)
+VALUES (1, 'issuer', 'client', 'key1 client secret', true, sha256(''));
+INSERT INTO ingest.people (community_id, issuer, subject, pubkey, escrowed_key, refresh_token, renew_at, user_name)
+VALUES (1, 'issuer', 'ann', sha256('ann'), 'key1 key', 'key1 token', now(), 'ann');
+INSERT INTO ingest.leases VALUES (1, sha256('ann'), now() + interval '1 day');
+INSERT INTO ingest.groups VALUES (1, 'ops', 'Ops', 'scim');
+INSERT INTO ingest.scim_members SELECT 1, 'ops', id FROM ingest.people;
+INSERT INTO ingest.group_members VALUES (1, 'ops', sha256('ann'));
+INSERT INTO ingest.channels (community_id, h, created_by) VALUES (1, 'linked', sha256(''));
+INSERT INTO ingest.group_channels SELECT 1, id, 'ops', sha256('') FROM ingest.channels;
+INSERT INTO ingest.group_grants SELECT 1, id, sha256('ann') FROM ingest.channels;
+INSERT INTO ingest.archived_identities (community_id, pubkey, replaced_by) VALUES (1, sha256('old'), sha256('ann'));
+INSERT INTO workflow.notification_settings VALUES (1, 'public', 'private');
+INSERT INTO workflow.subscribers VALUES (1, sha256('ann'), 'https://one.example');
+INSERT INTO workflow.devices VALUES (1, 'phone', sha256('ann'), 'Phone', 'https://push.example', 'key', 'auth');
+INSERT INTO workflow.email_addresses VALUES (1, sha256('ann'), 'ann@example.com', 'token')`)
+}
+
+func TestMove_KeepsSessionsGroupsAndDevices(t *testing.T) {
+	if testing.Short() {
+		t.Skip("migrates a second database")
+	}
+	source := newSource(t)
+	source.addPeople()
+	source.exec(`INSERT INTO audit.logs VALUES (1, sha256(''))`)
+	target := newRelay(t, pgtest.Empty(t))
+	var warnings strings.Builder
+	target.Warnf = func(format string, args ...any) { fmt.Fprintf(&warnings, format, args...) }
+	var want map[string]digest
+	require.NoError(t, newMove(source, target, map[Stage]func(){
+		CatchingUp: func() {
+			source.exec(`
+UPDATE ingest.people SET refresh_token = 'key1 next token';
+UPDATE ingest.leases SET until = until + interval '1 hour';
+UPDATE workflow.devices SET id = 'laptop';
+DELETE FROM ingest.group_channels`)
+		},
+		Freezing: func() { want = source.digests() },
+	}).Run(t.Context()))
+	require.Equal(t, want, target.digests())
+	require.Contains(t, warnings.String(), "escrow secret")
+
+	// A restore keeps the escrowed key, which is bound to the UUID, but ends the session.
+	restored := newRelay(t, pgtest.Empty(t))
+	require.NoError(t, restored.restore(target.backup("")))
+	got := restored.digests()
+	for name := range want {
+		require.Equal(t, name != "ingest.people" && name != "ingest.leases", got[name] == want[name], name)
+	}
+	require.Equal(t, 1, restored.number(`count(escrowed_key) FROM ingest.people WHERE refresh_token IS NULL`))
+	require.Equal(t, 1, restored.number(`count(*) FROM ingest.leases WHERE until = '-infinity'`))
 }
 
 func TestCompareObjects_FindsOrphanedAndMissing(t *testing.T) {
@@ -213,6 +296,7 @@ func TestRestore_AddsCopyBesideOriginal(t *testing.T) {
 	r.exec(`
 INSERT INTO workflow.definitions (key, community_id, id, channel_id, owner, version, trigger_type)
 VALUES (gen_random_uuid(), 1, gen_random_uuid(), 1, '', '', 'schedule')`)
+	r.addPeople()
 	data := r.backup("one.example")
 	r.exec(`DELETE FROM ingest.events`)
 	require.NoError(t, r.restore(data, func(a *Archive) {
@@ -223,4 +307,8 @@ VALUES (gen_random_uuid(), 1, gen_random_uuid(), 1, '', '', 'schedule')`)
 WHERE host = 'copy.example'`))
 	require.Equal(t, 2, r.number(`count(*) FROM media.blobs`))
 	require.Equal(t, 1, r.number(`count(*) FROM workflow.definitions`))
+	// Nothing could decrypt these under the copy's UUID, so they would block a rotation of the escrow secret.
+	require.Equal(t, 1, r.number(`count(*) FROM ingest.identity_providers`))
+	require.Equal(t, 1, r.number(`count(*) FROM ingest.people`))
+	require.Equal(t, 2, r.number(`count(*) FROM ingest.leases`), "the copy must not admit people who are signed out")
 }

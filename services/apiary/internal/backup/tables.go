@@ -113,9 +113,13 @@ func inSchema(schema string, names ...string) (list []table) {
 	return list
 }
 
+// signIn lists the tables whose values are encrypted for one community's UUID, and those that refer to them.
+var signIn = []string{"ingest.identity_providers", "ingest.people", "ingest.scim_members"}
+
 // exclusive reports whether only one copy of a community may have the table's rows.
 func (t table) exclusive() bool {
-	return strings.HasPrefix(t.name, "workflow.") || strings.HasPrefix(t.name, "audit.") || t.name == auditRecords
+	return strings.HasPrefix(t.name, "workflow.") || strings.HasPrefix(t.name, "audit.") || t.name == auditRecords ||
+		slices.Contains(signIn, t.name)
 }
 
 func (t table) columns(ctx context.Context, tx pgx.Tx) (names []string, err error) {
