@@ -176,6 +176,9 @@ func (b *Bus) natsOptions(ctx context.Context, cfg Config, opts Options) []nats.
 		}),
 		nats.Timeout(dialTimeout),
 		nats.FlusherTimeout(writeTimeout),
+		// A write holds the client's lock. Once a frozen server's socket is full, every call and every ping
+		// would wait for another write to time out.
+		nats.ReconnectOnFlusherError(),
 		nats.MaxReconnects(-1),
 		nats.RetryOnFailedConnect(true),
 		nats.IgnoreAuthErrorAbort(), // credentials may be rotated while we wait

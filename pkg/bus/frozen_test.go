@@ -3,7 +3,9 @@ package bus_test
 import (
 	"log/slog"
 	"net"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +24,39 @@ func (d dialer) InProcessConn() (net.Conn, error) {
 		return conn, nil
 	}
 	return nil, net.ErrClosed
+}
+
+// fullConn times out every write once full is set, as the socket of a frozen server does.
+type fullConn struct {
+	net.Conn
+	full atomic.Bool
+}
+
+func (c *fullConn) Write(p []byte) (int, error) {
+	if c.full.Load() {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return c.Conn.Write(p)
+}
+
+func TestBus_DisconnectsAfterWriteTimeout(t *testing.T) {
+	t.Parallel()
+	raw, err := bustest.New(t).InProcessConn()
+	require.NoError(t, err)
+	conn := &fullConn{Conn: raw}
+	conns := make(dialer, 1)
+	conns <- conn
+	close(conns)
+	b, err := bus.Connect(t.Context(), bus.Config{PingInterval: time.Minute},
+		bus.Options{InProcess: conns, Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	defer b.Close()
+	awaitConnected(t, b)
+
+	conn.full.Store(true)
+	require.NoError(t, b.Notify(t.Context(), "a", nil))
+	require.Eventually(t, func() bool { return !b.Connected() }, waitTimeout, time.Millisecond)
+	require.ErrorIs(t, b.Notify(t.Context(), "a", nil), bus.ErrDisconnected)
 }
 
 func TestBus_FailsWithoutWaitingForReconnect(t *testing.T) {
