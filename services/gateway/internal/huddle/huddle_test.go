@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -65,6 +67,24 @@ func TestContradicts_DetectsLostHistory(t *testing.T) {
 	require.False(t, contradicts(rosterOf(3, 2), known))
 	require.True(t, contradicts(rosterOf(1, 1), known))
 	require.True(t, contradicts(rosterOf(2), known))
+}
+
+func TestAllowFrame_LimitsTheSocketsOfOnePerson(t *testing.T) {
+	t.Parallel()
+	srv, err := New(Config{}, Deps{Meter: noop.Meter{}})
+	require.NoError(t, err)
+	now := time.Now()
+	flood := func(person joiner, sockets int) (frames int) {
+		for range sockets {
+			p := &peer{srv: srv, person: person, frames: limit.NewBucket(frameRate, frameBurst)}
+			for p.allowFrame(frameUnit, now) {
+				frames++
+			}
+		}
+		return frames
+	}
+	require.Equal(t, personSockets*frameBurst, flood(joiner{1, nostr.PubKey{1}}, 100))
+	require.Equal(t, frameBurst, flood(joiner{1, nostr.PubKey{2}}, 1))
 }
 
 // connect returns a greeted peer and its client.

@@ -45,6 +45,7 @@ type peer struct {
 
 	// The read loop sets these. The room reads them only after add.
 	answered bool
+	person   joiner
 	protocol int
 	joinedAt uint64 // the roster revision of the admission
 	room     *room
@@ -164,12 +165,22 @@ func (p *peer) forward(frame []byte) {
 	result := frameForwarded
 	if !validFrame(p.protocol, frame) {
 		result = frameInvalid
-	} else if _, ok := p.frames.Allow((len(frame)+frameUnit-1)/frameUnit, time.Now()); !ok {
+	} else if !p.allowFrame(len(frame), time.Now()) {
 		result = frameRateLimited
 	} else if p.srv.Bus.Notify(p.ctx, p.room.audioSubject, append(p.admission[:], frame...)) != nil {
 		result = frameUnavailable
 	}
 	count(p.ctx, p.srv.metrics.received, 1, result)
+}
+
+// allowFrame charges a frame of size bytes to the socket, and then to its person.
+func (p *peer) allowFrame(size int, now time.Time) bool {
+	tokens := (size + frameUnit - 1) / frameUnit
+	_, ok := p.frames.Allow(tokens, now)
+	if ok {
+		_, ok = p.srv.frames.Allow(p.person, tokens, now)
+	}
+	return ok
 }
 
 // admit processes the answer to the challenge. It returns nil once the client has its joined message.
@@ -186,7 +197,8 @@ func (p *peer) admit(req *request) *refusal {
 	case req.Protocol < 1 || req.Protocol > currentProtocol:
 		return unsupportedProtocol(req.Protocol)
 	}
-	if _, ok := p.srv.joins.Allow(joiner{p.community.ID, cmp.Or(owner, key)}, 1, time.Now()); !ok {
+	p.person = joiner{p.community.ID, cmp.Or(owner, key)}
+	if _, ok := p.srv.joins.Allow(p.person, 1, time.Now()); !ok {
 		return tooFrequent
 	}
 	resp, err := p.srv.Ingest.JoinHuddle(ctx, &ingestv1.JoinHuddleRequest{

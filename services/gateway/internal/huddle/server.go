@@ -39,6 +39,9 @@ const (
 	frameRate  = 100
 	frameBurst = 200
 	frameUnit  = 320
+	// personSockets is the number of sockets' worth of tokens that a user and their agents have together.
+	// All audio shares the gateway's one connection to NATS.
+	personSockets = 8
 
 	// A listener's audio queue holds 200 ms of a full room.
 	queueFrames = 250
@@ -102,6 +105,7 @@ type Server struct {
 
 	metrics *instruments
 	joins   *limit.Keyed[joiner]
+	frames  *limit.Keyed[joiner]
 
 	mu    sync.Mutex
 	rooms map[string]*room
@@ -115,7 +119,8 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	return &Server{
 		cfg: cfg, Deps: deps, metrics: m, rooms: make(map[string]*room),
-		joins: limit.NewKeyed[joiner](joinsPerSecond, joinBurst, maxJoiners),
+		joins:  limit.NewKeyed[joiner](joinsPerSecond, joinBurst, maxJoiners),
+		frames: limit.NewKeyed[joiner](personSockets*frameRate, personSockets*frameBurst, maxJoiners),
 	}, nil
 }
 
