@@ -44,6 +44,15 @@ func TestKeyed_LimitsEachKeySeparately(t *testing.T) {
 	require.True(t, ok, "a denied request takes no tokens")
 }
 
+func TestKeyed_ReserveKeepsWholeDebt(t *testing.T) {
+	k := limit.NewKeyed[string](10, 5, 100)
+	require.Zero(t, k.Reserve("a", 5, epoch))
+	require.Equal(t, time.Minute, k.Reserve("a", 600, epoch))
+	require.Equal(t, time.Second, k.Reserve("a", 0, epoch.Add(59*time.Second)))
+	require.Zero(t, k.Reserve("b", 0, epoch))
+	require.Equal(t, 1, k.Len())
+}
+
 func TestAllow_Unlimited(t *testing.T) {
 	k := limit.NewKeyed[int](0, 1, 1)
 	b := limit.NewBucket(-1, 1)
