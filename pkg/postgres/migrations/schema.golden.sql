@@ -815,9 +815,13 @@ BEGIN
             ) AS named (pubkey)
             WHERE EXISTS (SELECT FROM workflow.reachable_subscribers s
                 WHERE s.community_id = community AND s.pubkey = named.pubkey OFFSET 0))
-        OR EXISTS (SELECT FROM workflow.reachable_subscribers s
-            WHERE s.community_id = community AND (s.keywords <> '{}' OR s.watched <> '{}')
-                AND (s.watched && channels OR EXISTS (SELECT FROM unnest(s.keywords) k WHERE strpos(content, k) > 0)));
+        OR EXISTS (SELECT FROM (
+                SELECT s.keywords, s.watched, sum(cardinality(s.keywords) + 1) OVER (ROWS UNBOUNDED PRECEDING) AS searches
+                FROM workflow.reachable_subscribers s
+                WHERE s.community_id = community AND (s.keywords <> '{}' OR s.watched <> '{}')
+            ) AS s
+            WHERE s.searches * (octet_length(content) + 100) > 1048576
+                OR s.watched && channels OR EXISTS (SELECT FROM unnest(s.keywords) k WHERE strpos(content, k) > 0));
 END
 $$;
 
@@ -2168,7 +2172,11 @@ CREATE VIEW workflow.reachable_subscribers AS
     s.pubkey,
     s.preferences,
     s.keywords,
-    s.watched
+    s.watched,
+    (EXISTS ( SELECT
+           FROM ingest.community_members m
+          WHERE ((m.community_id = s.community_id) AND (m.pubkey = s.pubkey))
+         OFFSET 0)) AS is_member
    FROM workflow.subscribers s
   WHERE ((EXISTS ( SELECT
            FROM workflow.devices d

@@ -227,7 +227,7 @@ func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, er
 	if s.mailer == nil { // another replica may have the setting
 		return mailLease, nil
 	}
-	release, ok := s.sends.acquire(slot{viaEmail, maxEmailSends})
+	release, ok := s.sends.acquireEmail()
 	if !ok {
 		return 0, errBusy
 	}

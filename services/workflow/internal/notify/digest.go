@@ -111,7 +111,7 @@ func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, er
 	case box.Wait > 0:
 		return box.Wait, nil
 	}
-	release, ok := s.sends.acquire(slot{viaEmail, maxEmailSends})
+	release, ok := s.sends.acquireEmail()
 	if !ok {
 		return 0, errBusy
 	}

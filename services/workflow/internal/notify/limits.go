@@ -1,11 +1,9 @@
 package notify
 
 import (
-	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -13,50 +11,63 @@ import (
 const (
 	maxSends          = 48
 	maxCommunitySends = 24
+	maxNonMemberSends = 16 // per community
 	maxHostSends      = 24
 	maxUserSends      = 4
 	maxEmailSends     = 4
 )
 
 // slots counts calls in progress. A job that gets no slot is snoozed, so a provider that hangs holds
-// only its own share of the workers. The zero value is ready to use.
+// only its own share of the workers.
 type slots struct {
-	mu   sync.Mutex
-	used map[slot]int
+	all, communities, nonMembers, hosts, users, email *limit.KeyedSemaphore[any]
 }
 
-// slot is a group of calls, and the number of them that may be in progress.
+func newSlots() *slots {
+	return &slots{
+		all:         limit.NewKeyedSemaphore[any](maxSends),
+		communities: limit.NewKeyedSemaphore[any](maxCommunitySends),
+		nonMembers:  limit.NewKeyedSemaphore[any](maxNonMemberSends),
+		hosts:       limit.NewKeyedSemaphore[any](maxHostSends),
+		users:       limit.NewKeyedSemaphore[any](maxUserSends),
+		email:       limit.NewKeyedSemaphore[any](maxEmailSends),
+	}
+}
+
+// slot is one unit of a key's share.
 type slot struct {
-	key   any
-	limit int
+	of  *limit.KeyedSemaphore[any]
+	key any
 }
 
-// acquire takes all of the given slots and one of the replica's, or none.
-func (s *slots) acquire(wanted ...slot) (release func(), ok bool) {
-	wanted = append(wanted, slot{limit: maxSends})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, w := range wanted {
-		if s.used[w] >= w.limit {
+func (s *slots) acquirePush(job pushArgs, host string, isMember bool) (release func(), ok bool) {
+	wanted := []slot{{s.users, job.User}}
+	if !isMember {
+		wanted = append(wanted, slot{s.nonMembers, job.Community})
+	}
+	return acquire(append(wanted, slot{s.hosts, host}, slot{s.communities, job.Community}, slot{of: s.all}))
+}
+
+func (s *slots) acquireEmail() (release func(), ok bool) {
+	return acquire([]slot{{of: s.email}, {of: s.all}})
+}
+
+// acquire takes all of the slots or none, without blocking.
+func acquire(wanted []slot) (release func(), ok bool) {
+	var taken []slot
+	release = func() {
+		for _, s := range taken {
+			s.of.Release(s.key, 1)
+		}
+	}
+	for _, s := range wanted {
+		if !s.of.TryAcquire(s.key, 1) {
+			release()
 			return nil, false
 		}
+		taken = append(taken, s)
 	}
-	if s.used == nil {
-		s.used = map[slot]int{}
-	}
-	for _, w := range wanted {
-		s.used[w]++
-	}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for _, w := range wanted {
-			s.used[w]--
-			if s.used[w] == 0 {
-				delete(s.used, w)
-			}
-		}
-	}, true
+	return release, true
 }
 
 // Budgets, in recipients per second and replica.
@@ -82,55 +93,63 @@ type pair struct {
 	payer, user nostr.PubKey
 }
 
-// budgets paces each author's notifications, and bounds those of a community. Bulk ones have separate
-// budgets, so that @channel never delays a direct message. Unlike limit.Keyed, it remembers debts that
-// exceed a burst, because a debt is the schedule of the jobs.
+// budgets paces each author's notifications, and bounds those of a community. An author's debt is the
+// schedule of their jobs.
 type budgets struct {
-	mu sync.Mutex
-	// paidAt holds the time at which each budget is full again.
-	paidAt *simplelru.LRU[budget, time.Time]
+	authors, communities *limit.Keyed[budget]
 }
 
 // budget belongs to a whole community if payer is zero.
 type budget struct {
 	community int64
 	payer     nostr.PubKey
-	bulk      bool
+	// bulk notifications have their own budgets, so that @channel never delays a direct message.
+	bulk bool
+	// nonMember is set if the author or the recipient is not a member. Anyone can make keys in an open
+	// community, and they must not use up what its members send to each other.
+	nonMember bool
+}
+
+func (b budget) shared() budget {
+	b.payer = nostr.PubKey{}
+	return b
+}
+
+// priority returns the priority of the push jobs that b pays for.
+func (b budget) priority() int {
+	switch {
+	case b.bulk && b.nonMember:
+		return lowPriority
+	case b.bulk || b.nonMember:
+		return bulkPriority
+	}
+	return directPriority
 }
 
 func newBudgets() *budgets {
-	cache, _ := simplelru.NewLRU[budget, time.Time](trackedBudgets, nil) // fails only for a size below 1
-	return &budgets{paidAt: cache}
+	return &budgets{
+		authors:     limit.NewKeyed[budget](authorRate, authorBurst, trackedBudgets),
+		communities: limit.NewKeyed[budget](communityRate, communityBurst, trackedBudgets),
+	}
 }
 
 // admit charges for finding a message's recipients, unless a budget is exhausted. A message thus
 // reaches either all of them or none.
 func (b *budgets) admit(key budget, now time.Time) bool {
-	if own, shared := b.charge(key, 0, now); max(own, shared) > maxDebt {
+	if b.exhausted(key, now) {
 		return false
 	}
-	b.charge(key, 1, now)
+	b.spend(key, now)
 	return true
+}
+
+func (b *budgets) exhausted(key budget, now time.Time) bool {
+	return max(b.authors.Reserve(key, 0, now), b.communities.Reserve(key.shared(), 0, now)) > maxDebt
 }
 
 // spend charges for one recipient, and returns how long to delay their notification. The community's
 // debt causes no delay, or one author's announcement would hold up those of others.
 func (b *budgets) spend(key budget, now time.Time) time.Duration {
-	own, _ := b.charge(key, 1, now)
-	return own
-}
-
-// charge returns the debts of the author and of the community after n more recipients.
-func (b *budgets) charge(key budget, n int, now time.Time) (own, shared time.Duration) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	debt := func(key budget, rate, burst int) time.Duration {
-		each := time.Second / time.Duration(rate)
-		paidAt, _ := b.paidAt.Get(key)
-		owed := max(paidAt.Sub(now), 0) + time.Duration(n)*each
-		b.paidAt.Add(key, now.Add(owed))
-		return max(owed-time.Duration(burst)*each, 0)
-	}
-	community := budget{community: key.community, bulk: key.bulk}
-	return debt(key, authorRate, authorBurst), debt(community, communityRate, communityBurst)
+	b.communities.Reserve(key.shared(), 1, now)
+	return b.authors.Reserve(key, 1, now)
 }

@@ -42,6 +42,7 @@ const (
 	// River runs lower numbers first. Maintenance has priority 1.
 	directPriority = 2
 	bulkPriority   = 3
+	lowPriority    = 4
 
 	// maxCrashes is the number of panics and crashes after which a job is discarded.
 	maxCrashes = 25
@@ -80,7 +81,8 @@ type Service struct {
 	client   *http.Client
 	jobs     *river.Client[pgx.Tx] // only inserts
 	queries  *limit.FairSemaphore
-	sends    slots
+	routes   *limit.KeyedSemaphore[int64]
+	sends    *slots
 	budgets  *budgets
 	pairs    *limit.Keyed[pair]
 }
@@ -89,9 +91,10 @@ type Service struct {
 func New(cfg Config, deps Deps) (s *Service, err error) {
 	s = &Service{
 		cfg: cfg, db: deps.DB, ingest: deps.Identities, mailer: deps.Mailer,
-		log: telemetry.Sampled(deps.Log, logInterval), budgets: newBudgets(),
+		log: telemetry.Sampled(deps.Log, logInterval), sends: newSlots(), budgets: newBudgets(),
+		routes:  limit.NewKeyedSemaphore[int64](maxCommunityRoutes),
 		pairs:   limit.NewKeyed[pair](pairRate, pairBurst, trackedBudgets),
-		queries: limit.NewFairSemaphore(maxQueries, func(context.Context, time.Duration) {}),
+		queries: limit.NewFairSemaphore(maxQueries, nil),
 	}
 	s.client, err = safehttp.New(safehttp.Config{Timeout: pushTimeout, MaxResponseBytes: 4 << 10, Allow: cfg.PushAllow})
 	if err != nil {

@@ -30,7 +30,9 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 		require.Greater(t, delay, time.Minute)
 	}
 	require.Equal(t, 2, announcements)
-	for _, key := range []budget{{1, flood.payer, false}, {1, nostr.PubKey{2}, true}, {2, flood.payer, true}} {
+	for _, key := range []budget{
+		{1, flood.payer, false, false}, {1, nostr.PubKey{2}, true, false}, {2, flood.payer, true, false},
+	} {
 		require.True(t, b.admit(key, now), key)
 		require.Zero(t, b.spend(key, now), key)
 	}
@@ -44,7 +46,7 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 		r := &router{Service: s, community: 1}
 		to := &recipient{PubKey: user[:], Reasons: mentioned, Devices: make([]string, notification.MaxDevices)}
 		for range messages {
-			r.deliver(t.Context(), nostr.ID{}, to, payer)
+			r.deliver(t.Context(), nostr.ID{}, to, budget{community: 1, payer: payer})
 		}
 		return len(r.inserts)
 	}
@@ -54,23 +56,34 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 	require.Equal(t, notification.MaxDevices, deliver(flooder, other, 1))
 }
 
-func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
-	var s slots
-	fill := func(host string) (releases []func()) {
-		for {
-			release, ok := s.acquire(slot{host, maxHostSends})
-			if !ok {
-				return releases
-			}
-			releases = append(releases, release)
+// fillSlots takes push slots for different users until one is refused.
+func fillSlots(s *slots, community int64, host string, isMember bool) (releases []func()) {
+	for {
+		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}}
+		release, ok := s.acquirePush(job, host, isMember)
+		if !ok {
+			return releases
 		}
+		releases = append(releases, release)
 	}
-	hanging := fill("a")
+}
+
+func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
+	s := newSlots()
+	hanging := fillSlots(s, 1, "a", true)
 	require.Len(t, hanging, maxHostSends)
-	require.Len(t, fill("b"), maxSends-maxHostSends)
-	require.Empty(t, fill("c"), "maintenance needs the remaining workers")
+	require.Empty(t, fillSlots(s, 2, "a", true))
+	require.Len(t, fillSlots(s, 2, "b", true), maxSends-maxHostSends)
+	require.Empty(t, fillSlots(s, 3, "c", true), "maintenance needs the remaining workers")
 	hanging[0]()
-	require.Len(t, fill("c"), 1)
+	require.Len(t, fillSlots(s, 3, "c", true), 1)
+}
+
+func TestSlots_LeaveRoomForMembers(t *testing.T) {
+	s := newSlots()
+	require.NotEmpty(t, fillSlots(s, 1, "a", false))
+	require.Empty(t, fillSlots(s, 1, "b", false))
+	require.NotEmpty(t, fillSlots(s, 1, "b", true))
 }
 
 func TestParseRetryAfter(t *testing.T) {

@@ -35,7 +35,7 @@ const (
 	// Index: devices_pkey, subscribers_pkey, events_id.
 	sqlPush = `
 SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
-    c.public_key, c.private_key, c.hide_text,
+    c.public_key, c.private_key, c.hide_text, coalesce(workflow.community_role($1, $2), '') <> '',
     workflow.is_unread($1, m.channel_id, $2, m.id) AND m.committed_at > now() - $5::interval
         AND (s.active_at >= m.committed_at) IS NOT TRUE,
     greatest(d.retry_at, s.active_until, now()) - now()
@@ -69,7 +69,7 @@ type delivery struct {
 	Preferences            notification.Preferences
 	BaseURL                string
 	PublicKey, PrivateKey  string
-	HideText               bool
+	HideText, IsMember     bool
 	// Due is false if the user cannot read the message, has read it, or has used the app since.
 	Due bool
 	// Wait is the rest of the device's backoff or of the user's activity. A user who left just before
@@ -94,8 +94,7 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return d.Wait, nil
 	}
 	host := hostOf(d.Endpoint)
-	release, ok := s.sends.acquire(
-		slot{job.Community, maxCommunitySends}, slot{host, maxHostSends}, slot{job.User, maxUserSends})
+	release, ok := s.sends.acquirePush(job, host, d.IsMember)
 	if !ok {
 		return 0, errBusy
 	}

@@ -26,6 +26,12 @@ const (
 	maxRecipients = 10_000
 	// routeTurn is the time after which a route job leaves its remaining messages to a new job.
 	routeTurn = 500 * time.Millisecond
+	// maxCommunityRoutes is the number of a community's route jobs that a replica works on at their
+	// usual priority.
+	maxCommunityRoutes = 8
+	// maxScanned limits the search for keywords in one message: its size in bytes, times the number of
+	// keywords. The same person can choose the text and, with many keys, any number of keywords.
+	maxScanned = 32 << 20
 	// maxAge is how long after its commit a message can be routed or pushed.
 	maxAge = 24 * time.Hour
 )
@@ -45,12 +51,12 @@ WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
 	// Index: subscribers_watching.
 	sqlWatchers = `
 SELECT pubkey, keywords, watched FROM workflow.reachable_subscribers
-WHERE community_id = $1 AND (keywords <> '{}' OR watched <> '{}') LIMIT $2`
+WHERE community_id = $1 AND (keywords <> '{}' OR watched <> '{}') ORDER BY is_member DESC LIMIT $2`
 
 	// Takes the reasons of the users in $3 from $4, of the channel's members from $5, of the followers
 	// of thread $6 from $8, and of the members of groups $10 from $11.
 	sqlRecipients = `
-SELECT s.pubkey, c.reasons, s.preferences, a.role <> '',
+SELECT s.pubkey, c.reasons, s.preferences, s.is_member, a.role <> '',
     ARRAY(SELECT d.id FROM workflow.devices d WHERE d.community_id = $1 AND d.pubkey = s.pubkey),
     EXISTS (SELECT FROM workflow.email_addresses e WHERE e.community_id = $1 AND e.pubkey = s.pubkey AND e.subscribed)
 FROM (
@@ -67,7 +73,7 @@ FROM (
 CROSS JOIN LATERAL (
     SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = c.pubkey OFFSET 0) AS s
 CROSS JOIN LATERAL (SELECT workflow.channel_role($1, $2, s.pubkey, false) OFFSET 0) AS a (role)
-WHERE a.role IS NOT NULL ORDER BY c.reasons & -c.reasons, random() LIMIT $9`
+WHERE a.role IS NOT NULL ORDER BY s.is_member DESC, c.reasons & -c.reasons, random() LIMIT $9`
 
 	// The lock keeps an address from being deleted before the foreign key is checked.
 	sqlAddDigestItems = `
@@ -142,9 +148,18 @@ func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) er
 type routeArgs struct {
 	Community int64   `json:"community"`
 	Seqs      []int64 `json:"seqs"`
+	// Demoted is set if the job has lowPriority.
+	Demoted bool `json:"demoted,omitempty"`
 }
 
 func (routeArgs) Kind() string { return "route" }
+
+func (a routeArgs) priority() int {
+	if a.Demoted {
+		return lowPriority
+	}
+	return directPriority
+}
 
 // message is a row of sqlMessages.
 type message struct {
@@ -166,6 +181,7 @@ type recipient struct {
 	PubKey      []byte
 	Reasons     reasons
 	Preferences notification.Preferences
+	IsMember    bool
 	Joined      bool
 	Devices     []string
 	HasAddress  bool
@@ -176,6 +192,7 @@ type router struct {
 	*Service
 	community int64
 	watchers  []watcher
+	members   map[nostr.PubKey]bool // caches isMember
 	inserts   []river.InsertManyParams
 	items     struct {
 		users, messages [][]byte
@@ -183,13 +200,23 @@ type router struct {
 	}
 }
 
+// route runs a job, or demotes it if its community has a backlog. River starts the jobs of one priority
+// in order, so the backlog would otherwise hold up every other community.
 func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, error) {
-	r := &router{Service: s, community: job.Community}
-	return 0, s.withDB(ctx, job.Community, func() error { return r.run(ctx, job.Seqs) })
+	if !job.Demoted {
+		if !s.routes.TryAcquire(job.Community, 1) {
+			job.Demoted = true
+			_, err := s.jobs.Insert(ctx, job, &river.InsertOpts{Queue: Queue, Priority: job.priority()})
+			return 0, err
+		}
+		defer s.routes.Release(job.Community, 1)
+	}
+	r := &router{Service: s, community: job.Community, members: map[nostr.PubKey]bool{}}
+	return 0, s.withDB(ctx, job.Community, func() error { return r.run(ctx, job) })
 }
 
-func (r *router) run(ctx context.Context, seqs []int64) error {
-	rows, _ := r.db.Query(ctx, sqlMessages, r.community, seqs, maxAge)
+func (r *router) run(ctx context.Context, job routeArgs) error {
+	rows, _ := r.db.Query(ctx, sqlMessages, r.community, job.Seqs, maxAge)
 	messages, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[message])
 	if err != nil {
 		return fmt.Errorf("read messages: %w", err)
@@ -199,7 +226,7 @@ func (r *router) run(ctx context.Context, seqs []int64) error {
 		return fmt.Errorf("read keywords: %w", err)
 	}
 	deadline := time.Now().Add(routeTurn)
-	rest := routeArgs{Community: r.community}
+	rest := routeArgs{Community: r.community, Demoted: job.Demoted}
 	for i, m := range messages {
 		if i > 0 && time.Now().After(deadline) {
 			rest.Seqs = append(rest.Seqs, m.Seq)
@@ -208,7 +235,7 @@ func (r *router) run(ctx context.Context, seqs []int64) error {
 		}
 	}
 	if len(rest.Seqs) > 0 {
-		r.insert(rest, directPriority, 0)
+		r.insert(rest, rest.priority(), 0)
 	}
 	if len(r.inserts) == 0 {
 		return nil
@@ -260,11 +287,13 @@ func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 	}
 	a.groups = usergroup.Mentions(ev)
 	text := strings.ToLower(ev.Content)
+	scanned := 0
 	for _, w := range r.watchers {
 		if !m.InThread && slices.Contains(w.Watched, m.Channel) {
 			a.add(w.PubKey, watchesChannel)
 		}
-		if ev.Kind != nostr.KindApprovalRequested && notification.HasKeyword(text, w.Keywords) {
+		scanned += len(w.Keywords) * len(text)
+		if scanned <= maxScanned && ev.Kind != nostr.KindApprovalRequested && notification.HasKeyword(text, w.Keywords) {
 			a.add(w.PubKey, usedKeyword)
 		}
 	}
@@ -291,6 +320,29 @@ func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nost
 	return nostr.PubKey(person), nil
 }
 
+func (r *router) isMember(ctx context.Context, user nostr.PubKey) (bool, error) {
+	if member, ok := r.members[user]; ok {
+		return member, nil
+	}
+	var role string
+	if err := r.db.QueryRow(ctx, sqlCommunityRole, r.community, user[:]).Scan(&role); err != nil {
+		return false, fmt.Errorf("read the author's role: %w", err)
+	}
+	r.members[user] = role != ""
+	return role != "", nil
+}
+
+// nonMemberReasons returns the reasons for which payer's budgets can notify non-members.
+func (r *router) nonMemberReasons(payer nostr.PubKey) (affordable reasons) {
+	if !r.budgets.exhausted(budget{r.community, payer, false, true}, time.Now()) {
+		affordable |= direct
+	}
+	if !r.budgets.exhausted(budget{r.community, payer, true, true}, time.Now()) {
+		affordable |= ^direct
+	}
+	return affordable
+}
+
 func (r *router) routeMessage(ctx context.Context, m *message) error {
 	ev, err := decode(m.Body)
 	if err != nil {
@@ -300,8 +352,18 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 	if err != nil {
 		return err
 	}
-	a := r.admit(ctx, directAudience(m, ev), budget{r.community, payer, false})
-	b := r.admit(ctx, r.bulkAudience(m, ev), budget{r.community, payer, true})
+	a := directAudience(m, ev)
+	b := r.bulkAudience(m, ev)
+	if a.isEmpty() && b.isEmpty() {
+		return nil
+	}
+	byMember, err := r.isMember(ctx, payer)
+	if err != nil {
+		return err
+	}
+	affordable := r.nonMemberReasons(payer)
+	a = r.admit(ctx, a, budget{r.community, payer, false, !byMember})
+	b = r.admit(ctx, b, budget{r.community, payer, true, !byMember})
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}
@@ -317,27 +379,30 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 			to.Reasons &^= usedKeyword | watchesChannel
 		}
 		to.Reasons = to.Reasons.wanted(&to.Preferences, m.Channel)
-		if to.Reasons != 0 && nostr.PubKey(to.PubKey) != ev.PubKey {
-			r.deliver(ctx, ev.ID, to, payer)
+		if to.Reasons == 0 || nostr.PubKey(to.PubKey) == ev.PubKey {
+			continue
 		}
+		if !to.IsMember {
+			to.Reasons &= affordable
+		}
+		if to.Reasons == 0 {
+			r.count(ctx, "any", outcomeLimited)
+			continue
+		}
+		r.deliver(ctx, ev.ID, to, budget{r.community, payer, to.Reasons&direct == 0, !byMember || !to.IsMember})
 	}
 	return nil
 }
 
-func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, payer nostr.PubKey) {
+func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, key budget) {
 	user := nostr.PubKey(to.PubKey)
-	if _, ok := r.pairs.Allow(pair{r.community, payer, user}, max(len(to.Devices), 1), time.Now()); !ok {
+	if _, ok := r.pairs.Allow(pair{r.community, key.payer, user}, max(len(to.Devices), 1), time.Now()); !ok {
 		r.count(ctx, "any", outcomeLimited)
 		return
 	}
-	bulk := to.Reasons&direct == 0
-	delay := r.budgets.spend(budget{r.community, payer, bulk}, time.Now())
-	priority := directPriority
-	if bulk {
-		priority = bulkPriority
-	}
+	delay := r.budgets.spend(key, time.Now())
 	for _, device := range to.Devices {
-		r.insert(pushArgs{r.community, user, device, id, to.Reasons}, priority, delay)
+		r.insert(pushArgs{r.community, user, device, id, to.Reasons}, key.priority(), delay)
 	}
 	// A copy of every message in a channel would make the digest useless.
 	if why := to.Reasons &^ watchesChannel; why != 0 && to.HasAddress && r.mailer != nil {

@@ -1,0 +1,145 @@
+package notify
+
+import (
+	"crypto/sha256"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
+)
+
+// fixture is an open community with one open channel. The users whose names start with "member" are
+// members of the community.
+type fixture struct {
+	*testing.T
+	*Service
+	admin     *pgxpool.Pool
+	community int64
+	seq       int64
+}
+
+func keyOf(name string) nostr.PubKey { return sha256.Sum256([]byte(name)) }
+
+func newFixture(t *testing.T) *fixture {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("needs its own database; run make test-all")
+	}
+	f := &fixture{T: t, admin: pgtest.New(t)}
+	cfg := f.admin.Config()
+	cfg.ConnConfig.RuntimeParams["role"] = "apiary_workflow"
+	db, err := pgxpool.NewWithConfig(t.Context(), cfg)
+	require.NoError(t, err)
+	t.Cleanup(db.Close)
+	f.Service, err = New(Config{}, Deps{DB: db, Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}})
+	require.NoError(t, err)
+	f.community = column[int64](f, `
+WITH c AS (INSERT INTO ingest.communities (access) VALUES ('open') RETURNING id)
+INSERT INTO ingest.channels (community_id, h, created_by) SELECT id, 'ops', sha256('') FROM c
+RETURNING community_id`)[0]
+	return f
+}
+
+func column[T any](f *fixture, query string, args ...any) []T {
+	f.Helper()
+	rows, _ := f.admin.Query(f.Context(), query, args...)
+	values, err := pgx.CollectRows(rows, pgx.RowTo[T])
+	require.NoError(f, err)
+	return values
+}
+
+// subscribe adds users to the channel. Each gets the keywords, and a device whose ID is their name.
+func (f *fixture) subscribe(keywords []string, names ...string) {
+	f.Helper()
+	column[bool](f, `
+WITH users (name, key) AS (SELECT n, sha256(n::bytea) FROM unnest($2::text[]) AS n),
+m AS (INSERT INTO ingest.community_members SELECT $1, key, 'member' FROM users WHERE name LIKE 'member%'),
+c AS (INSERT INTO ingest.channel_members
+    SELECT $1, id, key, 'member' FROM users, ingest.channels WHERE community_id = $1),
+s AS (INSERT INTO workflow.subscribers (community_id, pubkey, base_url, keywords)
+    SELECT $1, key, '', coalesce($3::text[], '{}') FROM users)
+INSERT INTO workflow.devices SELECT $1, name, key, '', '', '', '' FROM users RETURNING true`,
+		f.community, names, keywords)
+}
+
+// post stores a message and returns its route job.
+func (f *fixture) post(author, text string, mentioned ...string) routeArgs {
+	f.Helper()
+	f.seq++
+	ev := &nostr.Event{ID: nostr.ID{byte(f.seq)}, PubKey: keyOf(author), Kind: nostr.KindChat, Content: text}
+	for _, name := range mentioned {
+		ev.Tags = append(ev.Tags, nostr.Tag{"p", keyOf(name).String()})
+	}
+	column[bool](f, `
+INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
+    imported, id, pubkey, body, channel_id)
+SELECT $1, $2, $2, 0, 0, now(), 9, 0, false, false, $3, $4, $5, id FROM ingest.channels WHERE community_id = $1
+RETURNING true`, f.community, f.seq, ev.ID[:], ev.PubKey[:], eventlog.Pack(ev.AppendJSON(nil)))
+	return routeArgs{Community: f.community, Seqs: []int64{f.seq}}
+}
+
+// notified runs a job, and returns the users for whom it queued a push, the most urgent first.
+func (f *fixture) notified(job routeArgs) []string {
+	f.Helper()
+	_, err := f.route(f.Context(), job)
+	require.NoError(f, err)
+	return column[string](f, `
+WITH jobs AS (DELETE FROM workflow.river_job WHERE kind = 'push' RETURNING priority, args ->> 'device' AS name)
+SELECT name FROM jobs ORDER BY priority, name`)
+}
+
+func TestRoute_KeepsNonMembersOutOfTheMembersBudget(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member1", "member2", "a visitor")
+	require.Equal(t, []string{"member2", "a visitor"}, f.notified(f.post("member1", "", "member2", "a visitor")))
+	require.Equal(t, []string{"member2"}, f.notified(f.post("stranger", "", "member2")))
+
+	// New keys have sent an hour's worth.
+	f.budgets.communities.Reserve(budget{community: f.community, nonMember: true}, 3600*communityRate, time.Now())
+	require.Empty(t, f.notified(f.post("another stranger", "", "member2")))
+	require.Equal(t, []string{"member2"}, f.notified(f.post("member1", "", "member2", "a visitor")))
+}
+
+func TestRoute_DemotesTheBacklogOfACommunity(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member")
+	require.True(t, f.routes.TryAcquire(f.community, maxCommunityRoutes))
+	require.Empty(t, f.notified(f.post("author", "", "member")))
+	demoted := column[routeArgs](f, `SELECT args FROM workflow.river_job WHERE priority = $1`, lowPriority)
+	require.Len(t, demoted, 1)
+	require.Equal(t, []string{"member"}, f.notified(demoted[0]))
+}
+
+func TestRoute_BoundsTheSearchForKeywords(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	keywords := append(strings.Fields(strings.Repeat("other ", 19)), "outage")
+	var strangers []string
+	for i := range 100 {
+		strangers = append(strangers, keyOf(string(rune(i))).String())
+	}
+	f.subscribe(keywords, strangers...)
+	f.subscribe(keywords, "member")
+	require.Len(t, f.notified(f.post("author", "outage")), len(strangers)+1)
+	notified := f.notified(f.post("author", strings.Repeat(" ", 60_000)+"outage"))
+	require.Contains(t, notified, "member")
+	require.Less(t, len(notified), len(strangers)/2)
+
+	mayNotify := func(text string) bool {
+		return column[bool](f, `SELECT workflow.may_notify($1, '{ops}', '{}', $2)`, f.community, text)[0]
+	}
+	require.True(t, mayNotify("outage"))
+	require.False(t, mayNotify("all is well"))
+	require.True(t, mayNotify(strings.Repeat(" ", maxSummarySize)), "the consumer leaves a long search to a job")
+}
