@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river"
 
@@ -47,6 +48,10 @@ FROM unnest($2::bigint[]) AS q (seq) CROSS JOIN LATERAL (
 WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
 
 	sqlPerson = `SELECT workflow.person($1, $2)`
+
+	// Returns $3 if the run is gone. Index: runs_pkey.
+	sqlRunPerson = `
+SELECT coalesce((SELECT nullif(person, '') FROM workflow.runs WHERE community_id = $1 AND id = $2), $3)`
 
 	// Index: subscribers_watching.
 	sqlWatchers = `
@@ -312,10 +317,16 @@ func (r *router) admit(ctx context.Context, a audience, key budget) audience {
 // payerOf returns the person who is charged for a message's notifications.
 func (r *router) payerOf(ctx context.Context, m *message, ev *nostr.Event) (nostr.PubKey, error) {
 	person := m.Payer
+	var err error
 	if user, ok := postedFor(ev); ok {
-		if err := r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person); err != nil {
-			return nostr.PubKey{}, fmt.Errorf("find payer: %w", err)
-		}
+		err = r.db.QueryRow(ctx, sqlPerson, r.community, user[:]).Scan(&person)
+	} else if ev.Kind == nostr.KindApprovalRequested {
+		text, _ := ev.Tags.First("run")
+		run, _ := uuid.Parse(text) // a malformed ID matches no run
+		err = r.db.QueryRow(ctx, sqlRunPerson, r.community, run, m.Payer).Scan(&person)
+	}
+	if err != nil {
+		return nostr.PubKey{}, fmt.Errorf("find payer: %w", err)
 	}
 	return nostr.PubKey(person), nil
 }
