@@ -163,11 +163,12 @@ func (p *peer) forward(frame []byte) {
 		return
 	}
 	result := frameForwarded
-	if !validFrame(p.protocol, frame) {
+	switch {
+	case !validFrame(p.protocol, frame):
 		result = frameInvalid
-	} else if !p.allowFrame(len(frame), time.Now()) {
+	case !p.allowFrame(len(frame), time.Now()):
 		result = frameRateLimited
-	} else if p.srv.Bus.Notify(p.ctx, p.room.audioSubject, append(p.admission[:], frame...)) != nil {
+	case p.srv.Bus.Notify(p.ctx, p.room.audioSubject, append(p.admission[:], frame...)) != nil:
 		result = frameUnavailable
 	}
 	count(p.ctx, p.srv.metrics.received, 1, result)
