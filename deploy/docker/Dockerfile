@@ -1,4 +1,3 @@
-# syntax=docker/dockerfile:1
 # Builds the image for SERVICE: gateway, ingest, fanout, search, audit, workflow, media or apiary.
 # "make images ONLY=loadgen" also uses this file.
 #
