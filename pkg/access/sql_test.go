@@ -232,6 +232,17 @@ var schemaProbes = []probe{
 		},
 	},
 	{
+		name: "workflow.reachable_subscribers",
+		query: forUsers(nothing,
+			`SELECT is_member FROM workflow.reachable_subscribers WHERE (community_id, pubkey) = (mc.id, mu.key)`),
+		want: func(c *community, user, _ string) any {
+			if reachOf(c, user) == unsubscribed {
+				return nil
+			}
+			return c.roles[user] != ""
+		},
+	},
+	{
 		name:  "workflow.channel_moderators",
 		query: forUsers(allChannels, `(mc.id, ch.id, mu.key) IN (SELECT * FROM workflow.channel_moderators)`),
 		want: func(c *community, user, h string) any {

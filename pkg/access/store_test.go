@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -41,6 +42,7 @@ CREATE TABLE public.readers (name text, keys bytea[])`)
 		insertDirectory(b, c)
 		insertChannels(b, c)
 		insertMedia(b, c)
+		insertSubscribers(b, c)
 		for name, e := range events {
 			insertEvent(b, c, name, e)
 		}
@@ -52,6 +54,30 @@ CREATE TABLE public.readers (name text, keys bytea[])`)
 func bytesOf(name string) []byte {
 	k := key(name)
 	return k[:]
+}
+
+// The ways in which a subscriber can be reached.
+const (
+	byDevice = iota
+	byEmail
+	unsubscribed
+	reachCount
+)
+
+// reachOf differs between users and between communities.
+func reachOf(c *community, user string) int {
+	return (int(c.id) + slices.Index(users, user)) % reachCount
+}
+
+func insertSubscribers(b *pgx.Batch, c *community) {
+	for _, user := range users {
+		b.Queue(`INSERT INTO workflow.subscribers VALUES ($1, $2, '')`, c.id, bytesOf(user))
+		if reach := reachOf(c, user); reach == byDevice {
+			b.Queue(`INSERT INTO workflow.devices VALUES ($1, $2, $3, '', $2, '', '')`, c.id, user, bytesOf(user))
+		} else {
+			b.Queue(`INSERT INTO workflow.email_addresses VALUES ($1, $2, $3, $3, $4)`, c.id, bytesOf(user), user, reach == byEmail)
+		}
+	}
 }
 
 // insertEvent is the only function that knows how events are stored.
