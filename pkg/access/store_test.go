@@ -75,7 +75,8 @@ func insertSubscribers(b *pgx.Batch, c *community) {
 		if reach := reachOf(c, user); reach == byDevice {
 			b.Queue(`INSERT INTO workflow.devices VALUES ($1, $2, $3, '', $2, '', '')`, c.id, user, bytesOf(user))
 		} else {
-			b.Queue(`INSERT INTO workflow.email_addresses VALUES ($1, $2, $3, $3, $4)`, c.id, bytesOf(user), user, reach == byEmail)
+			b.Queue(`INSERT INTO workflow.email_addresses VALUES ($1, $2, $3, $3, $4)`,
+				c.id, bytesOf(user), user, reach == byEmail)
 		}
 	}
 }
