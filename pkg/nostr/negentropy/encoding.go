@@ -87,7 +87,10 @@ func (r *reader) next() (mode uint64, payload []byte) {
 		bound.CreatedAt = r.bound.CreatedAt + int64(n-1)
 	}
 	prefix := r.take(r.varint(), 1)
-	copy(bound.ID[:], prefix)
+	// A prefix would put the bound past infinity, where a truncated response has to end.
+	if bound != infinity {
+		copy(bound.ID[:], prefix)
+	}
 	r.failed = r.failed || len(prefix) > idBytes || compare(bound, r.bound) < 0
 	r.bound = bound
 	switch mode = r.varint(); mode {
