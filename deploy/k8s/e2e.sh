@@ -52,7 +52,7 @@ finish() {
 	k logs "job/$1"
 	[ "$(k get job "$1" -o 'jsonpath={.status.succeeded}')" = 1 ] || fail "the Job $1 failed"
 }
-# events FILE writes the sorted events. It omits the state at the end of an export, which is signed anew.
+# events FILE writes the sorted events. It omits the state at the end of an export, which each export signs again.
 events() {
 	local count
 	count=$(k exec clients -- /service export chat.example /tmp/events.jsonl --ingest apiary-ingest-peers:7401 |

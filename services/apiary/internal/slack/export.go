@@ -29,7 +29,7 @@ const (
 	// maxIndexBytes limits the estimated size of an export's authors and conversations, which stay in
 	// memory. It holds about 100,000 people who are in 50 channels each.
 	maxIndexBytes = 256 << 20
-	// An author or conversation costs recordBytes, and an item of a list entryBytes, besides their text.
+	// Estimated overhead, without text: recordBytes per author or conversation, entryBytes per member or pin.
 	recordBytes = 512
 	entryBytes  = 24
 	// A day's timestamps and a conversation's threads are in memory while it is converted.
