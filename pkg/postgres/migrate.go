@@ -66,8 +66,8 @@ func Migrate(ctx context.Context, url string) error {
 				"try again when it has ended", err)
 		}
 		if code(err) == codePrivilege {
-			return fmt.Errorf("migrate up: %w; connect as the database's owner, and if it lacks CREATEROLE, have an "+
-				"administrator run the output of `apiary migrate roles OWNER` first", err)
+			return fmt.Errorf("migrate up: %w; connect as the database's owner, and if it cannot create or "+
+				"grant the service roles, have an administrator run the output of `apiary migrate roles OWNER` first", err)
 		}
 		if err != nil {
 			return fmt.Errorf("migrate up: %w", err)

@@ -1,21 +1,18 @@
 package postgres_test
 
 import (
-	"context"
-	"crypto/rand"
 	"fmt"
 	"net/url"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/postgres/local"
 	"github.com/apiary-relay/apiary/pkg/postgres/migrations"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -167,25 +164,16 @@ CREATE TABLE ingest.communities AS SELECT 'example' AS name`)
 // On managed Postgres, the user only owns its database and may create roles.
 func TestMigrate_WorksWithoutSuperuser(t *testing.T) {
 	t.Parallel()
-	admin := pgtest.New(t)
-	user := "migrator_" + strings.ToLower(rand.Text()[:12])
-	_, err := admin.Exec(t.Context(), "CREATE ROLE "+user+" LOGIN CREATEROLE")
+	// Since Postgres 16, the user cannot grant roles that another user created, as on the shared server.
+	server := pgtest.StartServer(t, local.Config{Throwaway: true})
+	_, err := pool(t, server, "").Exec(t.Context(), `CREATE USER app CREATEROLE; ALTER DATABASE apiary OWNER TO app`)
 	require.NoError(t, err)
-	t.Cleanup(func() {
-		_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP ROLE "+user)
-		require.NoError(t, err)
-	})
-	u, err := url.Parse(pgtest.Empty(t))
-	require.NoError(t, err)
-	_, err = admin.Exec(t.Context(),
-		"ALTER DATABASE "+pgx.Identifier{strings.TrimPrefix(u.Path, "/")}.Sanitize()+" OWNER TO "+user)
-	require.NoError(t, err)
-	u.User = url.User(user)
-	require.NoError(t, postgres.Migrate(t.Context(), u.String()))
-	for _, role := range []string{"apiary_ingest", "apiary_search", "apiary_audit", "apiary_workflow", "apiary_media"} {
-		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, u.String(), role)), role)
+	db := server + "&user=app"
+	require.NoError(t, postgres.Migrate(t.Context(), db))
+	for _, role := range postgres.Roles() {
+		require.NoError(t, postgres.CheckSchema(t.Context(), pool(t, db, role)), role)
 	}
 	// The trigger that creates the log runs as the migrating user.
-	_, err = pool(t, u.String(), "apiary_ingest").Exec(t.Context(), `INSERT INTO ingest.communities DEFAULT VALUES`)
+	_, err = pool(t, db, "apiary_ingest").Exec(t.Context(), `INSERT INTO ingest.communities DEFAULT VALUES`)
 	require.NoError(t, err)
 }

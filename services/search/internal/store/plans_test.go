@@ -3,10 +3,7 @@ package store
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -24,8 +21,6 @@ import (
 	"github.com/apiary-relay/apiary/services/search/internal/fixture"
 	"github.com/apiary-relay/apiary/services/search/internal/plan"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden plans")
 
 // node is a node of EXPLAIN's output.
 type node struct {
@@ -172,12 +167,13 @@ func TestPlans_MatchGolden(t *testing.T) {
 			"%s after ANALYZE found the tables empty", c.name)
 	}
 	db.Seed(t, 60_000)
+	plans := s.planComparer(t)
 	for _, c := range statements(t) {
 		t.Run(c.name, func(t *testing.T) {
 			tree := s.explain(t, c.plan, true)
-			golden(t, c.name, tree.normalize())
+			plans.requireGolden(t, c.name, tree.normalize())
 			require.Empty(t, tree.filteredKeys(), "key columns must be index conditions, not filters")
-			require.Equal(t, tree.normalize(), before[c.name], "plan differs on empty tables")
+			plans.requireEqual(t, tree.normalize(), before[c.name], "plan differs on empty tables")
 			read := tree.rowsRead()
 			require.NotZero(t, read)
 			require.LessOrEqual(t, read, float64(c.values*(3*planLimit+13)), "rows read")
@@ -376,11 +372,10 @@ func (n *node) render(b *strings.Builder, depth int) {
 	}
 }
 
-// rowsRead returns the number of rows scanned in the event tables, including filtered rows.
+// rowsRead returns the number of rows scanned in largeTables, including filtered rows.
 func (n *node) rowsRead() float64 {
 	sum := 0.0
-	if slices.Contains([]string{"events", "event_tags", "addresses", "documents", "replies"},
-		n.Relation) {
+	if slices.Contains(largeTables, n.Relation) {
 		sum = (n.Rows + n.Removed) * n.Loops
 	}
 	for i := range n.Plans {
@@ -418,16 +413,4 @@ func (n *node) scanTypes() []string {
 		list = append(list, n.Plans[i].scanTypes()...)
 	}
 	return list
-}
-
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", "plans", name+".txt")
-	if *update {
-		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, string(want), got, "plan changed; review it and rerun with -update if it is acceptable")
 }

@@ -74,6 +74,9 @@ ORDER BY q.n`
 	// from banned users are included only if they were reviewed, so that the outcome stays visible.
 	// The JSON is fetched only for the selected rows.
 	//
+	// The condition on ord is always true, and satisfies the predicate of events_kind. Postgres 17 and
+	// newer would drop IS NOT NULL as redundant, and then read the community's whole log.
+	//
 	// Parameters: community, now, rows to scan, per-member count, per-member bytes, total bytes, total
 	// count.
 	//
@@ -81,7 +84,7 @@ ORDER BY q.n`
 	reports = `
 WITH newest AS MATERIALIZED (
     SELECT e.created_at, e.id, e.pubkey, e.size FROM ingest.events e
-    WHERE e.community_id = $1 AND e.kind = 1984 AND e.ord IS NOT NULL AND e.channel_id IS NULL
+    WHERE e.community_id = $1 AND e.kind = 1984 AND e.ord >= 0 AND e.channel_id IS NULL
         AND (e.expires_at IS NULL OR e.expires_at > $2)
     ORDER BY e.ord DESC LIMIT $3
 ), reporter AS MATERIALIZED (

@@ -154,5 +154,5 @@ func TestStatements_UseIndexes(t *testing.T) {
 		}
 		return nil
 	}))
-	golden(t, "statements", b.String())
+	s.planComparer(t).requireGolden(t, "statements", b.String())
 }
