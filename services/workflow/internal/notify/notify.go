@@ -105,6 +105,8 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
+	// The dashboard needs a series before the first notification.
+	s.outcomes.Add(context.Background(), 0, labels(viaPush, outcomeSent))
 	s.jobs, err = river.NewClient(riverpgxv5.New(s.db), &river.Config{
 		Schema: "workflow", Logger: s.log, MaxAttempts: maxCrashes,
 		FetchCooldown: river.FetchCooldownMin, // also throttles notifications of new jobs
@@ -205,6 +207,9 @@ const (
 )
 
 func (s *Service) count(ctx context.Context, transport, outcome string) {
-	s.outcomes.Add(ctx, 1,
-		metric.WithAttributes(attribute.String("transport", transport), attribute.String("outcome", outcome)))
+	s.outcomes.Add(ctx, 1, labels(transport, outcome))
+}
+
+func labels(transport, outcome string) metric.MeasurementOption {
+	return metric.WithAttributes(attribute.String("transport", transport), attribute.String("outcome", outcome))
 }
