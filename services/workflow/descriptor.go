@@ -86,6 +86,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	}
 	group := lifecycle.NewGroup(lifecycle.Config{Log: env.Log})
 	group.Add("usage", lifecycle.Func(func(ctx context.Context, ready func()) error {
+		notifier.InitMetrics(ctx)
 		ready()
 		events.Run(ctx, env.Bus, env.Log)
 		return nil

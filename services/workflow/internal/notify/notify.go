@@ -105,8 +105,6 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	// The dashboard needs a series before the first notification.
-	s.outcomes.Add(context.Background(), 0, labels(viaPush, outcomeSent))
 	s.jobs, err = river.NewClient(riverpgxv5.New(s.db), &river.Config{
 		Schema: "workflow", Logger: s.log, MaxAttempts: maxCrashes,
 		FetchCooldown: river.FetchCooldownMin, // also throttles notifications of new jobs
@@ -115,6 +113,11 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		return nil, fmt.Errorf("create job queue: %w", err)
 	}
 	return s, nil
+}
+
+// InitMetrics exports the series that the dashboard needs before the first notification.
+func (s *Service) InitMetrics(ctx context.Context) {
+	s.outcomes.Add(ctx, 0, labels(viaPush, outcomeSent))
 }
 
 // Close closes idle connections to push services.
