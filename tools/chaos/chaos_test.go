@@ -117,7 +117,6 @@ func TestRun_DetectsInjectedViolations(t *testing.T) {
 	require.ErrorIs(t, err, errViolations)
 	r := parseResult(t, out.String())
 	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.LongestPause = 0, 0, 0, 0, 0
-	r.Repeated = 0
 	require.Equal(t, result{Missed: 1, Duplicated: 1, Forbidden: 1, UnexplainedClose: 1}, r)
 	for _, want := range []string{
 		"quiet: missed: ", "quiet: duplicated: ", "quiet: forbidden: ", "quiet: unexplained: CLOSED ",
