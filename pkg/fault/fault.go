@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -10,12 +11,16 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 )
 
 // Error is a failure with a Reason. Create one with New, Wrap or Internal, and do not modify it.
 type Error struct {
 	// Reason determines the NIP-01 prefix, gRPC code and HTTP status.
 	Reason Reason
+	// Code refines Reason for clients. If it is empty, [CodeOf] returns the reason's general code.
+	Code errcode.Code
 	// Message is sent to the client. It has no prefix and must not reveal hidden data.
 	Message string
 	// Cause is logged but never sent. It may be nil.
@@ -52,6 +57,13 @@ func Internal(err error) *Error {
 func (e *Error) After(d time.Duration) *Error {
 	c := *e
 	c.RetryAfter = d
+	return &c
+}
+
+// WithCode returns a copy of e with a specific code.
+func (e *Error) WithCode(code errcode.Code) *Error {
+	c := *e
+	c.Code = code
 	return &c
 }
 
@@ -115,6 +127,12 @@ func ReasonOf(err error) Reason {
 		return Accepted
 	}
 	return From(err).Reason
+}
+
+// CodeOf returns the stable code of err, which must not be nil.
+func CodeOf(err error) errcode.Code {
+	e := From(err)
+	return cmp.Or(e.Code, lookup(e.Reason).general)
 }
 
 // Message returns err's public message without a prefix. It is empty for nil and for cancellation.

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"maps"
 	"strings"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -18,6 +20,7 @@ const Domain = "apiary"
 const (
 	reasonPrefix = "REASON_"
 	refKey       = "ref"
+	codeKey      = "code"
 )
 
 // GRPCStatus converts e to a gRPC status with an ErrorInfo detail, and a RetryInfo detail if
@@ -29,9 +32,8 @@ func (e *Error) GRPCStatus() *status.Status {
 	}
 	s := status.New(Code(e.Reason), msg)
 	info := &errdetails.ErrorInfo{Reason: strings.TrimPrefix(e.Reason.String(), reasonPrefix), Domain: Domain}
-	if e.Ref != "" {
-		info.Metadata = map[string]string{refKey: e.Ref}
-	}
+	info.Metadata = map[string]string{refKey: e.Ref, codeKey: string(e.Code)}
+	maps.DeleteFunc(info.GetMetadata(), func(_, value string) bool { return value == "" })
 	withInfo, err := s.WithDetails(info)
 	if err != nil { // only for codes.OK, which is not an error
 		return s
@@ -61,6 +63,7 @@ func fromStatus(s *status.Status, err error) *Error {
 				e.Reason = Reason(n)
 				e.Message = s.Message()
 				e.Ref = d.GetMetadata()[refKey]
+				e.Code = errcode.Code(d.GetMetadata()[codeKey])
 				known = true
 				e.remote = true
 			}

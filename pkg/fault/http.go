@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 )
 
 // Handler is HTTP middleware that recovers from panics. It logs the stack and responds with status
@@ -36,7 +38,7 @@ func (w *trackingWriter) handlePanic(r *http.Request, log *slog.Logger, v any) {
 	if w.started {
 		panic(http.ErrAbortHandler) // a partial response must not look complete
 	}
-	body, _ := json.Marshal(map[string]string{"error": Message(err)}) // strings always marshal
+	body, _ := json.Marshal(map[string]string{"error": Message(err), "code": string(errcode.Internal)})
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusInternalServerError)
 	_, _ = w.Write(body) // fails only if the client disconnected

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -54,8 +55,9 @@ const (
 
 // row is the external representation of a reason.
 type row struct {
-	prefix    string // NIP-01 or NIP-42 prefix without the colon
-	fallback  string // public message when the error has none
+	prefix    string       // NIP-01 or NIP-42 prefix without the colon
+	fallback  string       // public message when the error has none
+	general   errcode.Code // code when the error has none
 	code      codes.Code
 	status    int
 	retryable bool
@@ -66,23 +68,59 @@ const statusClientClosed = 499
 
 // table is indexed by Reason.
 var table = [...]row{
-	Accepted:      {"", "", codes.OK, http.StatusOK, false},
-	Duplicate:     {"duplicate", "already have this", codes.AlreadyExists, http.StatusConflict, false},
-	Invalid:       {"invalid", "malformed request", codes.InvalidArgument, http.StatusBadRequest, false},
-	Pow:           {"pow", "more proof of work is needed", codes.FailedPrecondition, http.StatusBadRequest, false},
-	AuthRequired:  {"auth-required", "authenticate first", codes.Unauthenticated, http.StatusUnauthorized, false},
-	Restricted:    {"restricted", "not allowed", codes.PermissionDenied, http.StatusForbidden, false},
-	Blocked:       {"blocked", "not accepted here", codes.PermissionDenied, http.StatusForbidden, false},
-	RateLimited:   {"rate-limited", "slow down", codes.ResourceExhausted, http.StatusTooManyRequests, true},
-	Mute:          {"mute", "no one was listening", codes.FailedPrecondition, http.StatusConflict, false},
-	Unsupported:   {"unsupported", "not supported", codes.Unimplemented, http.StatusNotImplemented, false},
-	NotFound:      {"error", "not found", codes.NotFound, http.StatusNotFound, false},
-	Conflict:      {"error", "conflicting change, try again", codes.Aborted, http.StatusConflict, true},
-	Overloaded:    {"error", "temporarily unavailable, try again", codes.Unavailable, http.StatusServiceUnavailable, true},
-	Timeout:       {"error", "timed out, try again", codes.DeadlineExceeded, http.StatusGatewayTimeout, true},
-	Canceled:      {"", "", codes.Canceled, statusClientClosed, false},
-	InternalFault: {"error", "internal", codes.Internal, http.StatusInternalServerError, false},
-	Exists:        {"duplicate", "already exists", codes.AlreadyExists, http.StatusConflict, false},
+	Accepted: {
+		"", "", "", codes.OK, http.StatusOK, false,
+	},
+	Duplicate: {
+		"duplicate", "already have this", errcode.AlreadyExists, codes.AlreadyExists, http.StatusConflict, false,
+	},
+	Invalid: {
+		"invalid", "malformed request", errcode.Invalid, codes.InvalidArgument, http.StatusBadRequest, false,
+	},
+	Pow: {
+		"pow", "more proof of work is needed", errcode.ProofOfWorkRequired,
+		codes.FailedPrecondition, http.StatusBadRequest, false,
+	},
+	AuthRequired: {
+		"auth-required", "authenticate first", errcode.Unauthorized, codes.Unauthenticated, http.StatusUnauthorized, false,
+	},
+	Restricted: {
+		"restricted", "not allowed", errcode.Forbidden, codes.PermissionDenied, http.StatusForbidden, false,
+	},
+	Blocked: {
+		"blocked", "not accepted here", errcode.Blocked, codes.PermissionDenied, http.StatusForbidden, false,
+	},
+	RateLimited: {
+		"rate-limited", "slow down", errcode.RateLimited, codes.ResourceExhausted, http.StatusTooManyRequests, true,
+	},
+	Mute: {
+		"mute", "no one was listening", errcode.Conflict, codes.FailedPrecondition, http.StatusConflict, false,
+	},
+	Unsupported: {
+		"unsupported", "not supported", errcode.Unsupported, codes.Unimplemented, http.StatusNotImplemented, false,
+	},
+	NotFound: {
+		"error", "not found", errcode.NotFound, codes.NotFound, http.StatusNotFound, false,
+	},
+	Conflict: {
+		"error", "conflicting change, try again", errcode.Conflict, codes.Aborted, http.StatusConflict, true,
+	},
+	Overloaded: {
+		"error", "temporarily unavailable, try again", errcode.Unavailable,
+		codes.Unavailable, http.StatusServiceUnavailable, true,
+	},
+	Timeout: {
+		"error", "timed out, try again", errcode.Timeout, codes.DeadlineExceeded, http.StatusGatewayTimeout, true,
+	},
+	Canceled: {
+		"", "", errcode.Unavailable, codes.Canceled, statusClientClosed, false,
+	},
+	InternalFault: {
+		"error", "internal", errcode.Internal, codes.Internal, http.StatusInternalServerError, false,
+	},
+	Exists: {
+		"duplicate", "already exists", errcode.AlreadyExists, codes.AlreadyExists, http.StatusConflict, false,
+	},
 }
 
 // lookup returns the row for r. An unknown reason, such as one from a newer release, is treated as

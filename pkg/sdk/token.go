@@ -5,21 +5,21 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 )
 
 // CreateToken creates an API token. Its Secret, which goes in Config.Token, cannot be retrieved
 // later.
-func (c *Client) CreateToken(ctx context.Context, request apitoken.Request) (token apitoken.Token, err error) {
+func (c *Client) CreateToken(ctx context.Context, request api.TokenRequest) (token api.Token, err error) {
 	err = c.Call(ctx, http.MethodPost, "/api/tokens", request, &token)
 	return token, err
 }
 
 // Tokens returns issuer's unexpired API tokens, oldest first. Only owners and admins may list
 // another user's tokens, and do not see their channels.
-func (c *Client) Tokens(ctx context.Context, issuer nostr.PubKey) ([]apitoken.Token, error) {
-	var list apitoken.List
+func (c *Client) Tokens(ctx context.Context, issuer nostr.PubKey) ([]api.Token, error) {
+	var list api.TokenList
 	err := c.Call(ctx, http.MethodGet, "/api/tokens?issuer="+issuer.String(), nil, &list)
 	return list.Tokens, err
 }

@@ -8,12 +8,12 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // Unread summarizes what the user has not read, in all channels or in up to 100 given ones.
-func (c *Client) Unread(ctx context.Context, channels ...string) (summary readstate.Summary, err error) {
+func (c *Client) Unread(ctx context.Context, channels ...string) (summary api.UnreadSummary, err error) {
 	path := "/api/unread"
 	if len(channels) > 0 {
 		path += "?" + url.Values{"channel": channels}.Encode()
@@ -25,29 +25,29 @@ func (c *Client) Unread(ctx context.Context, channels ...string) (summary readst
 // Mark moves up to 100 of the user's read positions, and returns what remains unread in their
 // channels. It skips marks that refer to anything missing or hidden. The user's other devices receive
 // a nostr.KindReadPositions event.
-func (c *Client) Mark(ctx context.Context, marks ...readstate.Mark) (summary readstate.Summary, err error) {
-	err = c.Call(ctx, http.MethodPost, "/api/read", readstate.Update{Marks: marks}, &summary)
+func (c *Client) Mark(ctx context.Context, marks ...api.Mark) (summary api.UnreadSummary, err error) {
+	err = c.Call(ctx, http.MethodPost, "/api/read", api.ReadUpdate{Marks: marks}, &summary)
 	return summary, err
 }
 
 // Timeline returns a page of a channel or thread in arrival order, which is the order of read
 // positions. It returns ErrNotFound if the channel or the anchor is missing or hidden.
-func (c *Client) Timeline(ctx context.Context, request readstate.PageRequest) (page readstate.Page[Event], err error) {
+func (c *Client) Timeline(ctx context.Context, request api.HistoryRequest) (page api.HistoryPage[Event], err error) {
 	err = c.read(ctx, "/api/history", request, &page)
 	return page, err
 }
 
 // UnreadMessages returns up to limit (at most 100) messages of a timeline, starting with the first
 // unread one. It does not mark them read.
-func (c *Client) UnreadMessages(ctx context.Context, in readstate.Timeline, limit int) ([]Message, error) {
+func (c *Client) UnreadMessages(ctx context.Context, in api.Timeline, limit int) ([]Message, error) {
 	summary, err := c.Unread(ctx, in.Channel)
 	timelines := slices.Concat(summary.Channels, summary.Threads)
-	i := slices.IndexFunc(timelines, func(u readstate.Unread) bool { return u.Timeline == in })
+	i := slices.IndexFunc(timelines, func(u api.Unread) bool { return u.Timeline == in })
 	if i < 0 {
 		return nil, err
 	}
 	first := timelines[i].First
-	page, err := c.Timeline(ctx, readstate.PageRequest{Timeline: in, Around: first, Limit: 2 * limit})
+	page, err := c.Timeline(ctx, api.HistoryRequest{Timeline: in, Around: first, Limit: 2 * limit})
 	if err != nil {
 		return nil, err
 	}
@@ -57,12 +57,12 @@ func (c *Client) UnreadMessages(ctx context.Context, in readstate.Timeline, limi
 
 // ThreadOf returns the timeline of the thread that a channel message starts or replies in, or
 // ErrNotFound.
-func (c *Client) ThreadOf(ctx context.Context, message *nostr.Event) (readstate.Timeline, error) {
+func (c *Client) ThreadOf(ctx context.Context, message *nostr.Event) (api.Timeline, error) {
 	channel, ok := message.Channel()
 	if !ok {
-		return readstate.Timeline{}, c.notFound("channel message", message.ID)
+		return api.Timeline{}, c.notFound("channel message", message.ID)
 	}
-	thread := readstate.Timeline{Channel: channel, Thread: message.ID}
+	thread := api.Timeline{Channel: channel, Thread: message.ID}
 	for !Parent(message).IsZero() {
 		thread.Thread = cmp.Or(markedID(message, "root"), Parent(message)) // the root tag is optional
 		ancestor, err := c.Event(ctx, thread.Thread)

@@ -7,22 +7,22 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
 )
 
 // CreateWebhook creates a URL that posts to a channel, which the user must own or administer. The
 // result's URL and Secret cannot be retrieved later.
-func (c *Client) CreateWebhook(ctx context.Context, channel, name string) (created webhook.Webhook, err error) {
-	err = c.Call(ctx, http.MethodPost, "/api/webhooks", webhook.Request{Channel: channel, Name: name}, &created)
+func (c *Client) CreateWebhook(ctx context.Context, channel, name string) (created api.Webhook, err error) {
+	err = c.Call(ctx, http.MethodPost, "/api/webhooks", api.WebhookRequest{Channel: channel, Name: name}, &created)
 	return created, err
 }
 
 // Webhooks returns the incoming webhooks of a channel that the user owns or administers, oldest
 // first.
-func (c *Client) Webhooks(ctx context.Context, channel string) ([]webhook.Webhook, error) {
-	var list webhook.List
+func (c *Client) Webhooks(ctx context.Context, channel string) ([]api.Webhook, error) {
+	var list api.WebhookList
 	err := c.Call(ctx, http.MethodGet, "/api/webhooks?channel="+url.QueryEscape(channel), nil, &list)
 	return list.Webhooks, err
 }

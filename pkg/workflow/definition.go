@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 )
 
 const (
@@ -238,7 +238,7 @@ func (a Approver) Roles() []string {
 
 // Group returns the handle of the group that the user must also belong to, or "".
 func (a Approver) Group() string {
-	if handle, ok := strings.CutPrefix(string(a), "group:"); ok && usergroup.ValidHandle(handle) {
+	if handle, ok := strings.CutPrefix(string(a), "group:"); ok && api.ValidHandle(handle) {
 		return handle
 	}
 	return ""

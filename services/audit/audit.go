@@ -20,7 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
-	"github.com/apiary-relay/apiary/services/audit/internal/api"
+	"github.com/apiary-relay/apiary/services/audit/internal/routes"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
@@ -59,7 +59,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, metrics: m}
 	s.store = store.New(deps.DB, secret)
 	s.store.OnAppend = s.observeAppend
-	s.Handler = api.New(s.store, deps.Search, deps.Log)
+	s.Handler = routes.New(s.store, deps.Search, deps.Log)
 	return s, nil
 }
 

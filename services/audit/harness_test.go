@@ -21,8 +21,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -69,10 +68,10 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (f *fixture) client(community tenant.ID, key nostr.PubKey) auditlog.Client {
-	proxy := httpproxy.New(f, f.log)
+	proxy := httpapi.NewProxy(f, f.log)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller := httpauth.Caller{Community: community, PubKey: key}
-		proxy.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+		caller := httpapi.Caller{Community: community, PubKey: key}
+		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	f.t.Cleanup(server.Close)
 	return auditlog.Client{HTTP: client.NewHTTP(client.Config{URL: server.URL})}

@@ -19,7 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/quota/usage"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -29,10 +29,10 @@ import (
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/clientapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
-	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
@@ -182,9 +182,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	limiter := ratelimit.New(cfg.rateLimits(s.usage))
 	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
-	api := httpapi.New(httpapi.Config{
+	api := clientapi.New(clientapi.Config{
 		Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
-	}, httpapi.Deps{
+	}, clientapi.Deps{
 		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
 		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
 		Tokens:     ingestv1.NewTokenServiceClient(deps.Ingest),
@@ -238,8 +238,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return s, nil
 }
 
-func (s *Service) newAuthenticator(tokens httpauth.TokenStore) *httpauth.Authenticator {
-	a := httpauth.New(tokens, s.cfg.MaxHTTPRequests, apiTimeout)
+func (s *Service) newAuthenticator(tokens httpapi.TokenStore) *httpapi.Authenticator {
+	a := httpapi.NewAuthenticator(tokens, s.cfg.MaxHTTPRequests, apiTimeout)
 	a.Observe = s.accessLog.HTTP
 	return a
 }

@@ -5,13 +5,12 @@ import (
 	"log/slog"
 	"net/http"
 
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
+	"github.com/apiary-relay/apiary/services/gateway/internal/clientapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
-	"github.com/apiary-relay/apiary/services/gateway/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 )
@@ -20,7 +19,7 @@ import (
 //
 // The gateway authenticates a proxied route if it is wrapped in RequireMember. Otherwise the body
 // is streamed and the owning service must authenticate the request.
-func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairing.Server, deps Deps, log *slog.Logger) {
+func addRoutes(r *edge.Router, relay *edge.Relay, a *clientapi.API, pair *pairing.Server, deps Deps, log *slog.Logger) {
 	r.Handle("GET /{$}", relay.App.Page(relay.ServeRoot))
 	r.Handle("GET /assets/{file...}", relay.App.ServeAsset)
 	r.Handle("GET /sw.js", relay.App.File("sw.js", "text/javascript; charset=utf-8"))
@@ -28,77 +27,77 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 	r.Handle("GET /info", relay.ServeInfo)
 	r.Handle("GET /.well-known/nostr.json", relay.ServeNames)
 
-	r.Handle("POST /events", api.AllowToken(api.Submit, apitoken.MessagesWrite))
-	r.Handle("POST /query", api.AllowToken(api.Query, apitoken.MessagesRead))
-	r.Handle("POST /search", api.AllowToken(api.SearchText, apitoken.MessagesRead))
-	r.Handle("POST /count", api.AllowToken(api.Count, apitoken.MessagesRead))
-	r.Handle("GET /api/ids/{prefix}", api.CompleteID)
+	r.Handle("POST /events", a.AllowToken(a.Submit, api.ScopeMessagesWrite))
+	r.Handle("POST /query", a.AllowToken(a.Query, api.ScopeMessagesRead))
+	r.Handle("POST /search", a.AllowToken(a.SearchText, api.ScopeMessagesRead))
+	r.Handle("POST /count", a.AllowToken(a.Count, api.ScopeMessagesRead))
+	r.Handle("GET /api/ids/{prefix}", a.CompleteID)
 
-	r.Handle("POST /api/history", api.AllowToken(api.History, apitoken.MessagesRead))
-	r.Handle("GET /api/unread", api.AllowToken(api.Unread, apitoken.MessagesRead))
-	r.Handle("POST /api/read", api.AllowToken(api.MarkRead, apitoken.MessagesWrite))
+	r.Handle("POST /api/history", a.AllowToken(a.History, api.ScopeMessagesRead))
+	r.Handle("GET /api/unread", a.AllowToken(a.Unread, api.ScopeMessagesRead))
+	r.Handle("POST /api/read", a.AllowToken(a.MarkRead, api.ScopeMessagesWrite))
 
-	r.Handle("POST /api/tokens", api.CreateToken)
-	r.Handle("GET /api/tokens", api.ListTokens)
-	r.Handle("DELETE /api/tokens/{id}", api.RevokeToken)
+	r.Handle("POST /api/tokens", a.CreateToken)
+	r.Handle("GET /api/tokens", a.ListTokens)
+	r.Handle("DELETE /api/tokens/{id}", a.RevokeToken)
 
-	r.Handle("POST /{$}", api.Manage)
-	r.Handle("GET /moderation/reports", api.Reports)
-	r.Handle("GET /moderation/audit", api.Audit)
-	r.Handle("GET /moderation/restricted", api.Restricted)
+	r.Handle("POST /{$}", a.Manage)
+	r.Handle("GET /moderation/reports", a.Reports)
+	r.Handle("GET /moderation/audit", a.Audit)
+	r.Handle("GET /moderation/restricted", a.Restricted)
 
 	r.Handle("GET /invite/{code}", relay.App.Invite(edge.ServeInvite))
-	r.Handle("POST /api/invites", api.MintInvite)
-	r.Handle("GET /api/invites", api.ListInvites)
-	r.Handle("DELETE /api/invites/{id}", api.RevokeInvite)
-	r.Handle("POST /api/invites/claim", api.ClaimInvite)
-	r.Handle("POST /api/invites/accept-policy", api.AcceptPolicy)
-	r.Handle("GET /api/join-policy", api.JoinPolicy)
-	r.Handle("GET /api/join-policy/terms", api.Terms)
-	r.Handle("GET /api/join-policy/privacy", api.Privacy)
-	r.Handle("GET /terms", api.Terms)
-	r.Handle("GET /privacy", api.Privacy)
+	r.Handle("POST /api/invites", a.MintInvite)
+	r.Handle("GET /api/invites", a.ListInvites)
+	r.Handle("DELETE /api/invites/{id}", a.RevokeInvite)
+	r.Handle("POST /api/invites/claim", a.ClaimInvite)
+	r.Handle("POST /api/invites/accept-policy", a.AcceptPolicy)
+	r.Handle("GET /api/join-policy", a.JoinPolicy)
+	r.Handle("GET /api/join-policy/terms", a.Terms)
+	r.Handle("GET /api/join-policy/privacy", a.Privacy)
+	r.Handle("GET /terms", a.Terms)
+	r.Handle("GET /privacy", a.Privacy)
 
 	if deps.Pairing != nil {
 		r.Handle("GET /pair", pair.ServeHTTP)
 	}
 
 	proxy := func(backend http.RoundTripper, authFailed int) http.HandlerFunc {
-		return httpproxy.New(api.AccessLog.Transport(backend, authFailed), log).ServeHTTP
+		return httpapi.NewProxy(a.AccessLog.Transport(backend, authFailed), log).ServeHTTP
 	}
 
 	ingest := proxy(deps.Ingest, http.StatusUnauthorized)
-	r.Handle("GET /api/groups", api.RequireMember(0, ingest))
-	r.Handle("POST /api/groups", api.RequireMember(4<<10, ingest))
-	r.Handle("GET /api/groups/{handle}", api.RequireMember(0, ingest))
-	r.Handle("POST /api/groups/{handle}", api.RequireMember(16<<10, ingest))
-	r.Handle("DELETE /api/groups/{handle}", api.RequireMember(0, ingest))
-	r.Handle("PUT /api/groups/{handle}/channels/{channel}", api.RequireMember(0, ingest))
-	r.Handle("DELETE /api/groups/{handle}/channels/{channel}", api.RequireMember(0, ingest))
+	r.Handle("GET /api/groups", a.RequireMember(0, ingest))
+	r.Handle("POST /api/groups", a.RequireMember(4<<10, ingest))
+	r.Handle("GET /api/groups/{handle}", a.RequireMember(0, ingest))
+	r.Handle("POST /api/groups/{handle}", a.RequireMember(16<<10, ingest))
+	r.Handle("DELETE /api/groups/{handle}", a.RequireMember(0, ingest))
+	r.Handle("PUT /api/groups/{handle}/channels/{channel}", a.RequireMember(0, ingest))
+	r.Handle("DELETE /api/groups/{handle}/channels/{channel}", a.RequireMember(0, ingest))
 
-	scim := api.AllowToken(api.RequireMember(1<<20, ingest), apitoken.SCIM)
+	scim := a.AllowToken(a.RequireMember(1<<20, ingest), api.ScopeSCIM)
 	r.Handle("GET /scim/v2/{path...}", scim)
 	r.Handle("POST /scim/v2/{path...}", scim)
 	r.Handle("PUT /scim/v2/{path...}", scim)
 	r.Handle("PATCH /scim/v2/{path...}", scim)
 	r.Handle("DELETE /scim/v2/{path...}", scim)
-	r.Handle("GET /api/scim", api.RequireMember(0, ingest))
+	r.Handle("GET /api/scim", a.RequireMember(0, ingest))
 
 	r.Handle("GET /api/sign-in", ingest)
-	r.Handle("POST /api/sign-in/start", api.RequireKey(ingest))
-	r.Handle("GET /api/sign-in/callback", httpapi.SignInCallback)
-	r.Handle("POST /api/sign-in/finish", api.RequireKey(ingest))
+	r.Handle("POST /api/sign-in/start", a.RequireKey(ingest))
+	r.Handle("GET /api/sign-in/callback", clientapi.SignInCallback)
+	r.Handle("POST /api/sign-in/finish", a.RequireKey(ingest))
 	r.Handle("POST /api/sign-in/logout", ingest)
-	r.Handle("GET /api/sign-in/provider", api.RequireMember(0, ingest))
-	r.Handle("PUT /api/sign-in/provider", api.RequireMember(64<<10, ingest))
-	r.Handle("DELETE /api/sign-in/provider", api.RequireMember(0, ingest))
-	r.Handle("GET /api/sign-in/people", api.RequireMember(0, ingest))
+	r.Handle("GET /api/sign-in/provider", a.RequireMember(0, ingest))
+	r.Handle("PUT /api/sign-in/provider", a.RequireMember(64<<10, ingest))
+	r.Handle("DELETE /api/sign-in/provider", a.RequireMember(0, ingest))
+	r.Handle("GET /api/sign-in/people", a.RequireMember(0, ingest))
 
 	if deps.Audit != nil {
 		audit := proxy(deps.Audit, http.StatusUnauthorized)
-		r.Handle("GET /audit/entries", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
-		r.Handle("GET /audit/checkpoint", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
-		r.Handle("GET /audit/proof", api.AllowToken(api.RequireMember(0, audit), apitoken.AuditRead))
+		r.Handle("GET /audit/entries", a.AllowToken(a.RequireMember(0, audit), api.ScopeAuditRead))
+		r.Handle("GET /audit/checkpoint", a.AllowToken(a.RequireMember(0, audit), api.ScopeAuditRead))
+		r.Handle("GET /audit/proof", a.AllowToken(a.RequireMember(0, audit), api.ScopeAuditRead))
 	}
 
 	if deps.Workflow != nil {
@@ -107,55 +106,55 @@ func addRoutes(r *edge.Router, relay *edge.Relay, api *httpapi.API, pair *pairin
 		r.Handle("POST /hooks/{id}", hooks)
 		r.Handle("POST /webhooks/{id}", hooks)
 		r.Handle("POST /webhooks/{id}/{secret}", hooks)
-		r.Handle("POST /api/webhooks", api.RequireMember(4<<10, workflow))
-		r.Handle("GET /api/webhooks", api.RequireMember(0, workflow))
-		r.Handle("DELETE /api/webhooks/{id}", api.RequireMember(0, workflow))
-		r.Handle("POST /workflows/validate", api.RequireMember(64<<10, workflow))
-		r.Handle("GET /workflows/settings", api.RequireMember(0, workflow))
-		r.Handle("GET /workflows/{id}", api.RequireMember(0, workflow))
-		r.Handle("POST /workflows/{id}/disable", api.RequireMember(0, workflow))
-		r.Handle("POST /workflows/{id}/enable", api.RequireMember(0, workflow))
-		r.Handle("PUT /workflows/{id}/secrets/{name}", api.RequireMember(64<<10, workflow))
-		r.Handle("DELETE /workflows/{id}/secrets/{name}", api.RequireMember(0, workflow))
-		r.Handle("GET /workflows/{id}/runs", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
-		r.Handle("GET /workflows/{id}/runs/{run}", api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
+		r.Handle("POST /api/webhooks", a.RequireMember(4<<10, workflow))
+		r.Handle("GET /api/webhooks", a.RequireMember(0, workflow))
+		r.Handle("DELETE /api/webhooks/{id}", a.RequireMember(0, workflow))
+		r.Handle("POST /workflows/validate", a.RequireMember(64<<10, workflow))
+		r.Handle("GET /workflows/settings", a.RequireMember(0, workflow))
+		r.Handle("GET /workflows/{id}", a.RequireMember(0, workflow))
+		r.Handle("POST /workflows/{id}/disable", a.RequireMember(0, workflow))
+		r.Handle("POST /workflows/{id}/enable", a.RequireMember(0, workflow))
+		r.Handle("PUT /workflows/{id}/secrets/{name}", a.RequireMember(64<<10, workflow))
+		r.Handle("DELETE /workflows/{id}/secrets/{name}", a.RequireMember(0, workflow))
+		r.Handle("GET /workflows/{id}/runs", a.AllowToken(a.RequireMember(0, workflow), api.ScopeWorkflowsRead))
+		r.Handle("GET /workflows/{id}/runs/{run}", a.AllowToken(a.RequireMember(0, workflow), api.ScopeWorkflowsRead))
 		r.Handle("GET /workflows/{id}/runs/{run}/approvals",
-			api.AllowToken(api.RequireMember(0, workflow), apitoken.WorkflowsRead))
-		r.Handle("POST /workflows/{id}/runs/{run}/cancel", api.RequireMember(0, workflow))
+			a.AllowToken(a.RequireMember(0, workflow), api.ScopeWorkflowsRead))
+		r.Handle("POST /workflows/{id}/runs/{run}/cancel", a.RequireMember(0, workflow))
 
-		r.Handle("GET /api/notifications", api.RequireMember(0, workflow))
-		r.Handle("POST /api/notifications/preferences", api.RequireMember(notification.MaxBodySize, workflow))
-		r.Handle("POST /api/notifications/devices", api.RequireMember(4<<10, workflow))
-		r.Handle("DELETE /api/notifications/devices/{id}", api.RequireMember(0, workflow))
-		r.Handle("PUT /api/notifications/email", api.RequireMember(1<<10, workflow))
-		r.Handle("POST /api/notifications/email/verify", api.RequireMember(1<<10, workflow))
-		r.Handle("DELETE /api/notifications/email", api.RequireMember(0, workflow))
-		r.Handle("PUT /api/notifications/settings", api.RequireMember(1<<10, workflow))
-		r.Handle("POST /api/notifications/activity", api.RequireMember(1<<10, workflow))
+		r.Handle("GET /api/notifications", a.RequireMember(0, workflow))
+		r.Handle("POST /api/notifications/preferences", a.RequireMember(api.MaxPreferencesSize, workflow))
+		r.Handle("POST /api/notifications/devices", a.RequireMember(4<<10, workflow))
+		r.Handle("DELETE /api/notifications/devices/{id}", a.RequireMember(0, workflow))
+		r.Handle("PUT /api/notifications/email", a.RequireMember(1<<10, workflow))
+		r.Handle("POST /api/notifications/email/verify", a.RequireMember(1<<10, workflow))
+		r.Handle("DELETE /api/notifications/email", a.RequireMember(0, workflow))
+		r.Handle("PUT /api/notifications/settings", a.RequireMember(1<<10, workflow))
+		r.Handle("POST /api/notifications/activity", a.RequireMember(1<<10, workflow))
 		r.Handle("GET /unsubscribe/{token}", hooks)
 		r.Handle("POST /unsubscribe/{token}", hooks)
 	}
 
 	if deps.Media != nil {
 		media := proxy(deps.Media, http.StatusUnauthorized)
-		r.Handle("GET /{blob}", api.AllowToken(media, apitoken.FilesRead))
-		r.Handle("DELETE /{blob}", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("HEAD /upload", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("PUT /upload", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("HEAD /media", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("PUT /media", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("PUT /mirror", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("PUT /report", api.ReportBlob)
-		r.Handle("GET /list/{pubkey}", api.AllowToken(media, apitoken.FilesRead))
-		r.Handle("GET /media/{blob}", api.AllowToken(media, apitoken.FilesRead))
-		r.Handle("PUT /media/upload", api.AllowToken(media, apitoken.FilesWrite))
-		r.Handle("GET /api/media/usage", api.RequireMember(0, media))
-		r.Handle("GET /api/media/settings", api.RequireMember(0, media))
-		r.Handle("PUT /api/media/settings", api.RequireMember(1<<10, media))
-		r.Handle("PUT /api/media/blocked/{blob}", api.RequireMember(0, media))
-		r.Handle("DELETE /api/media/blocked/{blob}", api.RequireMember(0, media))
+		r.Handle("GET /{blob}", a.AllowToken(media, api.ScopeFilesRead))
+		r.Handle("DELETE /{blob}", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("HEAD /upload", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("PUT /upload", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("HEAD /media", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("PUT /media", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("PUT /mirror", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("PUT /report", a.ReportBlob)
+		r.Handle("GET /list/{pubkey}", a.AllowToken(media, api.ScopeFilesRead))
+		r.Handle("GET /media/{blob}", a.AllowToken(media, api.ScopeFilesRead))
+		r.Handle("PUT /media/upload", a.AllowToken(media, api.ScopeFilesWrite))
+		r.Handle("GET /api/media/usage", a.RequireMember(0, media))
+		r.Handle("GET /api/media/settings", a.RequireMember(0, media))
+		r.Handle("PUT /api/media/settings", a.RequireMember(1<<10, media))
+		r.Handle("PUT /api/media/blocked/{blob}", a.RequireMember(0, media))
+		r.Handle("DELETE /api/media/blocked/{blob}", a.RequireMember(0, media))
 
-		git := api.AllowToken(skipChallenges(media, proxy(deps.Media, 0)), apitoken.ReposRead, apitoken.ReposWrite)
+		git := a.AllowToken(skipChallenges(media, proxy(deps.Media, 0)), api.ScopeReposRead, api.ScopeReposWrite)
 		r.Handle("GET /git/{owner}/{repo}/info/refs", git)
 		r.Handle("POST /git/{owner}/{repo}/git-upload-pack", git)
 		r.Handle("POST /git/{owner}/{repo}/git-receive-pack", git)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
@@ -22,7 +22,7 @@ import (
 func TestRoutes_ProxyUploadWithResolvedCaller(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, r *http.Request) {
 		n, _ := io.Copy(io.Discard, r.Body)
-		c := httpauth.CallerFrom(r.Context())
+		c := httpapi.CallerFrom(r.Context())
 		fmt.Fprintln(w, c.Community, c.Host, c.IP, c.PubKey.IsZero(), n)
 	}))
 	spoofed := http.Header{"Apiary-Caller": {`{"community":99}`}, "X-Forwarded-For": {"192.0.2.1"}}
@@ -55,7 +55,7 @@ func TestRoutes_BlobWildcardMatchesOnlyHashes(t *testing.T) {
 
 func TestRoutes_RequireMemberAuthenticatesBeforeProxying(t *testing.T) {
 	gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, httpauth.CallerFrom(r.Context()).PubKey)
+		fmt.Fprint(w, httpapi.CallerFrom(r.Context()).PubKey)
 	}))
 	const path = "/audit/entries?limit=1"
 	status, body := gw.Get("alice", path, path)

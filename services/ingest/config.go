@@ -11,7 +11,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
 // Config holds the ingest.* settings. See package config for the struct tags.
@@ -80,7 +80,7 @@ func (c *Config) Validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	_, secretErr := people.NewKeyring(c.EscrowSecret.Reveal())
+	_, secretErr := account.NewKeyring(c.EscrowSecret.Reveal())
 	check(secretErr == nil, "escrow-secret: %w", secretErr)
 	_, err := nostr.ParsePubKey(c.PreviousRelayPubkey)
 	check(err == nil || c.PreviousRelayPubkey == "", "previous-relay-pubkey must be 64 hex digits")

@@ -8,9 +8,8 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/provisioning"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/scim"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -32,10 +31,10 @@ func (s *Service) buildHandler() http.Handler {
 	for pattern, route := range s.groups.Routes() {
 		mux.Handle(pattern, s.serveJSON(route))
 	}
-	scim := &provisioning.Server{DB: s.store, Groups: s.groups, PublicError: s.publicError, Observe: s.metrics.recordSCIM}
-	mux.Handle(provisioning.Prefix+"/", scim)
-	mux.Handle("GET /api/scim", s.serveJSON(scim.Status))
-	return httpproxy.Receive(mux)
+	provisioning := &scim.Server{DB: s.store, Groups: s.groups, PublicError: s.publicError, Observe: s.metrics.recordSCIM}
+	mux.Handle(scim.Prefix+"/", provisioning)
+	mux.Handle("GET /api/scim", s.serveJSON(provisioning.Status))
+	return httpapi.Receive(mux)
 }
 
 // serveJSON returns a handler that responds with the result of route.
@@ -43,10 +42,10 @@ func (s *Service) serveJSON(route func(*http.Request) (any, error)) http.Handler
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := route(r)
 		if err != nil {
-			httpjson.Fail(w, s.publicError(r, err))
+			httpapi.Fail(w, s.publicError(r, err))
 			return
 		}
-		httpjson.Write(w, http.StatusOK, result)
+		httpapi.WriteJSON(w, http.StatusOK, result)
 	}
 }
 

@@ -28,21 +28,20 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
-	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
-	"github.com/apiary-relay/apiary/services/ingest/internal/login"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/oidc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/verify"
 )
@@ -99,9 +98,9 @@ type Service struct {
 	identities  *identity.Store
 	groups      *groups.Store
 	moderation  *moderation.Store
-	people      *people.Store
-	login       *login.Server
-	keyring     *people.Keyring
+	people      *account.Store
+	login       *oidc.Server
+	keyring     *account.Keyring
 	tokens      *tokens.Server
 	huddles     *huddle.Server
 	communities *communities.Store
@@ -163,12 +162,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
-	if s.keyring, err = people.NewKeyring(cfg.EscrowSecret.Reveal()); err != nil {
+	if s.keyring, err = account.NewKeyring(cfg.EscrowSecret.Reveal()); err != nil {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
 	commands := s.buildStores(deps.DB, key)
-	s.login, err = login.New(login.Deps{
+	s.login, err = oidc.New(oidc.Deps{
 		People: s.people, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
 		SignIns: x.signIns, Renewals: x.renewals,
 	})
@@ -195,7 +194,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterDirectoryServiceServer(r, &communities.Server{
 			Store: s.communities, Announce: s.announce, WakePurge: s.deleted.fire,
 		})
-		ingestv1.RegisterHistoryServiceServer(r, &history.Server{
+		ingestv1.RegisterHistoryServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.fire, Imported: x.imported, Identities: s.identities,
 		})

@@ -7,22 +7,19 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -39,15 +36,15 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		OnRoster: s.announceRoster,
 	})
 	s.channels = channel.New(s.store,
-		channelquota.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
+		channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})
 	s.members = membership.New(s.store, s.cfg.joinPolicy(key))
-	s.people = people.New(s.store, s.keyring)
+	s.people = account.New(s.store, s.keyring)
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
 	s.tokens = &tokens.Server{DB: s.store}
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.fire, Observe: s.metrics.recordGroupSync}
-	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p people.Person) error {
+	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)
 	})
 	s.huddles = &huddle.Server{DB: s.store}
@@ -57,9 +54,8 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
 
 	s.channels.Register(commands)
-	curation.Register(commands)
-	conversation.Register(commands,
-		channelquota.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
+	channel.RegisterConversations(commands,
+		channel.Quota{Member: s.cfg.ConversationsPerMember, Community: s.cfg.ConversationsPerCommunity})
 	s.members.Register(commands)
 	s.identities.Register(commands)
 	moderation.Register(commands)

@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/timeline"
@@ -31,10 +31,10 @@ func (s *Service) ReadTimeline(
 	if err != nil {
 		return nil, err
 	}
-	wanted := readstate.PageRequest{
-		Timeline: readstate.Timeline{Channel: req.GetChannel(), Thread: readstate.IDOf(req.GetThread())},
-		Before:   readstate.IDOf(req.GetBefore()), After: readstate.IDOf(req.GetAfter()),
-		Around: readstate.IDOf(req.GetAround()), Limit: int(req.GetLimit()),
+	wanted := api.HistoryRequest{
+		Timeline: api.Timeline{Channel: req.GetChannel(), Thread: api.IDOf(req.GetThread())},
+		Before:   api.IDOf(req.GetBefore()), After: api.IDOf(req.GetAfter()),
+		Around: api.IDOf(req.GetAround()), Limit: int(req.GetLimit()),
 	}
 	for _, k := range req.GetKinds() {
 		wanted.Kinds = append(wanted.Kinds, nostr.Kind(min(k, math.MaxUint16)))
@@ -42,7 +42,7 @@ func (s *Service) ReadTimeline(
 	if err := wanted.Validate(); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	var page readstate.Page[[]byte]
+	var page api.HistoryPage[[]byte]
 	err = s.store.Read(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
 		page, err = timeline.Page(ctx, conn, r, wanted)
 		return err
@@ -67,8 +67,8 @@ func (s *Service) CountUnread(
 	switch {
 	case err != nil:
 		return nil, err
-	case len(channels) > readstate.MaxMarks:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("a request can name at most %d channels", readstate.MaxMarks))
+	case len(channels) > api.MaxMarks:
+		return nil, fault.New(fault.Invalid, fmt.Sprintf("a request can name at most %d channels", api.MaxMarks))
 	case slices.ContainsFunc(channels, func(h string) bool { return !nostr.ValidChannelID(h) }):
 		return nil, fault.New(fault.Invalid, "channel must be a channel ID")
 	}

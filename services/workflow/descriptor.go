@@ -17,15 +17,15 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
-	"github.com/apiary-relay/apiary/services/workflow/internal/httpapi"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
+	"github.com/apiary-relay/apiary/services/workflow/internal/routes"
 )
 
 // Role is the service's database role.
@@ -96,7 +96,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
-	return service{group, httpproxy.Receive(httpapi.New(eng, webhooks, notifier, env.Log))}, nil
+	return service{group, httpapi.Receive(routes.New(eng, webhooks, notifier, env.Log))}, nil
 }
 
 func probeSMTP(m *mailer.Mailer) clusterstatus.Probe {

@@ -38,7 +38,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlPruneTimeouts",
 		"services/ingest/internal/moderation.sqlSanctions",
 		"services/ingest/internal/moderation.sqlMoveSanctions",
-		"services/ingest/internal/people.sqlBanLapsed",
+		"services/ingest/internal/signin/account.sqlBanLapsed",
 	},
 	"records the memberships that a ban ended": {
 		"services/ingest/internal/moderation.sqlFormerAccess",
@@ -54,12 +54,12 @@ var sanctionTableUsers = map[string][]string{
 		"services/search/internal/store.lists",
 		"services/search/internal/store.restrictions",
 	},
-	"labels a row of the import's report":    {"services/apiary/internal/buzzcmd.typeNames"},
+	"labels a row of the import's report":    {"services/apiary/internal/importer/buzz.typeNames"},
 	"reports when a cached decision expires": {"services/search/internal/store.topicAccess"},
 	"copies or deletes a whole community": {
 		"services/apiary/internal/backup.tables",
 		"services/ingest/internal/communities.purgeStatements",
-		"services/ingest/internal/history.sqlMemberTags",
+		"services/ingest/internal/importer.sqlMemberTags",
 	},
 }
 

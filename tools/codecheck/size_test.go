@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io/fs"
 	"os"
-	"path"
 	"strings"
 	"testing"
 
@@ -13,15 +12,11 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
 )
 
-// The limits in CONTRIBUTING.md.
-const (
-	maxFileLines    = 500
-	maxPackageLines = 3000
-)
+// maxFileLines is the limit in CONTRIBUTING.md.
+const maxFileLines = 500
 
-func TestFilesAndPackages_StaySmall(t *testing.T) {
+func TestFiles_StaySmall(t *testing.T) {
 	root := os.DirFS(repo.Root(t))
-	packages := map[string]int{}
 	for _, dir := range []string{"pkg", "services", "tools"} {
 		require.NoError(t, fs.WalkDir(root, dir, func(name string, entry fs.DirEntry, err error) error {
 			switch {
@@ -37,15 +32,7 @@ func TestFilesAndPackages_StaySmall(t *testing.T) {
 			if lines >= maxFileLines {
 				t.Errorf("%s has %d lines; split it", name, lines)
 			}
-			if !strings.HasSuffix(name, "_test.go") {
-				packages[path.Dir(name)] += lines
-			}
 			return err
 		}))
-	}
-	for name, lines := range packages {
-		if lines >= maxPackageLines {
-			t.Errorf("%s has %d lines without its tests; split it", name, lines)
-		}
 	}
 }

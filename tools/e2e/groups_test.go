@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -110,18 +110,18 @@ func (f *groupFixture) inStudio(from *e2e.Client, k nostr.Kind, opts ...nostrtes
 
 func (f *groupFixture) create(handle string) {
 	f.Helper()
-	_, err := f.admin.CreateGroup(f.Context(), usergroup.Request{Handle: handle})
+	_, err := f.admin.CreateGroup(f.Context(), api.GroupRequest{Handle: handle})
 	require.NoError(f, err)
 }
 
 func (f *groupFixture) add(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, usergroup.Update{Add: f.keys(names...)}))
+	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Add: f.keys(names...)}))
 }
 
 func (f *groupFixture) remove(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, usergroup.Update{Remove: f.keys(names...)}))
+	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Remove: f.keys(names...)}))
 }
 
 func (f *groupFixture) link(handle string) {
@@ -186,7 +186,7 @@ func testGroupLink(f *groupFixture) {
 	f.requireMembers("lead", "ann", "ben")
 	linked, err := f.lead.Groups(f.Context(), studio)
 	require.NoError(f, err)
-	require.Equal(f, []usergroup.Group{{Handle: design, Name: design, Source: usergroup.Manual, MemberCount: 2}}, linked)
+	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, MemberCount: 2}}, linked)
 
 	filter := studioChat()
 	filter.Limit = new(0)
@@ -343,7 +343,7 @@ func testGroupGuests(f *groupFixture) {
 	guest := f.client("guest")
 	list, err := guest.Groups(f.Context(), "")
 	require.NoError(f, err)
-	require.Equal(f, []usergroup.Group{{Handle: design, Name: design, Source: usergroup.Manual, Joined: true}}, list)
+	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, Joined: true}}, list)
 	for _, handle := range []string{design, "board", "missing"} {
 		_, err = guest.Group(f.Context(), handle)
 		require.ErrorIs(f, err, sdk.ErrDenied)
@@ -351,21 +351,21 @@ func testGroupGuests(f *groupFixture) {
 }
 
 func testGroupRejections(f *groupFixture) {
-	for _, req := range []usergroup.Request{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
+	for _, req := range []api.GroupRequest{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
 		_, err := f.admin.CreateGroup(f.Context(), req)
 		require.ErrorIs(f, err, sdk.ErrInvalid)
 	}
-	_, err := f.admin.CreateGroup(f.Context(), usergroup.Request{Handle: design})
+	_, err := f.admin.CreateGroup(f.Context(), api.GroupRequest{Handle: design})
 	require.ErrorContains(f, err, "already exists")
-	staff := usergroup.Request{Handle: "staff", Claim: "/staff"}
+	staff := api.GroupRequest{Handle: "staff", Claim: "/staff"}
 	_, err = f.admin.CreateGroup(f.Context(), staff)
 	require.ErrorIs(f, err, sdk.ErrDenied)
 	_, err = f.client("owner").CreateGroup(f.Context(), staff)
 	require.NoError(f, err)
 	require.ErrorIs(f, f.admin.DeleteGroup(f.Context(), "staff"), sdk.ErrDenied)
-	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), "staff", usergroup.Update{Add: f.keys("ann")}), "provider")
+	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), "staff", api.GroupUpdate{Add: f.keys("ann")}), "provider")
 
-	err = f.admin.UpdateGroup(f.Context(), design, usergroup.Update{Name: "New", Add: f.keys("ann", "stranger")})
+	err = f.admin.UpdateGroup(f.Context(), design, api.GroupUpdate{Name: "New", Add: f.keys("ann", "stranger")})
 	require.ErrorIs(f, err, sdk.ErrInvalid)
 	details, err := f.lead.Group(f.Context(), design)
 	require.NoError(f, err)
@@ -398,7 +398,7 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 }
 
 func testGroupMentions(f *groupFixture) {
-	mention := nostrtest.Tag(usergroup.Tag, design)
+	mention := nostrtest.Tag(api.GroupTag, design)
 	mentionsOf := func(name string) (ids []nostr.ID) {
 		summary, err := f.client(name).Unread(f.Context())
 		require.NoError(f, err)

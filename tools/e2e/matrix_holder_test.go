@@ -15,9 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -55,8 +55,8 @@ type holder struct {
 func (s *scene) holders() []*holder {
 	key := nostrtest.Key(s.key("person"))
 	attestation := e2e.Attestation(s, s.key("person"), s.key("agent"), "")
-	scopes := []string{apitoken.MessagesRead, apitoken.MessagesWrite, apitoken.ReposRead, apitoken.ReposWrite}
-	all := apitoken.Grant{}
+	scopes := []string{api.ScopeMessagesRead, api.ScopeMessagesWrite, api.ScopeReposRead, api.ScopeReposWrite}
+	all := api.Grant{}
 	for _, r := range matrixRows {
 		if r.scope != "" && !slices.Contains(all.Scopes, r.scope) {
 			all.Scopes = append(all.Scopes, r.scope)
@@ -68,7 +68,7 @@ func (s *scene) holders() []*holder {
 		s.newHolder(fullToken, s.target, client.Config{Key: key, Token: s.issueToken(all)}),
 	}
 	if s.joins { // a token can name only channels that its issuer can read
-		limited := s.issueToken(apitoken.Grant{Scopes: scopes, Channels: []string{sceneChannel}})
+		limited := s.issueToken(api.Grant{Scopes: scopes, Channels: []string{sceneChannel}})
 		holders = append(holders, s.newHolder(limitedToken, s.target, client.Config{Key: key, Token: limited}))
 	}
 	return holders
@@ -83,12 +83,12 @@ func (s *scene) targetOwner() *holder {
 	return s.newHolder(person, s.target, client.Config{Key: nostrtest.Key(s.key(name))})
 }
 
-func (s *scene) issueToken(grant apitoken.Grant) string {
-	request, err := json.Marshal(apitoken.Request{Name: "matrix", Grant: grant})
+func (s *scene) issueToken(grant api.Grant) string {
+	request, err := json.Marshal(api.TokenRequest{Name: "matrix", Grant: grant})
 	require.NoError(s, err)
 	status, response := e2e.Post(s, s.c.Gateway(0), s.home, s.key("person"), "/api/tokens", string(request))
 	require.Equal(s, http.StatusOK, status, response)
-	var token apitoken.Token
+	var token api.Token
 	require.NoError(s, json.Unmarshal([]byte(response), &token))
 	return token.Secret
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -19,7 +19,7 @@ func (h *holder) addDevice(d *device) (id string) {
 	if !ok {
 		return "00"
 	}
-	var account notification.Account
+	var account api.NotificationAccount
 	require.NoError(h, json.Unmarshal([]byte(response), &account))
 	return account.Devices[len(account.Devices)-1].ID
 }

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -24,7 +24,7 @@ import (
 // of the message that the reply answers.
 func queryRow(name, path, body string) row {
 	return row{
-		name: name, covers: []string{"POST " + path}, needs: readData, scope: apitoken.MessagesRead, limitable: true,
+		name: name, covers: []string{"POST " + path}, needs: readData, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			return h.sees(h.reply.ID.String(), http.MethodPost, path, strings.ReplaceAll(body, "MESSAGE", h.message.ID.String()))
 		},
@@ -40,7 +40,7 @@ var eventRows = []row{
 	queryRow("thread in arrival order", "/api/history", `{"channel":"`+sceneChannel+`","thread":"MESSAGE"}`),
 	{
 		name: "channel in arrival order", covers: []string{"POST /api/history"}, needs: readData,
-		scope: apitoken.MessagesRead, limitable: true,
+		scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			body := `{"channel":"` + sceneChannel + `","around":"` + h.message.ID.String() + `"}`
 			return h.sees(sceneWord, http.MethodPost, "/api/history", body)
@@ -55,7 +55,7 @@ var eventRows = []row{
 	},
 	{
 		name: "unread messages", covers: []string{"GET /api/unread"}, needs: readData,
-		scope: apitoken.MessagesRead, limitable: true,
+		scope: api.ScopeMessagesRead, limitable: true,
 		prepare: func(h *holder) func() bool {
 			h.markUnread()
 			return func() bool {
@@ -66,24 +66,24 @@ var eventRows = []row{
 	},
 	{
 		name: "mark unread", covers: []string{"POST /api/read"}, needs: readData,
-		scope: apitoken.MessagesWrite, limitable: true, try: (*holder).markUnread,
+		scope: api.ScopeMessagesWrite, limitable: true, try: (*holder).markUnread,
 	},
 	{
 		name: "channel window", covers: []string{"POST /query"}, needs: readData,
-		scope: apitoken.MessagesRead, limitable: true,
+		scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			return h.sees(h.message.ID.String(), http.MethodPost, "/query", `[{`+channelFilter+`,"top_level":true,"limit":200}]`)
 		},
 	},
 	{
-		name: "HTTP count", covers: []string{"POST /count"}, needs: readData, scope: apitoken.MessagesRead, limitable: true,
+		name: "HTTP count", covers: []string{"POST /count"}, needs: readData, scope: api.ScopeMessagesRead, limitable: true,
 		try: func(h *holder) bool {
 			return h.sees(`"count":1`, http.MethodPost, "/count", `[{`+channelFilter+`,"ids":["`+h.message.ID.String()+`"]}]`)
 		},
 	},
 	{
 		name: "HTTP message", covers: []string{"POST /events"}, needs: post | writeChannel,
-		scope: apitoken.MessagesWrite, limitable: true,
+		scope: api.ScopeMessagesWrite, limitable: true,
 		try: func(h *holder) bool {
 			return h.sees(`"accepted":true`, http.MethodPost, "/events", h.sign(nostr.KindChat, h.inChannel()))
 		},
@@ -100,7 +100,7 @@ func (h *holder) markUnread() bool {
 // downloadRow requests the scene's attachment at prefix, its hash and suffix.
 func downloadRow(name, prefix, suffix string) row {
 	return row{
-		name: name, covers: []string{"GET " + prefix + "{blob}"}, needs: readData, scope: apitoken.FilesRead,
+		name: name, covers: []string{"GET " + prefix + "{blob}"}, needs: readData, scope: api.ScopeFilesRead,
 		try: func(h *holder) bool {
 			_, ok := h.send(http.MethodGet, prefix+h.file.SHA256.String()+suffix, h.authorized(blossom.Get, h.file.SHA256), "")
 			return ok
@@ -112,7 +112,7 @@ func downloadRow(name, prefix, suffix string) row {
 func uploadRow(method, path string, verb blossom.Verb) row {
 	route := method + " " + path
 	return row{
-		name: route, covers: []string{route}, needs: post, scope: apitoken.FilesWrite,
+		name: route, covers: []string{route}, needs: post, scope: api.ScopeFilesWrite,
 		try: func(h *holder) bool {
 			file := newImage(h.T)
 			header := h.authorized(verb, sha256.Sum256([]byte(file)))
@@ -137,7 +137,7 @@ var fileRows = []row{
 	uploadRow(http.MethodPut, "/media", blossom.Media),
 	uploadRow(http.MethodPut, "/media/upload", blossom.Upload),
 	{
-		name: "mirror a file", covers: []string{"PUT /mirror"}, needs: post, scope: apitoken.FilesWrite,
+		name: "mirror a file", covers: []string{"PUT /mirror"}, needs: post, scope: api.ScopeFilesWrite,
 		try: func(h *holder) bool {
 			file := newText()
 			origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -151,7 +151,7 @@ var fileRows = []row{
 		},
 	},
 	{
-		name: "list own files", covers: []string{"GET /list/{pubkey}"}, scope: apitoken.FilesRead,
+		name: "list own files", covers: []string{"GET /list/{pubkey}"}, scope: api.ScopeFilesRead,
 		try: func(h *holder) bool {
 			header := h.authorized(blossom.List, blossom.Hash{})
 			_, ok := h.send(http.MethodGet, "/list/"+h.cfg.Key.PubKey().String(), header, "")
@@ -159,7 +159,7 @@ var fileRows = []row{
 		},
 	},
 	{
-		name: "delete an own file", covers: []string{"DELETE /{blob}"}, scope: apitoken.FilesWrite,
+		name: "delete an own file", covers: []string{"DELETE /{blob}"}, scope: api.ScopeFilesWrite,
 		prepare: func(h *holder) func() bool {
 			file := newText()
 			h.blossom(http.MethodPut, "/upload", blossom.Upload, file)
@@ -175,7 +175,7 @@ var fileRows = []row{
 var gitRows = []row{
 	{
 		name: "list refs", covers: []string{"GET /git/{owner}/{repo}/info/refs"}, needs: readData,
-		scope: apitoken.ReposRead, limitable: true,
+		scope: api.ScopeReposRead, limitable: true,
 		try: func(h *holder) bool {
 			header := h.signed(http.MethodGet, h.repository, "")
 			response, _ := h.send(http.MethodGet, h.repository+"/info/refs?service=git-upload-pack", header, "")
@@ -184,7 +184,7 @@ var gitRows = []row{
 	},
 	{
 		name: "fetch", covers: []string{"POST /git/{owner}/{repo}/git-upload-pack"}, needs: readData,
-		scope: apitoken.ReposRead, limitable: true,
+		scope: api.ScopeReposRead, limitable: true,
 		try: func(h *holder) bool {
 			return strings.Contains(h.git("git-upload-pack", packetLine("want "+h.commit.id+"\n")+"0000"+packetLine("done\n")),
 				"PACK")
@@ -192,7 +192,7 @@ var gitRows = []row{
 	},
 	{
 		name: "push", covers: []string{"POST /git/{owner}/{repo}/git-receive-pack"}, needs: writeData | contribute,
-		scope: apitoken.ReposWrite, limitable: true,
+		scope: api.ScopeReposWrite, limitable: true,
 		try: func(h *holder) bool { return h.push(rand.Text()) },
 	},
 }
@@ -212,11 +212,11 @@ func routeRow(route, query, body string, needs rights, scope string) row {
 var adminRows = []row{
 	{
 		name: "audit entries", covers: []string{"GET /audit/entries"}, needs: moderate | sameCommunity,
-		scope: apitoken.AuditRead,
+		scope: api.ScopeAuditRead,
 		try:   func(h *holder) bool { return h.sees(h.message.PubKey.String(), http.MethodGet, "/audit/entries", "") },
 	},
-	routeRow("GET /audit/checkpoint", "", "", enter, apitoken.AuditRead),
-	routeRow("GET /audit/proof", "?seq=1&size=2", "", enter, apitoken.AuditRead),
+	routeRow("GET /audit/checkpoint", "", "", enter, api.ScopeAuditRead),
+	routeRow("GET /audit/proof", "?seq=1&size=2", "", enter, api.ScopeAuditRead),
 	routeRow("GET /moderation/reports", "", "", moderate, ""),
 	routeRow("GET /moderation/audit", "", "", moderate, ""),
 	routeRow("GET /moderation/restricted", "", "", moderate, ""),
@@ -268,7 +268,7 @@ var adminRows = []row{
 	{
 		name: "revoke an own token", covers: []string{"DELETE /api/tokens/{id}"}, needs: ownTokens,
 		prepare: func(h *holder) func() bool {
-			token := apitoken.Token{ID: "00"}
+			token := api.Token{ID: "00"}
 			if response, ok := h.call(http.MethodPost, "/api/tokens", `{"name":"matrix","scopes":["files:read"]}`); ok {
 				json.Unmarshal([]byte(response), &token)
 			}

@@ -6,18 +6,18 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 var signInRows = []row{
-	routeRow("GET "+signin.PeoplePath, "", "", moderate, ""),
+	routeRow("GET "+api.PeoplePath, "", "", moderate, ""),
 	{
-		name: "read the sign-in settings", covers: []string{"GET " + signin.ProviderPath}, needs: moderate,
+		name: "read the sign-in settings", covers: []string{"GET " + api.ProviderPath}, needs: moderate,
 		try: func(h *holder) bool {
-			response, ok := h.call(http.MethodGet, signin.ProviderPath, "")
+			response, ok := h.call(http.MethodGet, api.ProviderPath, "")
 			return ok || strings.Contains(response, "has no company sign-in")
 		},
 	},

@@ -6,15 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
 const webhookRequest = `{"channel":"` + sceneChannel + `","name":"Alerts"}`
 
 // createWebhook returns the zero value if the holder is refused.
-func (h *holder) createWebhook() (created webhook.Webhook) {
+func (h *holder) createWebhook() (created api.Webhook) {
 	if response, ok := h.call(http.MethodPost, "/api/webhooks", webhookRequest); ok {
 		require.NoError(h, json.Unmarshal([]byte(response), &created))
 	}

@@ -7,15 +7,15 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
 // runRow reads a route about the scene's workflow run.
 func runRow(name, path string) row {
 	return row{
-		name: name, covers: []string{"GET " + path}, needs: readData, scope: apitoken.WorkflowsRead,
+		name: name, covers: []string{"GET " + path}, needs: readData, scope: api.ScopeWorkflowsRead,
 		try: func(h *holder) bool {
 			return h.can(http.MethodGet, strings.NewReplacer("{id}", h.workflow, "{run}", h.run).Replace(path), "")
 		},

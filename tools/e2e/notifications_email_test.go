@@ -20,10 +20,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	notify "github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -121,7 +120,7 @@ func (f *emailFixture) requestCode(address string) string {
 
 func (f *notifyFixture) markRead(message *nostr.Event) {
 	f.Helper()
-	_, err := f.sam.Mark(f.Context(), readstate.Mark{Timeline: readstate.Timeline{Channel: hall}, Message: message.ID})
+	_, err := f.sam.Mark(f.Context(), api.Mark{Timeline: api.Timeline{Channel: hall}, Message: message.ID})
 	require.NoError(f, err)
 }
 
@@ -196,9 +195,9 @@ func testEmailDigest(f *emailFixture) {
 	require.Empty(f, f.deliver("digest"))
 
 	f.mention("muted later")
-	f.setLevel(hall, notification.None)
+	f.setLevel(hall, api.LevelNone)
 	require.Empty(f, f.deliver("digest"))
-	f.setLevel(hall, notification.Default)
+	f.setLevel(hall, api.LevelDefault)
 
 	require.Equal(f, "List-Unsubscribe=One-Click", digest.Get("List-Unsubscribe-Post"))
 	path := strings.TrimPrefix(strings.Trim(digest.Get("List-Unsubscribe"), "<>"), "http://"+f.host)
@@ -216,7 +215,7 @@ func testEmailDigest(f *emailFixture) {
 
 	require.True(f, f.must(notify.For(f.sam).SetEmail(f.Context(), "sam@example.com")).Email.Subscribed,
 		"needs no new code")
-	f.must(notify.For(f.owner).SetSettings(f.Context(), notification.Settings{HideText: true}))
+	f.must(notify.For(f.owner).SetSettings(f.Context(), api.NotificationSettings{HideText: true}))
 	f.mention("secret")
 	require.NotContains(f, f.one("digest").body, "secret")
 
@@ -265,9 +264,9 @@ func testEmailVerification(f *emailFixture) {
 	next := f.requestCode("other@example.com")
 	_, err = notify.For(f.sam).VerifyEmail(f.Context(), code)
 	require.ErrorContains(f, err, "the code is wrong", "a code proves only its own address")
-	require.Equal(f, notification.Email{Available: true, Address: "other@example.com", Subscribed: true},
+	require.Equal(f, api.Email{Available: true, Address: "other@example.com", Subscribed: true},
 		f.must(notify.For(f.sam).VerifyEmail(f.Context(), next)).Email)
-	require.Equal(f, notification.Email{Available: true}, f.must(notify.For(f.sam).RemoveEmail(f.Context())).Email)
+	require.Equal(f, api.Email{Available: true}, f.must(notify.For(f.sam).RemoveEmail(f.Context())).Email)
 }
 
 func testEmailClaimsImports(f *emailFixture) {

@@ -13,10 +13,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	notify "github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -28,10 +27,10 @@ import (
 
 // device is a browser together with its push service.
 type device struct {
-	subscription notification.Subscription
+	subscription api.PushSubscription
 
 	mu       sync.Mutex
-	received []notification.Push
+	received []api.Push
 	// status is the response to each request, which is recorded in any case.
 	status int
 }
@@ -153,7 +152,7 @@ func (f *notifyFixture) join(name string) *sdk.Client {
 	return member
 }
 
-func (f *notifyFixture) must(account notification.Account, err error) notification.Account {
+func (f *notifyFixture) must(account api.NotificationAccount, err error) api.NotificationAccount {
 	f.Helper()
 	require.NoError(f, err)
 	return account
@@ -179,20 +178,20 @@ func (f *notifyFixture) mention(text string) *nostr.Event {
 	return f.say(text, nostr.Tag{"p", f.sam.PubKey().String()})
 }
 
-func (f *notifyFixture) prefer(change notification.Change) {
+func (f *notifyFixture) prefer(change api.PreferencesChange) {
 	f.Helper()
 	f.must(notify.For(f.sam).SetPreferences(f.Context(), change))
 }
 
-func (f *notifyFixture) setLevel(channel string, level notification.Level) {
+func (f *notifyFixture) setLevel(channel string, level api.NotificationLevel) {
 	f.Helper()
-	f.prefer(notification.Change{Channels: map[string]notification.Level{channel: level}})
+	f.prefer(api.PreferencesChange{Channels: map[string]api.NotificationLevel{channel: level}})
 }
 
 func (f *notifyFixture) report(active bool) {
 	f.Helper()
 	require.NoError(f, f.sam.Call(f.Context(), http.MethodPost, "/api/notifications/activity",
-		notification.Activity{Active: active}, &struct{}{}))
+		api.Activity{Active: active}, &struct{}{}))
 }
 
 // requirePushes requires that Sam's device gets exactly these notifications for the messages so far.
@@ -266,9 +265,9 @@ func testPushReasons(f *notifyFixture) {
 	f.requirePushes("Olga in #hall: look here", "Olga in #hall: all hands", "Olga in #hall: fire drill",
 		"Olga in #hall: "+strings.Repeat("<", 199)+"…", "Olga: psst")
 
-	_, err = notify.For(f.sam).SetSettings(f.Context(), notification.Settings{HideText: true})
+	_, err = notify.For(f.sam).SetSettings(f.Context(), api.NotificationSettings{HideText: true})
 	require.ErrorContains(f, err, "only owners and admins")
-	f.must(notify.For(f.owner).SetSettings(f.Context(), notification.Settings{HideText: true}))
+	f.must(notify.For(f.owner).SetSettings(f.Context(), api.NotificationSettings{HideText: true}))
 	f.mention("secret")
 	f.requirePushes("Olga in #hall: New message")
 }
@@ -301,14 +300,14 @@ func testPushGroups(f *notifyFixture) {
 	outsider := f.client("outsider")
 	elsewhere := newDevice(f.T)
 	f.must(notify.For(outsider).AddDevice(f.Context(), elsewhere.subscription))
-	_, err := f.owner.CreateGroup(f.Context(), usergroup.Request{Handle: "oncall"})
+	_, err := f.owner.CreateGroup(f.Context(), api.GroupRequest{Handle: "oncall"})
 	require.NoError(f, err)
-	update := usergroup.Update{Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
+	update := api.GroupUpdate{Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
 	require.NoError(f, f.owner.UpdateGroup(f.Context(), "oncall", update))
-	f.say("top level", nostr.Tag{usergroup.Tag, "oncall"})
+	f.say("top level", nostr.Tag{api.GroupTag, "oncall"})
 	f.requirePushes("Olga in #hall: top level")
-	root := f.say("other group", nostr.Tag{usergroup.Tag, "design"})
-	f.publish(f.owner, sdk.Reply(root, "in a thread"), nostr.Tag{usergroup.Tag, "oncall"})
+	root := f.say("other group", nostr.Tag{api.GroupTag, "design"})
+	f.publish(f.owner, sdk.Reply(root, "in a thread"), nostr.Tag{api.GroupTag, "oncall"})
 	f.requirePushes("Olga in #hall: in a thread")
 	require.Empty(f, elsewhere.take())
 }
@@ -336,7 +335,7 @@ func testPushApproval(f *notifyFixture) {
 }
 
 func testPushPreferences(f *notifyFixture) {
-	f.prefer(notification.Change{Keywords: &[]string{"Outage"}})
+	f.prefer(api.PreferencesChange{Keywords: &[]string{"Outage"}})
 	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateGroup, Tags: nostr.Tags{{"h", "open"}, {"name", "open"}}})
 	f.publish(f.owner, sdk.NewMessage("open", "outage elsewhere"))
 	f.publish(f.owner, sdk.Mention(sdk.NewMessage("open", "come over"), f.sam.PubKey()))
@@ -344,27 +343,27 @@ func testPushPreferences(f *notifyFixture) {
 	f.say("An OUTAGE!")
 	f.requirePushes("Olga in #hall: An OUTAGE!", "Olga in #open: come over")
 
-	f.setLevel(hall, notification.All)
+	f.setLevel(hall, api.LevelAll)
 	f.publish(f.owner, sdk.Reply(f.say("small talk"), "in a thread"))
 	f.requirePushes("Olga in #hall: small talk")
 
-	f.setLevel(hall, notification.None)
+	f.setLevel(hall, api.LevelNone)
 	f.mention("muted outage")
 	f.requirePushes()
 
-	f.setLevel(hall, notification.Default)
-	f.prefer(notification.Change{PausedUntil: new(time.Now().Add(time.Hour).Unix())})
+	f.setLevel(hall, api.LevelDefault)
+	f.prefer(api.PreferencesChange{PausedUntil: new(time.Now().Add(time.Hour).Unix())})
 	f.mention("paused")
 	f.requirePushes()
 
 	now := time.Now().In(time.FixedZone("", 9*60*60))
-	f.prefer(notification.Change{PausedUntil: new(int64(0)), QuietHours: &notification.QuietHours{
+	f.prefer(api.PreferencesChange{PausedUntil: new(int64(0)), QuietHours: &api.QuietHours{
 		Start: now.Add(-time.Hour).Format("15:04"), End: now.Add(time.Hour).Format("15:04"), TimeZone: "Asia/Tokyo",
 	}})
 	f.mention("asleep")
 	f.requirePushes()
 
-	f.prefer(notification.Change{QuietHours: &notification.QuietHours{}})
+	f.prefer(api.PreferencesChange{QuietHours: &api.QuietHours{}})
 	f.mention("awake")
 	f.requirePushes("Olga in #hall: awake")
 }
@@ -417,7 +416,7 @@ func testPushChecksWhenSending(f *notifyFixture) {
 }
 
 func testPushProviderErrors(f *notifyFixture) {
-	devices := func() []notification.Device { return f.must(notify.For(f.sam).Account(f.Context())).Devices }
+	devices := func() []api.Device { return f.must(notify.For(f.sam).Account(f.Context())).Devices }
 	f.device.respond(http.StatusBadRequest)
 	f.mention("refused for good")
 	f.requirePushes("Olga in #hall: refused for good")
@@ -461,15 +460,15 @@ func testPushDevices(f *notifyFixture) {
 		_, err = notify.For(f.sam).AddDevice(f.Context(), pushdevice.New().Subscription(endpoint))
 		require.ErrorContains(f, err, "must be an https URL", endpoint)
 	}
-	for i := range notification.MaxDevices + 1 {
+	for i := range api.MaxDevices + 1 {
 		_, err = notify.For(f.sam).AddDevice(f.Context(),
 			pushdevice.New().Subscription(fmt.Sprint("https://push.example/", i)))
-		require.Equal(f, i == notification.MaxDevices, err != nil, err)
+		require.Equal(f, i == api.MaxDevices, err != nil, err)
 	}
 }
 
 func testPushQueuesNothingInVain(f *notifyFixture) {
-	f.prefer(notification.Change{Keywords: &[]string{"outage"}})
+	f.prefer(api.PreferencesChange{Keywords: &[]string{"outage"}})
 	f.say("small talk")
 	f.say("for someone without a device", nostr.Tag{"p", f.join("kim").PubKey().String()})
 	f.requirePushes()

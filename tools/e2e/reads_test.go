@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -34,13 +34,13 @@ type readFixture struct {
 	*channelFixture
 	sam    *sdk.Client
 	socket *e2e.Client // Sam's
-	top    readstate.Timeline
+	top    api.Timeline
 }
 
 func newReadFixture(t *testing.T, c *e2e.Cluster, opts ...nostrtest.Option) *readFixture {
 	t.Helper()
 	f := &readFixture{channelFixture: newChannel(t, c, opts...), socket: e2e.Dial(t, c.Gateway(0), user(t, "sam"))}
-	f.top = readstate.Timeline{Channel: f.id}
+	f.top = api.Timeline{Channel: f.id}
 	f.sam = f.client("sam")
 	f.say(nostrtest.Tag("mention", "channel")) // before Sam's time
 	f.mustPublish(f.owner, nostr.KindPutUser, f.toSam())
@@ -62,11 +62,11 @@ func (f *readFixture) post(from *e2e.Client, opts ...nostrtest.Option) *nostr.Ev
 
 func (f *readFixture) say(opts ...nostrtest.Option) *nostr.Event { return f.post(f.owner, opts...) }
 
-func (f *readFixture) thread(root *nostr.Event) readstate.Timeline {
-	return readstate.Timeline{Channel: f.id, Thread: root.ID}
+func (f *readFixture) thread(root *nostr.Event) api.Timeline {
+	return api.Timeline{Channel: f.id, Thread: root.ID}
 }
 
-func (f *readFixture) mark(marks ...readstate.Mark) readstate.Summary {
+func (f *readFixture) mark(marks ...api.Mark) api.UnreadSummary {
 	f.Helper()
 	summary, err := f.sam.Mark(f.Context(), marks...)
 	require.NoError(f, err)
@@ -74,7 +74,7 @@ func (f *readFixture) mark(marks ...readstate.Mark) readstate.Summary {
 }
 
 // requireUnread checks Sam's whole summary. Channels come before threads.
-func (f *readFixture) requireUnread(want ...readstate.Unread) {
+func (f *readFixture) requireUnread(want ...api.Unread) {
 	f.Helper()
 	summary, err := f.sam.Unread(f.Context())
 	require.NoError(f, err)
@@ -82,9 +82,9 @@ func (f *readFixture) requireUnread(want ...readstate.Unread) {
 }
 
 // unread describes messages, given in arrival order.
-func (f *readFixture) unread(in readstate.Timeline, messages ...*nostr.Event) readstate.Unread {
-	u := readstate.Unread{
-		Timeline: in, Count: min(len(messages), readstate.MaxCount), MentionIDs: []nostr.ID{},
+func (f *readFixture) unread(in api.Timeline, messages ...*nostr.Event) api.Unread {
+	u := api.Unread{
+		Timeline: in, Count: min(len(messages), api.MaxUnreadCount), MentionIDs: []nostr.ID{},
 		First: messages[0].ID, Last: messages[len(messages)-1].ID,
 	}
 	for _, m := range messages {
@@ -114,19 +114,19 @@ func testUnreadOrder(t *testing.T, c *e2e.Cluster) {
 	f.mustPublish(f.owner, nostr.KindReaction, eTag(own), f.toSam(), nostrtest.Content("+"))
 	f.requireUnread(f.unread(f.top, early, plain))
 
-	after := f.mark(readstate.Mark{Timeline: f.top, Message: early.ID})
-	require.Equal(t, []readstate.Unread{f.unread(f.top, plain)}, after.Channels)
-	f.mark(readstate.Mark{Timeline: f.top, Message: own.ID})
+	after := f.mark(api.Mark{Timeline: f.top, Message: early.ID})
+	require.Equal(t, []api.Unread{f.unread(f.top, plain)}, after.Channels)
+	f.mark(api.Mark{Timeline: f.top, Message: own.ID})
 	late := f.say(skewed(-10*time.Minute), f.toSam())
 	here := f.say(skewed(-time.Minute), nostrtest.Tag("mention", "here"))
-	f.mark(readstate.Mark{Timeline: f.top, Message: early.ID}) // from a device that is behind
+	f.mark(api.Mark{Timeline: f.top, Message: early.ID}) // from a device that is behind
 	f.requireUnread(f.unread(f.top, late, here))
 
-	f.mark(readstate.Mark{Timeline: f.top, Message: plain.ID, Unread: true})
+	f.mark(api.Mark{Timeline: f.top, Message: plain.ID, Unread: true})
 	f.requireUnread(f.unread(f.top, plain, late, here))
 	f.mustPublish(f.owner, nostr.KindDeletion, eTag(plain))
 	f.requireUnread(f.unread(f.top, late, here))
-	f.mark(readstate.Mark{Timeline: f.top})
+	f.mark(api.Mark{Timeline: f.top})
 	f.requireUnread()
 	next := f.say()
 	f.requireUnread(f.unread(f.top, next))
@@ -157,23 +157,23 @@ func testUnreadThreads(t *testing.T, c *e2e.Cluster) {
 	nested := f.say(replyTo(mine), skewed(-5*time.Minute))
 	mention := f.say(replyTo(named), f.toSam())
 	more := f.say(replyTo(named))
-	f.mark(readstate.Mark{Timeline: f.top})
+	f.mark(api.Mark{Timeline: f.top})
 	broadcast := f.say(replyTo(started), nostrtest.Tag("broadcast", "1"))
 	f.requireUnread(f.unread(f.top, broadcast), f.unread(f.thread(named), mention, more),
 		f.unread(f.thread(joined), nested), f.unread(f.thread(started), answer))
 
 	f.mustPublish(f.owner, nostr.KindDeletion, eTag(named))
 	after := f.mark(
-		readstate.Mark{Timeline: f.top}, readstate.Mark{Timeline: f.thread(started)},
-		readstate.Mark{Timeline: f.thread(joined), Message: nested.ID},
-		readstate.Mark{Timeline: f.thread(named), Message: mention.ID},
-		readstate.Mark{Timeline: f.thread(other), Message: ignored.ID, Unread: true},
+		api.Mark{Timeline: f.top}, api.Mark{Timeline: f.thread(started)},
+		api.Mark{Timeline: f.thread(joined), Message: nested.ID},
+		api.Mark{Timeline: f.thread(named), Message: mention.ID},
+		api.Mark{Timeline: f.thread(other), Message: ignored.ID, Unread: true},
 	)
 	require.ElementsMatch(t, []nostr.ID{started.ID, joined.ID, named.ID, other.ID}, after.Following)
 	f.requireUnread(f.unread(f.thread(named), more), f.unread(f.thread(other), ignored))
 
 	// Outside the channel, only a personal mention counts.
-	f.mark(readstate.Mark{Timeline: f.thread(named)}, readstate.Mark{Timeline: f.thread(other)})
+	f.mark(api.Mark{Timeline: f.thread(named)}, api.Mark{Timeline: f.thread(other)})
 	f.mustPublish(f.socket, nostr.KindLeaveRequest)
 	f.say(nostrtest.Tag("mention", "channel"))
 	workflow := nostrtest.Tag("buzz:workflow", "true")
@@ -186,7 +186,7 @@ func testUnreadCap(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newReadFixture(t, c)
 	messages := []*nostr.Event{f.say(skewed(-time.Minute)), f.say(f.toSam()), f.say(nostrtest.Tag("mention", "channel"))}
-	for i := range readstate.MaxCount + 10 {
+	for i := range api.MaxUnreadCount + 10 {
 		messages = append(messages, f.say(skewed(time.Duration(i+1)*time.Second)))
 	}
 	f.requireUnread(f.unread(f.top, messages...))
@@ -202,18 +202,18 @@ func testReadSync(t *testing.T, c *e2e.Cluster) {
 	forged := f.owner.Sign(nostrtest.Kind(nostr.KindReadPositions), f.toSam())
 	require.False(t, f.owner.Publish(forged).OK)
 
-	read := readstate.Mark{Timeline: f.top, Message: f.say().ID}
-	unread := readstate.Mark{Timeline: f.top, Message: read.Message, Unread: true}
-	for _, mark := range []readstate.Mark{read, read, unread, read} {
-		f.mark(mark, readstate.Mark{Timeline: readstate.Timeline{Channel: "missing"}})
+	read := api.Mark{Timeline: f.top, Message: f.say().ID}
+	unread := api.Mark{Timeline: f.top, Message: read.Message, Unread: true}
+	for _, mark := range []api.Mark{read, read, unread, read} {
+		f.mark(mark, api.Mark{Timeline: api.Timeline{Channel: "missing"}})
 	}
-	var moved []readstate.Mark // two ingest replicas can publish in either order
+	var moved []api.Mark // two ingest replicas can publish in either order
 	for range 3 {
-		var update readstate.Update
+		var update api.ReadUpdate
 		require.NoError(t, json.Unmarshal([]byte(device.Next().Content), &update))
 		moved = append(moved, update.Marks...)
 	}
-	require.ElementsMatch(t, []readstate.Mark{read, unread, read}, moved)
+	require.ElementsMatch(t, []api.Mark{read, unread, read}, moved)
 	note := f.owner.MustPublish(f.toSam(), unique())
 	require.Equal(t, note.ID, spy.Next().ID)
 }
@@ -231,17 +231,17 @@ func testReadLifetime(t *testing.T, c *e2e.Cluster) {
 	}
 	root := f.say(f.toSam())
 	reply := f.say(replyTo(root))
-	f.mark(readstate.Mark{Timeline: f.top, Message: root.ID, Unread: true})
+	f.mark(api.Mark{Timeline: f.top, Message: root.ID, Unread: true})
 
 	f.mustPublish(f.owner, nostr.KindRemoveUser, f.toSam())
 	f.say()
-	require.Empty(t, f.mark(readstate.Mark{Timeline: f.thread(root), Message: reply.ID}).Following)
+	require.Empty(t, f.mark(api.Mark{Timeline: f.thread(root), Message: reply.ID}).Following)
 	require.Equal(t, 1, positions())
 	f.requireUnread()
 	f.mustPublish(f.owner, nostr.KindPutUser, f.toSam(), unique())
 	f.requireUnread(f.unread(f.top, root), f.unread(f.thread(root), reply))
 
-	f.mark(readstate.Mark{Timeline: f.thread(root)}, readstate.Mark{Timeline: f.thread(reply)})
+	f.mark(api.Mark{Timeline: f.thread(root)}, api.Mark{Timeline: f.thread(reply)})
 	require.Equal(t, 2, positions())
 	f.mustPublish(f.owner, nostr.KindDeletion, eTag(root), eTag(reply))
 	require.Equal(t, 1, positions())
@@ -281,7 +281,7 @@ WHERE id = $1`, m.ID[:], created, committed, imported)
 func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newReadFixture(t, c, nostrtest.Tag("private"))
-	page := func(req readstate.PageRequest) readstate.Page[sdk.Event] {
+	page := func(req api.HistoryRequest) api.HistoryPage[sdk.Event] {
 		t.Helper()
 		got, err := f.sam.Timeline(t.Context(), req)
 		require.NoError(t, err)
@@ -293,7 +293,7 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 		}
 		return ids
 	}
-	root := page(readstate.PageRequest{Timeline: f.top}).Messages[0].Event
+	root := page(api.HistoryRequest{Timeline: f.top}).Messages[0].Event
 	messages := []*nostr.Event{root}
 	var replies []*nostr.Event
 	for range 15 {
@@ -302,8 +302,8 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	}
 	reaction := f.owner.MustPublish(nostrtest.Kind(nostr.KindReaction), eTag(root), nostrtest.Content("+"))
 
-	for in, want := range map[readstate.Timeline][]nostr.ID{f.top: f.spread(messages), f.thread(root): f.spread(replies)} {
-		check := func(req readstate.PageRequest, from, to int) {
+	for in, want := range map[api.Timeline][]nostr.ID{f.top: f.spread(messages), f.thread(root): f.spread(replies)} {
+		check := func(req api.HistoryRequest, from, to int) {
 			t.Helper()
 			req.Timeline = in
 			req.Limit = 3
@@ -311,18 +311,18 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 			require.Equal(t, want[max(from, 0):min(to, len(want))], idsOf(got.Messages))
 			require.Equal(t, []bool{from > 0, to < len(want)}, []bool{got.HasOlder, got.HasNewer})
 		}
-		check(readstate.PageRequest{}, len(want)-3, len(want))
-		check(readstate.PageRequest{Around: want[0]}, 0, 3)
+		check(api.HistoryRequest{}, len(want)-3, len(want))
+		check(api.HistoryRequest{Around: want[0]}, 0, 3)
 		for i := 1; i < len(want)-1; i += 2 {
-			check(readstate.PageRequest{Before: want[i]}, i-3, i)
-			check(readstate.PageRequest{After: want[i]}, i+1, i+4)
-			check(readstate.PageRequest{Around: want[i]}, i-1, i+2)
+			check(api.HistoryRequest{Before: want[i]}, i-3, i)
+			check(api.HistoryRequest{After: want[i]}, i+1, i+4)
+			check(api.HistoryRequest{Around: want[i]}, i-1, i+2)
 		}
 	}
 
-	related := page(readstate.PageRequest{Timeline: f.thread(root)}).Related
+	related := page(api.HistoryRequest{Timeline: f.thread(root)}).Related
 	require.Equal(t, []nostr.ID{root.ID, reaction.ID}, idsOf(related))
-	related = page(readstate.PageRequest{Timeline: f.top}).Related
+	related = page(api.HistoryRequest{Timeline: f.top}).Related
 	require.Len(t, related, 2)
 	require.Equal(t, nostr.KindThreadSummary, related[0].Kind)
 	require.Equal(t, reaction.ID, related[1].ID)
@@ -331,13 +331,13 @@ func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	outsider := f.client("outsider")
 	created, err := outsider.Publish(t.Context(), sdk.CreateChannel(sdk.ChannelOptions{Name: f.id + " outside"}))
 	require.NoError(t, err)
-	own := readstate.Timeline{Channel: created.Channel}
-	for _, req := range []readstate.PageRequest{{Timeline: f.top}, {Timeline: own, Around: root.ID}} {
+	own := api.Timeline{Channel: created.Channel}
+	for _, req := range []api.HistoryRequest{{Timeline: f.top}, {Timeline: own, Around: root.ID}} {
 		_, err := outsider.Timeline(t.Context(), req)
 		require.ErrorIs(t, err, sdk.ErrNotFound)
 	}
 	own.Thread = root.ID
-	hidden, err := outsider.Timeline(t.Context(), readstate.PageRequest{Timeline: own})
+	hidden, err := outsider.Timeline(t.Context(), api.HistoryRequest{Timeline: own})
 	require.NoError(t, err)
 	require.Empty(t, slices.Concat(hidden.Messages, hidden.Related))
 }

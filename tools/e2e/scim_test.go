@@ -10,9 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -48,15 +47,15 @@ func TestSCIM(t *testing.T) {
 			f := &scimFixture{groupFixture: newGroupFixture(t, c)}
 			f.co = connectProvider(t, c, f.host, nostrtest.Key(user(t, "owner")))
 			f.owner = f.client("owner")
-			f.token = f.issue("owner", apitoken.SCIM)
+			f.token = f.issue("owner", api.ScopeSCIM)
 			test(f)
 		})
 	}
 }
 
 func (f *scimFixture) issue(name string, scopes ...string) string {
-	var token apitoken.Token
-	request := apitoken.Request{Name: "provider", Grant: apitoken.Grant{Scopes: scopes}}
+	var token api.Token
+	request := api.TokenRequest{Name: "provider", Grant: api.Grant{Scopes: scopes}}
 	require.NoError(f, f.client(name).Call(f.Context(), http.MethodPost, "/api/tokens", request, &token))
 	return token.Secret
 }
@@ -111,18 +110,18 @@ func (f *scimFixture) signIn(name string) error {
 func testSCIMAuthorization(f *scimFixture) {
 	id := f.provisionUser("ann")
 	other := &scimFixture{groupFixture: newGroupFixture(f.T, f.c)}
-	other.token = other.issue("owner", apitoken.SCIM)
+	other.token = other.issue("owner", api.ScopeSCIM)
 	other.scim(http.StatusNotFound, http.MethodGet, "/Users/"+id, "")
 	other.scim(http.StatusNotFound, http.MethodDelete, "/Users/"+id, "")
 
 	refused := map[string]int{
-		f.issue("admin", apitoken.SCIM):      http.StatusForbidden,
-		f.issue("owner", apitoken.AuditRead): http.StatusForbidden,
+		f.issue("admin", api.ScopeSCIM):      http.StatusForbidden,
+		f.issue("owner", api.ScopeAuditRead): http.StatusForbidden,
 		other.token:                          http.StatusUnauthorized,
 		"":                                   http.StatusUnauthorized,
 	}
 	f.c.SetRole(f.T, f.host, user(f.T, "lead"), "owner")
-	refused[f.issue("lead", apitoken.SCIM)] = http.StatusForbidden
+	refused[f.issue("lead", api.ScopeSCIM)] = http.StatusForbidden
 	f.c.SetRole(f.T, f.host, user(f.T, "lead"), "admin")
 	for token, want := range refused {
 		for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
@@ -172,7 +171,7 @@ func testSCIMDeactivation(f *scimFixture) {
 	f.inStudio(ann, nostr.KindPutUser, f.p("agent"))
 	ann.MustPublish(nostrtest.Kind(nostr.KindGitRepository), nostrtest.Tag("d", "site"),
 		nostrtest.Tag("buzz-channel", studio))
-	token := f.issue("ann", apitoken.MessagesRead, apitoken.ReposRead)
+	token := f.issue("ann", api.ScopeMessagesRead, api.ScopeReposRead)
 	tokenStatuses := func() []int {
 		query, _ := f.request(token, http.MethodPost, "/query", `[{"kinds":[0]}]`)
 		git, _ := f.request(token, http.MethodGet,
@@ -218,7 +217,7 @@ func testSCIMMatching(f *scimFixture) {
 	requireStatus := func(matched, unmatched int) {
 		status, err := f.owner.Provisioning(f.Context())
 		require.NoError(f, err)
-		require.Equal(f, usergroup.Provisioning{
+		require.Equal(f, api.Provisioning{
 			URL: "http://" + f.host + "/scim/v2", Users: 1, Groups: 1, Matched: matched, Unmatched: unmatched,
 		}, status)
 	}
@@ -248,7 +247,7 @@ func testSCIMGroups(f *scimFixture) {
 	f.requireMembers("lead", "ann")
 	require.NoError(f, f.signIn("ben"))
 	f.requireMembers("lead", "ann", "ben")
-	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), handle, usergroup.Update{Add: f.keys("admin")}), "provider")
+	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Add: f.keys("admin")}), "provider")
 
 	f.patch(http.StatusNoContent, path, `{"op":"replace","value":{"id":"`+id+`","displayName":"Design (EMEA) (new)"}}`)
 	found := f.find("/Groups", `displayName eq "Design (EMEA) (new)"`)
@@ -270,7 +269,7 @@ func testClaimGroups(f *scimFixture) {
 		f.co.provider.SetAccount(name, oidctest.Claims{"groups": []string{"/brand"}})
 	}
 	require.NoError(f, f.signIn("ann"))
-	_, err := f.owner.CreateGroup(f.Context(), usergroup.Request{Handle: "brand", Claim: "/brand"})
+	_, err := f.owner.CreateGroup(f.Context(), api.GroupRequest{Handle: "brand", Claim: "/brand"})
 	require.NoError(f, err)
 	f.link("brand")
 	f.requireMembers("lead", "ann")

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
@@ -15,9 +15,9 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-func (co *company) people() []signin.Person {
-	var page signin.People
-	require.NoError(co, co.call(co.owner, http.MethodGet, signin.PeoplePath, nil, &page))
+func (co *company) people() []api.Person {
+	var page api.People
+	require.NoError(co, co.call(co.owner, http.MethodGet, api.PeoplePath, nil, &page))
 	return page.People
 }
 
@@ -65,14 +65,14 @@ func linksSelfHeldKeys(co *company) {
 	require.ErrorContains(co, err, "a key that you hold")
 	require.ErrorContains(co, co.enter(own), lapsedMessage)
 
-	co.configure(func(p *signin.Provider) { p.ForbidEscrow = true })
-	require.ErrorContains(co, co.call(own, http.MethodPost, signin.StartPath, signin.Start{}, nil), "does not keep keys")
+	co.configure(func(p *api.Provider) { p.ForbidEscrow = true })
+	require.ErrorContains(co, co.call(own, http.MethodPost, api.StartPath, api.SignInStart{}, nil), "does not keep keys")
 	require.False(co, co.mustLink(escrowed, "bob").Escrowed)
 	require.Zero(co, co.count(`SELECT FROM ingest.people WHERE community_id = @community AND escrowed_key IS NOT NULL`))
 }
 
 func followsGroups(co *company) {
-	co.configure(func(p *signin.Provider) {
+	co.configure(func(p *api.Provider) {
 		p.GroupsClaim = "realm.roles"
 		p.AdminGroups = []string{"it"}
 		p.MemberGroups = []string{"staff"}
@@ -88,7 +88,7 @@ func followsGroups(co *company) {
 	setGroups("partners")
 	require.Equal(co, "guest", co.mustLink(key, "ada").Role)
 
-	isAdmin := func() bool { return co.call(key, http.MethodGet, signin.PeoplePath, nil, &signin.People{}) == nil }
+	isAdmin := func() bool { return co.call(key, http.MethodGet, api.PeoplePath, nil, &api.People{}) == nil }
 	setGroups("staff", "it")
 	co.renew()
 	co.await(isAdmin)
@@ -113,7 +113,7 @@ func requiresSignIn(co *company) {
 	e2e.DialAgent(co, co.c.Gateway(0), co.host, user(co.T, "agent"), user(co.T, "early"))
 	co.c.PutMember(co, co.host, user(co.T, "agent"))
 
-	co.configure(func(p *signin.Provider) { p.Required = true })
+	co.configure(func(p *api.Provider) { p.Required = true })
 	_, reason := socket.WaitClosed()
 	require.Contains(co, reason, lapsedMessage)
 	co.c.PutMember(co, co.host, user(co.T, "late"))
@@ -141,7 +141,7 @@ func requiresSignIn(co *company) {
 	early.MustPublish(nostrtest.Kind(nostr.KindRevokeAgent), pTag(user(co.T, "agent")))
 	early.MustPublish(nostrtest.Kind(nostr.KindVanish), nostrtest.Tag("relay", "ALL_RELAYS"))
 	co.expire()
-	co.configure(func(p *signin.Provider) { p.Required = true })
+	co.configure(func(p *api.Provider) { p.Required = true })
 	require.Error(co, co.enter(co.key("agent")))
 
 	// Non-members of an open community would have no lease.
@@ -152,12 +152,12 @@ func requiresSignIn(co *company) {
 		Host: co.host, Access: ingestv1.Access_ACCESS_OPEN,
 	})
 	require.ErrorContains(co, err, "requires company sign-in")
-	co.configure(func(*signin.Provider) {})
+	co.configure(func(*api.Provider) {})
 	require.NoError(co, co.enter(co.key("late")))
 	co.c.SetAccess(co, co.host, ingestv1.Access_ACCESS_OPEN)
 	settings := co.provider.Settings()
 	settings.Required = true
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, signin.ProviderPath, settings, nil), "only a closed")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, settings, nil), "only a closed")
 }
 
 func endsAccessWhenRefused(co *company) {
@@ -246,11 +246,11 @@ func obeysLogout(co *company) {
 func keepsFormerStaffOut(co *company) {
 	current, former := co.signIn("current"), co.signIn("former")
 	require.Equal(co, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "former"})))
-	require.NoError(co, co.call(co.owner, http.MethodDelete, signin.ProviderPath, nil, &struct{}{}))
+	require.NoError(co, co.call(co.owner, http.MethodDelete, api.ProviderPath, nil, &struct{}{}))
 	require.NoError(co, co.enter(current))
 	require.ErrorContains(co, co.enter(former), "you are banned")
 
-	co.configure(func(*signin.Provider) {})
+	co.configure(func(*api.Provider) {})
 	require.Equal(co, current.PubKey(), co.signIn("current").PubKey())
 }
 
@@ -271,7 +271,7 @@ func followsExternalIDs(co *company) {
 	scim("ada")
 	require.NoError(co, co.enter(keys["ada"]))
 
-	co.configure(func(p *signin.Provider) { p.ExternalIDClaim = "oid" })
+	co.configure(func(p *api.Provider) { p.ExternalIDClaim = "oid" })
 	co.renew()
 	co.await(func() bool { return co.enter(keys["ada"]) != nil })
 	_, err := co.trySignIn("ada")

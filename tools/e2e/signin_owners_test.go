@@ -3,14 +3,14 @@ package e2e_test
 import (
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
 func exemptsOnlyOwners(co *company) {
-	co.configure(func(p *signin.Provider) { p.Required = true })
+	co.configure(func(p *api.Provider) { p.Required = true })
 	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
 	require.NoError(co, err)
 	defer conn.Close()

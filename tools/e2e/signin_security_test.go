@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 )
 
@@ -64,20 +64,20 @@ func bindsSignInToItsClient(co *company) {
 	require.ErrorContains(co, err, elsewhere)
 
 	// A stolen answer is useless with either state.
-	var started signin.Started
-	require.NoError(co, co.call(victim, http.MethodPost, signin.StartPath, signin.Start{}, &started))
-	answer := func() signin.Finish {
-		return signin.Finish{Code: co.provider.Approve(co, started.URL, "victim").Query().Get("code"), State: started.State}
+	var started api.SignInStarted
+	require.NoError(co, co.call(victim, http.MethodPost, api.StartPath, api.SignInStart{}, &started))
+	answer := func() api.SignInFinish {
+		return api.SignInFinish{Code: co.provider.Approve(co, started.URL, "victim").Query().Get("code"), State: started.State}
 	}
 	_, err = co.finish(attacker, answer())
 	require.ErrorContains(co, err, elsewhere)
-	_, err = co.finish(attacker, signin.Finish{Code: answer().Code, State: attackers.State})
+	_, err = co.finish(attacker, api.SignInFinish{Code: answer().Code, State: attackers.State})
 	require.ErrorContains(co, err, "invalid_grant")
 
 	// Another community refuses it, even with the same provider.
 	other := newCompany(co.T, co.c)
 	other.provider = co.provider
-	other.configure(func(*signin.Provider) {})
+	other.configure(func(*api.Provider) {})
 	_, err = other.finish(victim, answer())
 	require.ErrorContains(co, err, elsewhere)
 
@@ -91,7 +91,7 @@ func bindsSignInToItsClient(co *company) {
 func redirectsOnlyToClients(co *company) {
 	location := func(query string) string {
 		r := httptest.NewRequestWithContext(co.Context(), http.MethodGet,
-			"http"+strings.TrimPrefix(co.c.Gateway(0), "ws")+signin.CallbackPath+"?"+query, nil)
+			"http"+strings.TrimPrefix(co.c.Gateway(0), "ws")+api.CallbackPath+"?"+query, nil)
 		r.Host = co.host
 		r.RequestURI = ""
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
@@ -106,20 +106,20 @@ func redirectsOnlyToClients(co *company) {
 	for _, state := range []string{"", "80@evil.example", "//evil.example", "https://evil.example", "65536.s", "-1.s"} {
 		require.Empty(co, location("code=c&state="+url.QueryEscape(state)), state)
 	}
-	err := co.call(co.owner, http.MethodPost, signin.StartPath, map[string]string{"redirect_uri": "//evil.example"}, nil)
+	err := co.call(co.owner, http.MethodPost, api.StartPath, map[string]string{"redirect_uri": "//evil.example"}, nil)
 	require.ErrorContains(co, err, "unknown field")
 }
 
 func letsOnlyOwnersConfigure(co *company) {
-	co.configure(func(p *signin.Provider) { p.AdminGroups = []string{"it"} })
+	co.configure(func(p *api.Provider) { p.AdminGroups = []string{"it"} })
 	co.provider.SetAccount("admin", oidctest.Claims{"groups": "it"})
 	admin := co.signIn("admin")
-	var saved signin.Provider
-	require.NoError(co, co.call(admin, http.MethodGet, signin.ProviderPath, nil, &saved))
+	var saved api.Provider
+	require.NoError(co, co.call(admin, http.MethodGet, api.ProviderPath, nil, &saved))
 	require.Empty(co, saved.ClientSecret)
 	require.Equal(co, co.owner.PubKey(), saved.ExemptKey)
-	require.ErrorContains(co, co.call(admin, http.MethodPut, signin.ProviderPath, saved, nil), "only an owner")
-	require.ErrorContains(co, co.call(admin, http.MethodDelete, signin.ProviderPath, nil, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodPut, api.ProviderPath, saved, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.ProviderPath, nil, nil), "only an owner")
 
 	// The operator has allowed only 127.0.0.1.
 	const internal = "internal address"
@@ -130,10 +130,10 @@ func letsOnlyOwnersConfigure(co *company) {
 	} {
 		changed := saved
 		changed.Issuer = issuer
-		require.ErrorContains(co, co.call(co.owner, http.MethodPut, signin.ProviderPath, changed, nil), want, issuer)
+		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, changed, nil), want, issuer)
 	}
 	saved.ExemptKey = admin.PubKey()
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, signin.ProviderPath, saved, nil), "exempt_key must be")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, saved, nil), "exempt_key must be")
 }
 
 // The owner connects a provider of their own, in which they can sign in as anyone.
@@ -143,7 +143,7 @@ func keepsKeysFromNewIssuer(co *company) {
 	prepared := co.begin(co.key("thief"), false, "victim") // stands for a code that the new provider intercepts
 
 	co.provider = oidctest.New(co)
-	co.configure(func(*signin.Provider) {})
+	co.configure(func(*api.Provider) {})
 	require.ErrorContains(co, co.enter(victim), lapsedMessage)
 	require.NotEqual(co, victim.PubKey(), co.signIn("victim").PubKey())
 
@@ -154,7 +154,7 @@ func keepsKeysFromNewIssuer(co *company) {
 	require.ErrorContains(co, err, "a key that you hold")
 
 	co.provider = honest
-	co.configure(func(*signin.Provider) {})
+	co.configure(func(*api.Provider) {})
 	_, err = co.finish(co.key("thief"), prepared)
 	require.ErrorContains(co, err, "was started elsewhere")
 	require.Equal(co, victim.PubKey(), co.signIn("victim").PubKey())

@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
@@ -46,7 +46,7 @@ func newCompany(t *testing.T, c *e2e.Cluster) *company {
 func connectProvider(t *testing.T, c *e2e.Cluster, host string, owner *nostr.SecretKey) *company {
 	t.Helper()
 	co := &company{T: t, c: c, host: host, owner: owner, provider: oidctest.New(t)}
-	co.configure(func(*signin.Provider) {})
+	co.configure(func(*api.Provider) {})
 	return co
 }
 
@@ -62,24 +62,24 @@ func (co *company) call(key *nostr.SecretKey, method, path string, request, resu
 }
 
 // configure saves the provider's minimal settings, as modified by change.
-func (co *company) configure(change func(*signin.Provider)) {
+func (co *company) configure(change func(*api.Provider)) {
 	co.Helper()
 	settings := co.provider.Settings()
 	change(&settings)
-	require.NoError(co, co.call(co.owner, http.MethodPut, signin.ProviderPath, settings, &signin.Provider{}))
+	require.NoError(co, co.call(co.owner, http.MethodPut, api.ProviderPath, settings, &api.Provider{}))
 }
 
 // begin starts a sign-in with key, and returns the request that finishes it as subject.
-func (co *company) begin(key *nostr.SecretKey, link bool, subject string) signin.Finish {
+func (co *company) begin(key *nostr.SecretKey, link bool, subject string) api.SignInFinish {
 	co.Helper()
-	var started signin.Started
-	require.NoError(co, co.call(key, http.MethodPost, signin.StartPath, signin.Start{Link: link}, &started))
+	var started api.SignInStarted
+	require.NoError(co, co.call(key, http.MethodPost, api.StartPath, api.SignInStart{Link: link}, &started))
 	answer := co.provider.Approve(co, started.URL, subject).Query()
-	return signin.Finish{Code: answer.Get("code"), State: answer.Get("state")}
+	return api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")}
 }
 
-func (co *company) finish(key *nostr.SecretKey, request signin.Finish) (result signin.Finished, err error) {
-	err = co.call(key, http.MethodPost, signin.FinishPath, request, &result)
+func (co *company) finish(key *nostr.SecretKey, request api.SignInFinish) (result api.SignInFinished, err error) {
+	err = co.call(key, http.MethodPost, api.FinishPath, request, &result)
 	return result, err
 }
 
@@ -102,11 +102,11 @@ func (co *company) signIn(subject string) *nostr.SecretKey {
 	return key
 }
 
-func (co *company) link(key *nostr.SecretKey, subject string) (signin.Finished, error) {
+func (co *company) link(key *nostr.SecretKey, subject string) (api.SignInFinished, error) {
 	return co.finish(key, co.begin(key, true, subject))
 }
 
-func (co *company) mustLink(key *nostr.SecretKey, subject string) signin.Finished {
+func (co *company) mustLink(key *nostr.SecretKey, subject string) api.SignInFinished {
 	co.Helper()
 	result, err := co.link(key, subject)
 	require.NoError(co, err)
@@ -120,7 +120,7 @@ func (co *company) enter(key *nostr.SecretKey) error {
 
 // logOut sends a back-channel logout and returns the response's status.
 func (co *company) logOut(token string) int {
-	status, _ := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, signin.LogoutPath,
+	status, _ := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, api.LogoutPath,
 		http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, url.Values{"logout_token": {token}}.Encode())
 	return status
 }

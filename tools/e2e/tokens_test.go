@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -32,13 +32,13 @@ func TestAPITokens(t *testing.T) {
 		messages[h] = alice.MustPublish(chat, in).ID.String()
 		alice.MustPublish(chat, in, nostrtest.Tag("e", messages[h], "", "reply"))
 	}
-	create := func(name, fields string) (token apitoken.Token) {
+	create := func(name, fields string) (token api.Token) {
 		status, body := e2e.Post(t, c.Gateway(0), host, name, "/api/tokens", `{"name":"ci",`+fields+`}`)
 		require.Equal(t, http.StatusOK, status, body)
 		require.NoError(t, json.Unmarshal([]byte(body), &token))
 		return token
 	}
-	bearer := func(token apitoken.Token) http.Header {
+	bearer := func(token api.Token) http.Header {
 		return http.Header{"Authorization": {"Bearer " + token.Secret}}
 	}
 	query := func(host string, header http.Header) int {
@@ -57,7 +57,7 @@ func TestAPITokens(t *testing.T) {
 	blob := fmt.Sprintf("/%x", sha256.Sum256([]byte("report")))
 
 	for _, tt := range []struct {
-		token              apitoken.Token
+		token              api.Token
 		method, path, body string
 		status             int
 		want               string // regular expression

@@ -17,9 +17,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -59,7 +59,7 @@ func webhookSuite(t *testing.T, c *e2e.Cluster) {
 // webhookFixture adds a webhook to a workflowFixture's channel.
 type webhookFixture struct {
 	*workflowFixture
-	webhook webhook.Webhook
+	webhook api.Webhook
 }
 
 func (f *webhookFixture) create(creator string) {

@@ -1,4 +1,4 @@
--- What each user has read. See package readstate and ADR 84.
+-- What each user has read. See package api and ADR 84.
 
 -- +goose Up
 
@@ -20,7 +20,7 @@ CREATE INDEX read_positions_rewound ON ingest.read_positions (community_id, pubk
 CREATE INDEX read_positions_timeline ON ingest.read_positions (root_id, channel_id) WHERE community_id > 0;
 
 -- When an event arrived, in Unix seconds. Timelines are ordered by (arrival, seq). The result is
--- within 960 seconds of created_at (readstate.Window), so that indexes on created_at can serve that
+-- within 960 seconds of created_at (api.ArrivalWindow), so that indexes on created_at can serve that
 -- order. An imported event arrived when it was written.
 CREATE FUNCTION ingest.arrival(created_at bigint, committed_at timestamptz, imported boolean) RETURNS bigint
 LANGUAGE sql STABLE PARALLEL SAFE

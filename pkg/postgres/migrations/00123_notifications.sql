@@ -94,7 +94,7 @@ WHERE (e.expires_at IS NULL OR e.expires_at > extract(epoch FROM now()))
 
 -- The messages that can still cause a notification. edit is the body of the latest edit, and profile
 -- that of the author's kind 0 event. payer is the author, or its owner if it is an agent. The kinds
--- must match readstate.Kinds. It checks no reader's access.
+-- must match api.MessageKinds. It checks no reader's access.
 CREATE VIEW workflow.recent_messages AS
 SELECT e.community_id, e.seq, e.id, e.committed_at, e.in_thread, e.body,
     ch.id AS channel_id, ch.h, ch.name AS channel_name, ch.type = 'dm' AS in_conversation,

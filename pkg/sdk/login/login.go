@@ -13,16 +13,16 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Result is a completed sign-in.
 type Result struct {
-	signin.Finished
+	api.SignInFinished
 	// SecretKey is the person's key.
 	SecretKey *nostr.SecretKey
 }
@@ -52,9 +52,9 @@ func Run(ctx context.Context, cfg sdk.Config, open func(page string)) (result Re
 	defer listener.Close()
 	relay := sdk.New(cfg)
 	defer relay.Close()
-	var started signin.Started
-	start := signin.Start{Link: link, Port: uint16(listener.Addr().(*net.TCPAddr).Port)}
-	if err := relay.Call(ctx, http.MethodPost, signin.StartPath, start, &started); err != nil {
+	var started api.SignInStarted
+	start := api.SignInStart{Link: link, Port: uint16(listener.Addr().(*net.TCPAddr).Port)}
+	if err := relay.Call(ctx, http.MethodPost, api.StartPath, start, &started); err != nil {
 		return result, err
 	}
 	if page, err := url.Parse(started.URL); err != nil || page.Scheme != "https" && page.Scheme != "http" {
@@ -67,8 +67,8 @@ func Run(ctx context.Context, cfg sdk.Config, open func(page string)) (result Re
 	if answer.Get("code") == "" {
 		return result, fmt.Errorf("the provider refused the sign-in: %q", answer.Get("error"))
 	}
-	finish := signin.Finish{Code: answer.Get("code"), State: started.State}
-	if err := relay.Call(ctx, http.MethodPost, signin.FinishPath, finish, &result.Finished); err != nil {
+	finish := api.SignInFinish{Code: answer.Get("code"), State: started.State}
+	if err := relay.Call(ctx, http.MethodPost, api.FinishPath, finish, &result.SignInFinished); err != nil {
 		return result, err
 	}
 	result.SecretKey = cfg.Key

@@ -20,8 +20,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/httpjson"
-	"github.com/apiary-relay/apiary/pkg/nostr/signin"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 )
 
 // ClientID identifies the provider's only client.
@@ -57,7 +57,7 @@ func New(tb testing.TB) *Provider {
 	server := httptest.NewUnstartedServer(mux)
 	p.URL = "http://" + server.Listener.Addr().String()
 	serve := func(pattern string, body any) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { httpjson.Write(w, http.StatusOK, body) })
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { httpapi.WriteJSON(w, http.StatusOK, body) })
 	}
 	serve("GET /.well-known/openid-configuration", Claims{
 		"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
@@ -71,8 +71,8 @@ func New(tb testing.TB) *Provider {
 }
 
 // Settings returns the minimum with which a community can use p.
-func (p *Provider) Settings() signin.Provider {
-	return signin.Provider{Issuer: p.URL, ClientID: ClientID, ClientSecret: p.clientSecret}
+func (p *Provider) Settings() api.Provider {
+	return api.Provider{Issuer: p.URL, ClientID: ClientID, ClientSecret: p.clientSecret}
 }
 
 // SetAccount sets the claims of an account, which has none by default. nil disables the account.
@@ -147,7 +147,7 @@ func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
 	}
 	if failure != "" {
 		p.failures++
-		httpjson.Write(w, http.StatusBadRequest, Claims{"error": failure, "error_description": p.clientSecret + grant})
+		httpapi.WriteJSON(w, http.StatusBadRequest, Claims{"error": failure, "error_description": p.clientSecret + grant})
 		return
 	}
 	delete(p.grants, grant)
@@ -164,7 +164,7 @@ func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
 	if strings.Contains(request.Get("scope"), "offline_access") {
 		response["refresh_token"] = refreshToken
 	}
-	httpjson.Write(w, http.StatusOK, response)
+	httpapi.WriteJSON(w, http.StatusOK, response)
 }
 
 // claims adds the claims that every token has.

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // Sizes in the header of an aes128gcm body (RFC 8188): the salt, the record size and key length, and
@@ -42,16 +42,16 @@ func New() *Device {
 }
 
 // Subscription returns the request that registers the device at an endpoint.
-func (d *Device) Subscription(endpoint string) notification.Subscription {
+func (d *Device) Subscription(endpoint string) api.PushSubscription {
 	encode := base64.RawURLEncoding.EncodeToString
-	return notification.Subscription{
+	return api.PushSubscription{
 		Name: "Test device", Endpoint: endpoint,
-		Keys: notification.Keys{P256dh: encode(d.key.PublicKey().Bytes()), Auth: encode(d.auth[:])},
+		Keys: api.Keys{P256dh: encode(d.key.PublicKey().Bytes()), Auth: encode(d.auth[:])},
 	}
 }
 
 // Read decrypts the body of a push request (RFC 8291).
-func (d *Device) Read(r io.Reader) (push notification.Push, err error) {
+func (d *Device) Read(r io.Reader) (push api.Push, err error) {
 	body, err := io.ReadAll(io.LimitReader(r, 4096))
 	if err != nil || len(body) < headerSize {
 		return push, errors.Join(errors.New("the body is incomplete"), err)

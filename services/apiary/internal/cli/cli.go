@@ -12,37 +12,27 @@ import (
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/services/apiary/internal/agentcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/auditcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/backupcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/buzzcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/clientcmd"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/gitcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/groupcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/historycmd"
+	"github.com/apiary-relay/apiary/services/apiary/internal/importer"
+	"github.com/apiary-relay/apiary/services/apiary/internal/importer/buzz"
+	"github.com/apiary-relay/apiary/services/apiary/internal/member"
 	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
-	"github.com/apiary-relay/apiary/services/apiary/internal/signincmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/slackcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/statuscmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/webhookcmd"
-	"github.com/apiary-relay/apiary/services/apiary/internal/workflowcmd"
 )
 
 // Commands is the kong grammar of the program.
 type Commands struct {
-	Serve     serveCmd             `cmd:"" help:"Run all services in one process."`
-	Client    clientcmd.Commands   `cmd:"" help:"Read and publish events as a Nostr client."`
-	Login     signincmd.Login      `cmd:"" help:"Sign in with your company account through a browser, and save your key."`
-	SignIn    signincmd.Commands   `cmd:"" name:"sign-in" help:"Manage a community's company sign-in."`
-	MCP       agentcmd.MCP         `cmd:"" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
-	Agent     agentcmd.Commands    `cmd:"" help:"Run an AI agent as a workspace member."`
-	Audit     auditcmd.Commands    `cmd:"" help:"Read, export and verify a community's audit log."`
-	Workflow  workflowcmd.Commands `cmd:"" help:"Validate, deploy and operate workflows."`
-	Webhook   webhookcmd.Commands  `cmd:"" help:"Manage the URLs at which other systems post to a channel."`
-	Group     groupcmd.Commands    `cmd:"" help:"Manage groups of people, for mentions, channel membership and approvals."`
-	Git       gitcmd.Commands      `cmd:"" help:"Manage hosted Git repositories."`
+	Serve     serveCmd        `cmd:"" group:"Run a relay" help:"Run all services in one process."`
+	Client    member.Client   `cmd:"" group:"Work in a community" help:"Read and publish events as a Nostr client."`
+	Login     member.Login    `cmd:"" group:"Work in a community" help:"Sign in with your company account through a browser, and save your key."`
+	SignIn    member.SignIn   `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
+	MCP       member.MCP      `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
+	Agent     member.Agent    `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`
+	Audit     member.Audit    `cmd:"" group:"Administer a community" help:"Read, export and verify a community's audit log."`
+	Workflow  member.Workflow `cmd:"" group:"Work in a community" help:"Validate, deploy and operate workflows."`
+	Webhook   member.Webhook  `cmd:"" group:"Work in a community" help:"Manage the URLs at which other systems post to a channel."`
+	Group     member.Group    `cmd:"" group:"Administer a community" help:"Manage groups of people, for mentions, channel membership and approvals."`
+	Git       member.Git      `cmd:"" group:"Work in a community" help:"Manage hosted Git repositories."`
 	Community struct {
 		List         communityListCmd    `cmd:"" help:"List communities."`
 		Create       communityCreateCmd  `cmd:"" help:"Create a community."`
@@ -51,7 +41,7 @@ type Commands struct {
 		Retention    retentionCmd        `cmd:"" help:"Show or change how long a community keeps messages and files."`
 		Alias        aliasCmd            `cmd:"" help:"Add or remove a hostname."`
 		Transfer     transferCmd         `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
-		Move         backupcmd.Move      `cmd:"" help:"Move a community to another installation while it is in use."`
+		Move         operator.Move       `cmd:"" help:"Move a community to another installation while it is in use."`
 		Archive      archiveCmd          `cmd:"" help:"Take a community offline and keep its data."`
 		Unarchive    unarchiveCmd        `cmd:"" help:"Bring an archived community back online."`
 		Delete       communityDeleteCmd  `cmd:"" help:"Permanently delete an archived community. Its hostnames stay reserved."`
@@ -60,42 +50,42 @@ type Commands struct {
 		InviteOwner  inviteOwnerCmd      `cmd:"" help:"Print a single-use invite code that makes its holder an owner."`
 		MemberAdd    memberAddCmd        `cmd:"" help:"Add a member or change a member's role."`
 		MemberRemove memberRemoveCmd     `cmd:"" help:"Remove a member, effective immediately."`
-	} `cmd:"" help:"Manage communities and their members."`
+	} `cmd:"" group:"Operate a relay" help:"Manage communities and their members."`
 	Import struct {
-		Events historycmd.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
-		Slack  slackcmd.Import   `cmd:"" help:"Import a Slack export: channels, DMs, threads, reactions and files."`
-		Buzz   buzzcmd.Import    `cmd:"" help:"Copy a community from Buzz's database and bucket. A later run copies the changes."`
-	} `cmd:"" help:"Bring history from another system into a community."`
-	Export historycmd.Export `cmd:"" help:"Write all of a community's events, including private ones, as JSON Lines."`
-	Sync   historycmd.Sync   `cmd:"" help:"Copy missing events from or to another relay (NIP-77)."`
+		Events importer.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
+		Slack  importer.Slack  `cmd:"" help:"Import a Slack export: channels, DMs, threads, reactions and files."`
+		Buzz   buzz.Import     `cmd:"" help:"Copy a community from Buzz's database and bucket. A later run copies the changes."`
+	} `cmd:"" group:"Operate a relay" help:"Bring history from another system into a community."`
+	Export importer.Export `cmd:"" group:"Operate a relay" help:"Write all of a community's events, including private ones, as JSON Lines."`
+	Sync   importer.Sync   `cmd:"" group:"Operate a relay" help:"Copy missing events from or to another relay (NIP-77)."`
 
-	Backup  backupcmd.Backup    `cmd:"" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
-	Restore backupcmd.Restore   `cmd:"" help:"Verify a backup and add its communities to a relay."`
-	Objects backupcmd.Objects   `cmd:"" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
-	Reindex operator.ReindexCmd `cmd:"" help:"Rebuild a community's search index while it stays online."`
+	Backup  operator.Backup     `cmd:"" group:"Operate a relay" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
+	Restore operator.Restore    `cmd:"" group:"Operate a relay" help:"Verify a backup and add its communities to a relay."`
+	Objects operator.Objects    `cmd:"" group:"Operate a relay" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
+	Reindex operator.ReindexCmd `cmd:"" group:"Operate a relay" help:"Rebuild a community's search index while it stays online."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`
 		Roles  migrateRolesCmd  `cmd:"" help:"Print SQL that creates the service roles, for an owner without CREATEROLE or for PgBouncer."`
-	} `cmd:"" help:"Manage the database schema."`
+	} `cmd:"" group:"Run a relay" help:"Manage the database schema."`
 	Auth struct {
 		Keygen authKeygenCmd `cmd:"" help:"Create missing keys for the services and the operator, and list their public keys."`
-	} `cmd:"" help:"Manage the keys that authenticate calls within a cluster."`
+	} `cmd:"" group:"Run a relay" help:"Manage the keys that authenticate calls within a cluster."`
 	Config struct {
 		Print     configPrintCmd     `cmd:"" help:"Print the effective settings as a configuration file."`
 		Check     configCheckCmd     `cmd:"" help:"Validate the settings without starting the server."`
 		Reference configReferenceCmd `cmd:"" help:"Describe all settings in JSON."`
-	} `cmd:"" help:"Inspect the server configuration."`
-	Status      statuscmd.Status   `cmd:"" help:"Show the replicas of each service, their load and the consumer lag."`
-	Doctor      statuscmd.Doctor   `cmd:"" help:"Find configuration and infrastructure problems, and suggest fixes."`
-	Bundle      statuscmd.Bundle   `cmd:"" name:"support-bundle" help:"Collect diagnostics for a bug report, without secrets or messages."`
-	Selftest    statuscmd.Selftest `cmd:"" help:"Exercise every service in a temporary community."`
-	Healthcheck healthcheckCmd     `cmd:"" help:"Check whether a running server is ready."`
-	Completion  completionCmd      `cmd:"" help:"Print a shell completion script."`
-	Complete    completeCmd        `cmd:"" hidden:""`
-	Version     versionCmd         `cmd:"" help:"Print the version."`
-	VersionFlag versionFlag        `name:"version" help:"Print the version and exit." env:"-"`
-	JSON        bool               `name:"json" help:"Print results and errors as JSON." env:"-"`
+	} `cmd:"" group:"Run a relay" help:"Inspect the server configuration."`
+	Status      operator.Status   `cmd:"" group:"Operate a relay" help:"Show the replicas of each service, their load and the consumer lag."`
+	Doctor      operator.Doctor   `cmd:"" group:"Operate a relay" help:"Find configuration and infrastructure problems, and suggest fixes."`
+	Bundle      operator.Bundle   `cmd:"" group:"Operate a relay" name:"support-bundle" help:"Collect diagnostics for a bug report, without secrets or messages."`
+	Selftest    operator.Selftest `cmd:"" group:"Operate a relay" help:"Exercise every service in a temporary community."`
+	Healthcheck healthcheckCmd    `cmd:"" group:"Run a relay" help:"Check whether a running server is ready."`
+	Completion  completionCmd     `cmd:"" group:"Other" help:"Print a shell completion script."`
+	Complete    completeCmd       `cmd:"" hidden:""`
+	Version     versionCmd        `cmd:"" group:"Other" help:"Print the version."`
+	VersionFlag versionFlag       `name:"version" help:"Print the version and exit." env:"-"`
+	JSON        bool              `name:"json" help:"Print results and errors as JSON." env:"-"`
 
 	in   io.Reader
 	args []string

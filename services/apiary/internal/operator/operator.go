@@ -1,5 +1,5 @@
-// Package operator implements the "apiary community" and "apiary migrate" commands. Changes go
-// through ingest and lists go through search. Only migrations access Postgres directly.
+// Package operator implements the commands of the people who run a relay. They use the operator's
+// service key, or direct access to Postgres and the object store.
 package operator
 
 import (

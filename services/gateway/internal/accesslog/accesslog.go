@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -85,7 +85,7 @@ func (r *Recorder) WebSocket(community int64, actor nostr.PubKey, ip netip.Addr,
 
 // HTTP counts a request that ended with err, which may be nil. Errors unrelated to access are
 // ignored.
-func (r *Recorder) HTTP(caller httpauth.Caller, err error) {
+func (r *Recorder) HTTP(caller httpapi.Caller, err error) {
 	r.count(group{int64(caller.Community), outcomes[fault.ReasonOf(err)], "http"}, caller.PubKey, caller.IP)
 }
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 )
@@ -64,7 +64,7 @@ func TestRecorder_CountsOnceAcrossOutageAndShutdown(t *testing.T) {
 	r, audit := newRecorder()
 	audit.err = errors.New("response lost")
 	for range 5 {
-		r.HTTP(httpauth.Caller{Community: 1, PubKey: nostr.PubKey{1}, IP: netip.MustParseAddr("192.0.2.1")}, nil)
+		r.HTTP(httpapi.Caller{Community: 1, PubKey: nostr.PubKey{1}, IP: netip.MustParseAddr("192.0.2.1")}, nil)
 		r.flush(t.Context())
 	}
 	audit.err = nil

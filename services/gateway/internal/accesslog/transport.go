@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 )
 
 // Transport returns a transport for proxied requests that counts backend's rejections: 403, 429 and
@@ -29,7 +29,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if reason, ok := t.rejections[resp.StatusCode]; ok {
-		t.recorder.HTTP(httpauth.CallerFrom(req.Context()), fault.New(reason, ""))
+		t.recorder.HTTP(httpapi.CallerFrom(req.Context()), fault.New(reason, ""))
 	}
 	return resp, nil
 }

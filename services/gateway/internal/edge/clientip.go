@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 )
 
@@ -78,7 +78,7 @@ func (rt *Router) LimitPeers(ctx context.Context, n int) func(netip.Addr) func()
 		if peer = canonicalAddr(peer); within(peer, rt.TrustedProxies) {
 			return func() {}
 		}
-		network := httpauth.Caller{IP: peer}.Network()
+		network := httpapi.Caller{IP: peer}.Network()
 		if !open.TryAcquire(network, 1) {
 			rt.Metrics.IPRejected(ctx)
 			return nil

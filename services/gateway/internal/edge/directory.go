@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -114,7 +114,7 @@ func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
 		if e.community == nil {
-			if err := d.unknownSlots.Acquire(ctx, 1, httpauth.CallerFrom(ctx).Network()); err != nil {
+			if err := d.unknownSlots.Acquire(ctx, 1, httpapi.CallerFrom(ctx).Network()); err != nil {
 				return nil, fault.Wrap(fault.Overloaded, "", err)
 			}
 			defer d.unknownSlots.Release(1)

@@ -8,8 +8,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -37,7 +36,7 @@ func (rl *Relay) ServeNames(w http.ResponseWriter, r *http.Request) {
 		names[name] = key
 		relays[key] = []string{relayURL(r)}
 	}
-	httpjson.Write(w, http.StatusOK, map[string]any{"names": names, "relays": relays})
+	httpapi.WriteJSON(w, http.StatusOK, map[string]any{"names": names, "relays": relays})
 }
 
 // resolveName returns the hex public key of a lowercase name at c.Host, or "" if there is none.
@@ -47,7 +46,7 @@ func (d *Directory) resolveName(ctx context.Context, c *Community, name string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, d.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := d.nameSlots.Acquire(ctx, 1, c.ID, httpauth.CallerFrom(ctx).Network()); err != nil {
+	if err := d.nameSlots.Acquire(ctx, 1, c.ID, httpapi.CallerFrom(ctx).Network()); err != nil {
 		return "", context.Cause(ctx)
 	}
 	defer d.nameSlots.Release(1)

@@ -10,8 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
@@ -64,7 +63,7 @@ type Starter func(
 // gateway's limits, and is revalidated and drained with all the others.
 func (rl *Relay) ServeWebSocket(w http.ResponseWriter, r *http.Request, upgrader *conn.Upgrader, start Starter) {
 	if r.ContentLength != 0 {
-		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		httpapi.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
 		return
 	}
 	rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r, upgrader, start))
@@ -87,14 +86,14 @@ func (rl *Relay) upgrade(
 		return metrics.OutcomeDraining
 	case hub.Admitted:
 	}
-	caller := httpauth.CallerFrom(r.Context())
+	caller := httpapi.CallerFrom(r.Context())
 	resolved := r.Context().Value(lookupKey{}).(lookup)
 	ctx := tenant.With(context.Background(), caller.Community)
 	client := rl.Limiter.Client(caller.IP, time.Now())
 	if err := client.Connect(); err != nil {
 		rl.Metrics.IPRejected(ctx)
 		rl.Conns.Release()
-		httpjson.Fail(w, err)
+		httpapi.Fail(w, err)
 		return metrics.OutcomeIPLimit
 	}
 	socket, err := upgrader.Upgrade(ctx, w, r, func(n int) time.Duration { return client.Read(n, time.Now()) })
@@ -131,7 +130,7 @@ func isUpgrade(r *http.Request) bool {
 
 // relayURL returns the WebSocket URL for the request's host.
 func relayURL(r *http.Request) string {
-	return strings.Replace(httpauth.CallerFrom(r.Context()).BaseURL(), "http", "ws", 1)
+	return strings.Replace(httpapi.CallerFrom(r.Context()).BaseURL(), "http", "ws", 1)
 }
 
 func writeText(w http.ResponseWriter, body string) {

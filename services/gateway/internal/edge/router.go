@@ -16,8 +16,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -60,7 +59,7 @@ type Router struct {
 // Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path,
 // such as "GET /invite/{code}". GET also matches HEAD. The router applies the per-IP and
 // per-community limits, adds CORS headers and answers preflight requests. Handlers can call
-// [CommunityFrom] and [httpauth.CallerFrom].
+// [CommunityFrom] and [httpapi.CallerFrom].
 func (rt *Router) Handle(pattern string, h http.HandlerFunc) {
 	if rt.paths == nil {
 		rt.paths = make(map[string]methods)
@@ -123,7 +122,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		notFound(w, r)
 		return
 	}
-	caller := httpauth.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
+	caller := httpapi.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
 	if r.TLS != nil || r.Header.Get("X-Forwarded-Proto") == "https" {
 		caller.Scheme = "https"
 	}
@@ -135,17 +134,17 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	}
 	defer rt.Limiter.EndRequest(network)
 	if rt.Operator.OwnsHost(host) {
-		rt.Operator.ServeHTTP(w, r.WithContext(httpauth.WithCaller(ctx, caller)))
+		rt.Operator.ServeHTTP(w, r.WithContext(httpapi.WithCaller(ctx, caller)))
 		return
 	}
 	if !rt.allowsOrigin(r, host) {
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
-		httpjson.Error(w, http.StatusForbidden, "this website may not use localhost; add it to --gateway.allowed-origins")
+		httpapi.Error(w, http.StatusForbidden, "this website may not use localhost; add it to --gateway.allowed-origins")
 		return
 	}
 
 	mark := rt.Directory.revocations.Mark()
-	c, err := rt.Directory.Resolve(httpauth.WithCaller(ctx, caller), host)
+	c, err := rt.Directory.Resolve(httpapi.WithCaller(ctx, caller), host)
 	switch {
 	case errors.Is(err, ErrNoCommunity) && isInfoRequest(r):
 		c = &Community{}
@@ -160,7 +159,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		return
 	case c.Blocks(caller.IP):
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
-		httpjson.Error(w, http.StatusForbidden, "forbidden")
+		httpapi.Error(w, http.StatusForbidden, "forbidden")
 		return
 	}
 	// Anyone can exhaust this quota, so it must not keep members from connecting.
@@ -173,7 +172,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	caller.Community = tenant.ID(c.ID)
 	caller.Hosts = c.Hosts
 	caller.Closed = c.Closed
-	ctx = context.WithValue(httpauth.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
+	ctx = context.WithValue(httpapi.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
 	rt.mux.ServeHTTP(w, r.WithContext(ctx))
 }
 
@@ -190,9 +189,9 @@ func (rt *Router) serveProbe(w http.ResponseWriter, r *http.Request) bool {
 	case "/_readiness":
 		select {
 		case <-rt.Draining:
-			httpjson.Write(w, http.StatusServiceUnavailable, map[string]string{"status": "shutting_down"})
+			httpapi.WriteJSON(w, http.StatusServiceUnavailable, map[string]string{"status": "shutting_down"})
 		default:
-			httpjson.Write(w, http.StatusOK, map[string]string{"status": "ready"})
+			httpapi.WriteJSON(w, http.StatusOK, map[string]string{"status": "ready"})
 		}
 	default:
 		return false
@@ -246,21 +245,21 @@ func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		h.Set("Allow", strings.Join(slices.Sorted(maps.Keys(m)), ", ")+", OPTIONS")
-		httpjson.Error(w, http.StatusMethodNotAllowed, "method not allowed")
+		httpapi.Error(w, http.StatusMethodNotAllowed, "method not allowed")
 	}
 }
 
 func notFound(w http.ResponseWriter, _ *http.Request) {
-	httpjson.Error(w, http.StatusNotFound, "not found")
+	httpapi.Error(w, http.StatusNotFound, "not found")
 }
 
 // rateLimited responds with err and lets browsers read the Retry-After header.
 func rateLimited(w http.ResponseWriter, err error) {
 	w.Header().Set("Access-Control-Allow-Origin", "*")
 	w.Header().Set("Access-Control-Expose-Headers", "*")
-	httpjson.Fail(w, err)
+	httpapi.Fail(w, err)
 }
 
 func unavailable(w http.ResponseWriter) {
-	httpjson.Fail(w, fault.New(fault.Overloaded, "temporarily unavailable"))
+	httpapi.Fail(w, fault.New(fault.Overloaded, "temporarily unavailable"))
 }

@@ -16,7 +16,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
@@ -150,7 +150,7 @@ func New(tb testing.TB, opts ...Option) *Harness {
 
 	if h.backend != nil {
 		server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: "http"})
-		server.HandleHTTP(httpproxy.Receive(h.backend))
+		server.HandleHTTP(httpapi.Receive(h.backend))
 		if h.audit != nil {
 			server.Register(func(r grpc.ServiceRegistrar) { auditv1.RegisterAuditServiceServer(r, h.audit) })
 		}

@@ -14,9 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -39,7 +37,7 @@ type Deps struct {
 	Listing   searchv1.DirectoryServiceClient
 	App       *webapp.App
 	// Auth must not be shared with other APIs, so that their load cannot lock operators out.
-	Auth *httpauth.Authenticator
+	Auth *httpapi.Authenticator
 	// Audit serves the relay-wide audit log.
 	Audit *rpc.Peers
 	// Status collects the state of the cluster.
@@ -79,10 +77,10 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 		})
 	}
 	if deps.Audit != nil {
-		audit := httpproxy.New(deps.Audit, deps.Log)
-		a.mux.Handle("GET /audit/{resource}", a.Auth.Require(httpauth.Policy{CheckKey: a.checkKey}, audit, a.fail))
+		audit := httpapi.NewProxy(deps.Audit, deps.Log)
+		a.mux.Handle("GET /audit/{resource}", a.Auth.Require(httpapi.Policy{CheckKey: a.checkKey}, audit, a.fail))
 	}
-	notFound := func(w http.ResponseWriter, _ *http.Request) { httpjson.Error(w, http.StatusNotFound, "not found") }
+	notFound := func(w http.ResponseWriter, _ *http.Request) { httpapi.Error(w, http.StatusNotFound, "not found") }
 	a.mux.HandleFunc("GET /{$}", deps.App.Page(notFound))
 	a.mux.HandleFunc("GET /assets/{file...}", deps.App.ServeAsset)
 	a.mux.HandleFunc("/", notFound)
@@ -91,21 +89,21 @@ func New(keys map[nostr.PubKey]bool, hosts []string, deps Deps) *API {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	caller := httpauth.CallerFrom(r.Context())
+	caller := httpapi.CallerFrom(r.Context())
 	caller.Hosts = a.hosts // a token signed for a community's host is not valid here
-	a.mux.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+	a.mux.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 }
 
 func (a *API) serve(w http.ResponseWriter, r *http.Request, ops operations) {
 	op, ok := ops[r.Method]
 	if !ok {
 		w.Header().Set("Allow", strings.Join(slices.Sorted(maps.Keys(ops)), ", "))
-		httpjson.Write(w, http.StatusMethodNotAllowed, problem{Error: "method not allowed", Code: "method_not_allowed"})
+		httpapi.WriteJSON(w, http.StatusMethodNotAllowed, problem{Error: "method not allowed", Code: "method_not_allowed"})
 		return
 	}
 	var result any
-	policy := httpauth.Policy{MaxBody: maxBody, CheckKey: a.checkKey}
-	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpauth.Request) (err error) {
+	policy := httpapi.Policy{MaxBody: maxBody, CheckKey: a.checkKey}
+	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) (err error) {
 		result, err = op(rpc.WithOperator(ctx, req.PubKey), r, req.Body)
 		return err
 	})
@@ -114,7 +112,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, ops operations) {
 		a.fail(w, r, err)
 		return
 	}
-	httpjson.Write(w, http.StatusOK, result)
+	httpapi.WriteJSON(w, http.StatusOK, result)
 }
 
 func (a *API) checkKey(key nostr.PubKey) error {
@@ -161,7 +159,7 @@ func (a *API) fail(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	p.Error = fault.Message(err)
 	p.Code = errorCode(reason, p.Error)
-	httpjson.Write(w, httpjson.PrepareError(w.Header(), err), p)
+	httpapi.WriteJSON(w, httpapi.PrepareError(w.Header(), err), p)
 }
 
 // errorCode returns the code for a reason. A conflict carries its own code as the message's prefix.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
@@ -53,7 +53,7 @@ func (a *API) createCommunity(ctx context.Context, _ *http.Request, body []byte)
 		Name        string   `json:"name"`
 		Description string   `json:"description"`
 	}
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	if err := a.validateHosts(append([]string{params.Host}, params.Aliases...)...); err != nil {
@@ -205,7 +205,7 @@ func (o *ownedRequest) parse() (*ingestv1.CommunityRef, []byte, error) {
 // though the change is committed. Repeating the request notifies them again.
 func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params ownedRequest
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	ref, owner, err := params.parse()
@@ -229,7 +229,7 @@ func (a *API) archiveCommunity(ctx context.Context, _ *http.Request, body []byte
 // unarchiveCommunity undoes archiveCommunity.
 func (a *API) unarchiveCommunity(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params ownedRequest
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	ref, owner, err := params.parse()
@@ -251,7 +251,7 @@ func (a *API) transferCommunity(ctx context.Context, _ *http.Request, body []byt
 		NewOwner    string `json:"new_owner_pubkey"`
 		Expected    string `json:"expected_owner_pubkey"`
 	}
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	to, err := parseOwner(params.NewOwner, "new_owner_pubkey")
@@ -293,7 +293,7 @@ func (a *API) deleteCommunity(ctx context.Context, _ *http.Request, body []byte)
 		ownedRequest
 		RequestID string `json:"request_id"`
 	}
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	ref, owner, err := params.parse()
@@ -332,7 +332,7 @@ type aliasResponse struct {
 // addAlias adds a host to a community.
 func (a *API) addAlias(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params aliasRequest
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	if err := a.validateHosts(params.Alias); err != nil {
@@ -353,7 +353,7 @@ func (a *API) addAlias(ctx context.Context, _ *http.Request, body []byte) (any, 
 // removeAlias removes a host from a community.
 func (a *API) removeAlias(ctx context.Context, _ *http.Request, body []byte) (any, error) {
 	var params aliasRequest
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	if _, err := a.Directory.RemoveHost(ctx, &ingestv1.RemoveHostRequest{
@@ -369,7 +369,7 @@ func (a *API) releaseHost(ctx context.Context, _ *http.Request, body []byte) (an
 	var params struct {
 		Host string `json:"host"`
 	}
-	if err := httpjson.Decode(body, &params); err != nil {
+	if err := httpapi.DecodeJSON(body, &params); err != nil {
 		return nil, err
 	}
 	resp, err := a.Directory.ReleaseHost(ctx, &ingestv1.ReleaseHostRequest{Host: params.Host})

@@ -18,8 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -66,21 +65,21 @@ func New(b Bus, upgrader conn.Upgrader, limiter *ratelimit.Limiter) *Server {
 
 // ServeHTTP upgrades the request to a WebSocket and returns when that has closed.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	caller := httpauth.CallerFrom(r.Context())
+	caller := httpapi.CallerFrom(r.Context())
 	client := s.limiter.Client(caller.IP, time.Now())
 	if r.ContentLength != 0 {
-		httpjson.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		httpapi.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
 		return
 	}
 	if err := s.acquire(client.Network()); err != nil {
-		httpjson.Fail(w, err)
+		httpapi.Fail(w, err)
 		return
 	}
 	defer s.release(client.Network())
 	preempted := make(chan struct{})
 	releaseSlot, ok := s.slots.Acquire(func() { close(preempted) }, caller.Community, client.Network())
 	if !ok {
-		httpjson.Fail(w, fault.New(fault.Overloaded, ""))
+		httpapi.Fail(w, fault.New(fault.Overloaded, ""))
 		return
 	}
 	defer releaseSlot()

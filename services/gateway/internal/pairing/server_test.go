@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/conn"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
@@ -27,8 +27,8 @@ func TestServer_PreemptsBusiestNetworkWhenFull(t *testing.T) {
 	s := New(nil, conn.Upgrader{Config: cfg, Log: slog.New(slog.DiscardHandler), Metrics: m},
 		ratelimit.New(ratelimit.Config{}))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller := httpauth.Caller{Community: 1, IP: netip.MustParseAddr(r.URL.RawQuery)}
-		s.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+		caller := httpapi.Caller{Community: 1, IP: netip.MustParseAddr(r.URL.RawQuery)}
+		s.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	defer server.Close()
 	defer s.Close()

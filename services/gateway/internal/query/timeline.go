@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -16,9 +16,9 @@ const maxRelatedBytes = 4 << 20
 // Timeline returns a page of a channel or thread in arrival order. c has one key, and req must be
 // valid.
 func (e *Executor) Timeline(
-	ctx context.Context, c Caller, req readstate.PageRequest,
-) (readstate.Page[json.RawMessage], error) {
-	page := readstate.Page[json.RawMessage]{Messages: []json.RawMessage{}, Related: []json.RawMessage{}}
+	ctx context.Context, c Caller, req api.HistoryRequest,
+) (api.HistoryPage[json.RawMessage], error) {
+	page := api.HistoryPage[json.RawMessage]{Messages: []json.RawMessage{}, Related: []json.RawMessage{}}
 	r := e.newPageReader(c, func(raw []byte) error {
 		page.Messages = append(page.Messages, raw)
 		return nil
@@ -62,12 +62,12 @@ func (e *Executor) Timeline(
 }
 
 func (r *pageReader) readTimeline(
-	ctx context.Context, req readstate.PageRequest,
+	ctx context.Context, req api.HistoryRequest,
 ) (resp *searchv1.ReadTimelineResponse, err error) {
 	in := &searchv1.ReadTimelineRequest{
 		Community: r.caller.Community, Reader: r.caller.Principal.GetPubkeys()[0], Channel: req.Channel,
-		Thread: readstate.IDBytes(req.Thread), Before: readstate.IDBytes(req.Before), After: readstate.IDBytes(req.After),
-		Around: readstate.IDBytes(req.Around), Limit: uint32(req.Limit),
+		Thread: api.IDBytes(req.Thread), Before: api.IDBytes(req.Before), After: api.IDBytes(req.After),
+		Around: api.IDBytes(req.Around), Limit: uint32(req.Limit),
 	}
 	for _, k := range req.Kinds {
 		in.Kinds = append(in.Kinds, uint32(k))
@@ -90,21 +90,21 @@ func (r *pageReader) emitSummaries(ctx context.Context, rows []cursor) error {
 
 // Unread summarizes what c, which has one key, has not read. channels, unless empty, limits the
 // result.
-func (e *Executor) Unread(ctx context.Context, c Caller, channels []string) (readstate.Summary, error) {
+func (e *Executor) Unread(ctx context.Context, c Caller, channels []string) (api.UnreadSummary, error) {
 	req := &searchv1.CountUnreadRequest{Community: c.Community, Reader: c.Principal.GetPubkeys()[0], Channels: channels}
 	var resp *searchv1.CountUnreadResponse
 	err := e.newPageReader(c, nil).withSlot(ctx, func(ctx context.Context) (err error) {
 		resp, err = e.Timelines.CountUnread(ctx, req)
 		return err
 	})
-	summary := readstate.Summary{
-		Channels: []readstate.Unread{}, Threads: []readstate.Unread{}, Following: idsOf(resp.GetFollowing()),
+	summary := api.UnreadSummary{
+		Channels: []api.Unread{}, Threads: []api.Unread{}, Following: idsOf(resp.GetFollowing()),
 	}
 	for _, t := range resp.GetTimelines() {
-		unread := readstate.Unread{
-			Timeline: readstate.Timeline{Channel: t.GetChannel(), Thread: readstate.IDOf(t.GetThread())},
+		unread := api.Unread{
+			Timeline: api.Timeline{Channel: t.GetChannel(), Thread: api.IDOf(t.GetThread())},
 			Count:    int(t.GetCount()), Mentions: int(t.GetMentions()), MentionIDs: idsOf(t.GetMentionIds()),
-			First: readstate.IDOf(t.GetFirst()), Last: readstate.IDOf(t.GetLast()),
+			First: api.IDOf(t.GetFirst()), Last: api.IDOf(t.GetLast()),
 		}
 		if unread.Thread.IsZero() {
 			summary.Channels = append(summary.Channels, unread)
@@ -129,7 +129,7 @@ func (e *Executor) CompleteID(ctx context.Context, c Caller, prefix string) ([]n
 func idsOf(list [][]byte) []nostr.ID {
 	ids := make([]nostr.ID, len(list))
 	for i, b := range list {
-		ids[i] = readstate.IDOf(b)
+		ids[i] = api.IDOf(b)
 	}
 	return ids
 }

@@ -14,8 +14,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 )
 
 var (
@@ -78,7 +77,7 @@ func (a *App) Page(next http.HandlerFunc) http.HandlerFunc {
 		h.Set("Cache-Control", "no-store")
 		h.Set("Vary", "Accept")
 		attr := ` nonce="` + nonce + `"`
-		base := html.EscapeString(httpauth.CallerFrom(r.Context()).PathPrefix)
+		base := html.EscapeString(httpapi.CallerFrom(r.Context()).PathPrefix)
 		_, _ = strings.NewReplacer(
 			"<head>", `<head><base href="`+base+`/"><meta property="csp-nonce"`+attr+">",
 			"<script", "<script"+attr, "<link", "<link"+attr, "<style", "<style"+attr,
@@ -103,7 +102,7 @@ func (a *App) Invite(next http.HandlerFunc) http.HandlerFunc {
 func (a *App) ServeAsset(w http.ResponseWriter, r *http.Request) {
 	name := "assets/" + r.PathValue("file")
 	if !a.has(name) {
-		httpjson.Error(w, http.StatusNotFound, "not found")
+		httpapi.Error(w, http.StatusNotFound, "not found")
 		return
 	}
 	h := w.Header()
@@ -123,7 +122,7 @@ func (a *App) ServeAsset(w http.ResponseWriter, r *http.Request) {
 func (a *App) File(name, contentType string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !a.has(name) {
-			httpjson.Error(w, http.StatusNotFound, "not found")
+			httpapi.Error(w, http.StatusNotFound, "not found")
 			return
 		}
 		h := w.Header()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 )
 
 var (
@@ -31,7 +31,7 @@ func get(t *testing.T, a *App, target string, header http.Header) *httptest.Resp
 	mux.Handle("/{$}", a.Page(next))
 	mux.Handle("/invite/{code}", a.Invite(next))
 	mux.HandleFunc("/assets/{file...}", a.ServeAsset)
-	ctx := httpauth.WithCaller(t.Context(), httpauth.Caller{PathPrefix: "/relay"})
+	ctx := httpapi.WithCaller(t.Context(), httpapi.Caller{PathPrefix: "/relay"})
 	r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, target, nil), httptest.NewRecorder()
 	r.Header = header
 	mux.ServeHTTP(w, r)

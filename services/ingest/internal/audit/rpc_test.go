@@ -17,8 +17,8 @@ import (
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -82,7 +82,7 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	invites := &membership.InviteServer{Store: f.Members}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
 	mod := &moderation.Server{Store: f.Moderation}
-	hist := &history.Server{Store: f.Events, Identities: f.Identities}
+	hist := &importer.HistoryServer{Store: f.Events, Identities: f.Identities}
 	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
 	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}

@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -174,7 +173,7 @@ func TestAuthorize_HiddenLooksLikeMissing(t *testing.T) {
 		"leave":  (&channel.Leave{}).Authorize,
 		"join":   func(g *channel.Channel) policy.Verdict { return (&channel.Join{Code: "x"}).Authorize(g, false) },
 		"delete an event": func(g *channel.Channel) policy.Verdict {
-			return (&curation.DeleteEvent{}).Authorize(g, alice, &curation.TargetEvent{Author: alice, Kind: 9})
+			return (&channel.DeleteEvent{}).Authorize(g, alice, &channel.TargetEvent{Author: alice, Kind: 9})
 		},
 	} {
 		v := authorize(hidden)

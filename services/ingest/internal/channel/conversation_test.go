@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -73,7 +72,7 @@ func TestOpenConversation_EmitsStateEvents(t *testing.T) {
 
 	// A replay returns the conversation's ID.
 	v, row = f.Execute(c)
-	require.Equal(t, conversation.Opened(o.Channel, false), v)
+	require.Equal(t, channel.Opened(o.Channel, false), v)
 	require.Nil(t, row)
 }
 
@@ -81,7 +80,7 @@ func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 	f := newCommandFixture(t)
 	both := f.open("alice", "bob")
 	v, row := f.Execute(f.newCommand("bob", nostr.KindOpenConversation, storetest.P("alice")))
-	require.Equal(t, conversation.Opened(both, false), v)
+	require.Equal(t, channel.Opened(both, false), v)
 	require.Len(t, storetest.Envelopes(row), 1, "nothing must be emitted")
 	all := f.open("alice", "bob", "carol")
 	require.NotEqual(t, both, all)
@@ -108,12 +107,12 @@ func TestAddToConversation_OpensNewConversation(t *testing.T) {
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member"), membersOf(f.Fixture, both),
 		"the original must be unchanged")
 	require.Equal(t, rolesByKey("alice", "member", "bob", "member", "carol", "member"), membersOf(f.Fixture, o.Channel))
-	require.Equal(t, conversation.Opened(o.Channel, false), add("alice", both, "carol"))
-	require.Equal(t, conversation.Opened(both, false), add("alice", both, "bob"), "no new participant")
+	require.Equal(t, channel.Opened(o.Channel, false), add("alice", both, "carol"))
+	require.Equal(t, channel.Opened(both, false), add("alice", both, "bob"), "no new participant")
 
-	require.Equal(t, conversation.NotParticipant, add("carol", both, "dave"))
-	require.Equal(t, conversation.NotParticipant, add("carol", "no-such-channel", "dave"))
-	require.Equal(t, conversation.TooManyParticipants, add("alice", o.Channel, "1", "2", "3", "4", "5", "6", "7"))
+	require.Equal(t, channel.NotParticipant, add("carol", both, "dave"))
+	require.Equal(t, channel.NotParticipant, add("carol", "no-such-channel", "dave"))
+	require.Equal(t, channel.TooManyParticipants, add("alice", o.Channel, "1", "2", "3", "4", "5", "6", "7"))
 	require.True(t, add("alice", o.Channel, "1", "2", "3", "4", "5", "6").Accepted())
 
 	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
@@ -122,7 +121,7 @@ func TestAddToConversation_OpensNewConversation(t *testing.T) {
 		nostrtest.Tag("private")))
 	require.True(t, v.Accepted())
 	require.Equal(t, "channel is not a DM", add("bob", "hall", "dave").Message)
-	require.Equal(t, conversation.NotParticipant, add("bob", "cellar", "dave"))
+	require.Equal(t, channel.NotParticipant, add("bob", "cellar", "dave"))
 }
 
 func TestConversation_HasFixedParticipants(t *testing.T) {
@@ -152,7 +151,7 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 		{"alice", nostr.KindEditMetadata, []nostrtest.Option{nostrtest.Tag("archived", "true")}, "actor not authorized"},
 		{"carol", nostr.KindPutUser, []nostrtest.Option{storetest.P("carol")}, policy.NotChannelMember.Message},
 		{"carol", nostr.KindJoinRequest, nil, channel.JoinDenied.Message},
-		{"carol", nostr.KindHideConversation, nil, conversation.NotParticipant.Message},
+		{"carol", nostr.KindHideConversation, nil, channel.NotParticipant.Message},
 		{"owner", nostr.KindDeleteGroup, nil, policy.NotChannelMember.Message},
 	} {
 		v, row := f.Execute(f.newCommand(c.by, c.kind, append(c.opts, nostrtest.Channel(h))...))
@@ -208,14 +207,14 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 	bob, carol := f.open("alice", "bob"), f.open("alice", "carol")
 	require.Nil(t, f.hiddenBy("alice"))
 	v, row := f.hide("alice", bob)
-	require.Equal(t, conversation.Hidden, v)
+	require.Equal(t, channel.Hidden, v)
 	require.Equal(t, "response:{}", v.Message)
 	for _, e := range storetest.Envelopes(row) {
 		require.Empty(t, e.GetHeader().GetChannel(), "other participants must not be notified")
 	}
 	require.Equal(t, []string{bob}, f.hiddenBy("alice"))
 	v, row = f.hide("alice", bob)
-	require.Equal(t, conversation.Hidden, v)
+	require.Equal(t, channel.Hidden, v)
 	require.Len(t, storetest.Envelopes(row), 1, "an unchanged list must not be emitted again")
 	f.hide("alice", carol)
 	require.Equal(t, []string{bob, carol}, f.hiddenBy("alice"))
@@ -233,7 +232,7 @@ func TestHideConversation_AffectsOnlyAuthor(t *testing.T) {
 
 	for _, h := range []string{bob, "no-such-channel"} {
 		v, row = f.hide("carol", h)
-		require.Equal(t, conversation.NotParticipant, v)
+		require.Equal(t, channel.NotParticipant, v)
 		require.Nil(t, row)
 	}
 	v = f.Submit(f.Command(f.Community, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall")))
@@ -260,20 +259,20 @@ WITH created AS (
     FROM generate_series(1, $3) AS n RETURNING id)
 INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, hidden_at) SELECT $1, id, $2, 'member',
     now() FROM created`,
-		f.Community, alice[:], conversation.MaxHidden-1)
+		f.Community, alice[:], channel.MaxHidden-1)
 	require.NoError(t, err)
 	carol := f.open("alice", "carol")
 	v, row := f.hide("alice", bob)
-	require.Equal(t, conversation.Hidden, v)
+	require.Equal(t, channel.Hidden, v)
 	require.Less(t, proto.Size(row[f.Community]), policy.ConversationEmitBytes)
-	require.Len(t, f.hiddenBy("alice"), conversation.MaxHidden)
+	require.Len(t, f.hiddenBy("alice"), channel.MaxHidden)
 	v, _ = f.hide("alice", carol)
-	require.Equal(t, conversation.TooManyHidden, v)
+	require.Equal(t, channel.TooManyHidden, v)
 	v, _ = f.hide("alice", bob)
-	require.Equal(t, conversation.Hidden, v)
+	require.Equal(t, channel.Hidden, v)
 	f.open("alice", "bob")
 	v, _ = f.hide("alice", carol)
-	require.Equal(t, conversation.Hidden, v)
+	require.Equal(t, channel.Hidden, v)
 }
 
 func TestVanish_ClearsHiddenConversations(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -87,7 +86,7 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	if ch.Exists {
 		return AlreadyExists, nil
 	}
-	if v, err := channelquota.CheckName(ctx, tx, c.Name); err != nil || !v.Accepted() {
+	if v, err := CheckName(ctx, tx, c.Name); err != nil || !v.Accepted() {
 		return v, err
 	}
 	v, err := s.quota.Check(ctx, tx, "channels", string(Stream), string(Forum), string(Workflow))

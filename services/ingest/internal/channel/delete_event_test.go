@@ -8,7 +8,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -88,10 +87,10 @@ func TestDeletion_KeepsChannelCommands(t *testing.T) {
 
 func TestDeleteEvent_ForbiddenLooksLikeMissing(t *testing.T) {
 	alice, bob := nostrtest.PubKey("alice"), nostrtest.PubKey("bob")
-	record := func(author nostr.PubKey) *curation.TargetEvent {
-		return &curation.TargetEvent{Author: author, Kind: nostr.KindPutUser}
+	record := func(author nostr.PubKey) *channel.TargetEvent {
+		return &channel.TargetEvent{Author: author, Kind: nostr.KindPutUser}
 	}
-	for role, found := range map[channel.Role][]*curation.TargetEvent{
+	for role, found := range map[channel.Role][]*channel.TargetEvent{
 		"":                 {record(alice), record(bob), {Author: bob, Kind: 9}, {Author: bob, Kind: 4}},
 		channel.RoleMember: {record(alice), record(bob), {Author: bob, Kind: 9}, {Author: bob, Kind: 4}},
 		channel.RoleAdmin:  {record(alice), record(bob), {Author: bob, Kind: 4}},
@@ -100,10 +99,10 @@ func TestDeleteEvent_ForbiddenLooksLikeMissing(t *testing.T) {
 		},
 	} {
 		g := &channel.Channel{Exists: true, Owners: 1, Members: 2, ActorRole: role}
-		missing := (&curation.DeleteEvent{}).Authorize(g, alice, nil)
+		missing := (&channel.DeleteEvent{}).Authorize(g, alice, nil)
 		require.False(t, missing.Accepted())
 		for _, f := range found {
-			require.Equal(t, missing, (&curation.DeleteEvent{}).Authorize(g, alice, f), "%s: %+v", role, f)
+			require.Equal(t, missing, (&channel.DeleteEvent{}).Authorize(g, alice, f), "%s: %+v", role, f)
 		}
 	}
 }

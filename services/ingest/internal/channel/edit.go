@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -289,7 +288,7 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 		return v, nil
 	}
 	if edit.Name != nil {
-		if v, err := channelquota.CheckName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {
+		if v, err := CheckName(ctx, tx, *edit.Name); err != nil || !v.Accepted() {
 			return v, err
 		}
 	}

@@ -38,7 +38,7 @@ type Source struct {
 }
 
 // ParseState parses a kind 39000 event followed by the channel's admin, member and pin lists. It
-// skips the pin list; see curation.ImportPins.
+// skips the pin list; see ImportPins.
 func ParseState(state []*nostr.Event) (*Source, policy.Verdict) {
 	if len(state) == 0 || state[0].Kind != nostr.KindGroupMetadata || !nostr.ValidChannelID(state[0].DTag()) {
 		return nil, policy.Invalid("missing metadata or invalid channel ID")

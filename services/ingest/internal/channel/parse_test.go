@@ -10,8 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -129,7 +127,7 @@ func TestParse_ChannelCommands(t *testing.T) {
 		{"remove", 9001, []nostrtest.Option{p}, &channel.RemoveUser{Target: alice}, ""},
 		{"join", 9021, []nostrtest.Option{tag("code", "secret")}, &channel.Join{Code: "secret"}, ""},
 		{"leave", 9022, nil, &channel.Leave{}, ""},
-		{"delete", 9005, []nostrtest.Option{tag("e", nostr.ID{1}.String())}, &curation.DeleteEvent{Target: nostr.ID{1}}, ""},
+		{"delete", 9005, []nostrtest.Option{tag("e", nostr.ID{1}.String())}, &channel.DeleteEvent{Target: nostr.ID{1}}, ""},
 		{"delete without target", 9005, nil, nil, "deletion events must reference exactly one target via e tag"},
 		{"delete with malformed target", 9005, []nostrtest.Option{tag("e", "x")}, nil, "missing or invalid e tag"},
 	} {
@@ -173,10 +171,10 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{
 			"duplicates and author", 41010,
 			[]nostrtest.Option{p("bob"), p("alice"), p("bob")},
-			&conversation.Open{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+			&channel.Open{Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{
-			"maximum participants", 41010, append(eight, p("alice"), p("friend 0")), &conversation.Open{Others: keys}, "",
+			"maximum participants", 41010, append(eight, p("alice"), p("friend 0")), &channel.Open{Others: keys}, "",
 		},
 		{"too many participants", 41010, nine, nil, tooMany},
 		{"malformed key", 41010, []nostrtest.Option{nostrtest.Tag("p", "bob")}, nil, "missing or invalid p tag"},
@@ -192,10 +190,10 @@ func TestParse_ConversationCommands(t *testing.T) {
 		{
 			"add one participant", 41011,
 			[]nostrtest.Option{nostrtest.Channel("dm"), p("bob")},
-			&conversation.Open{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
+			&channel.Open{Base: "dm", Others: []nostr.PubKey{nostrtest.PubKey("bob")}}, "",
 		},
 		{"hide without h tag", 41012, nil, nil, "missing or invalid h tag"},
-		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &conversation.Hide{H: "dm"}, ""},
+		{"hide", 41012, []nostrtest.Option{nostrtest.Channel("dm")}, &channel.Hide{H: "dm"}, ""},
 	} {
 		ev := nostrtest.Event(t, "alice", append(c.opts, nostrtest.Kind(c.kind))...)
 		got, v := storetest.Check(ev)

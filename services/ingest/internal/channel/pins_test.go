@@ -7,7 +7,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -58,7 +58,7 @@ func TestPins_RequireAManagerOrParticipant(t *testing.T) {
 
 func TestParse_PinList(t *testing.T) {
 	var full []nostrtest.Option
-	for i := range curation.MaxPins {
+	for i := range channel.MaxPins {
 		full = append(full, nostrtest.Tag("e", nostr.ID{byte(i)}.String()))
 	}
 	extra := []nostrtest.Option{nostrtest.Tag("e", nostr.ID{1, 1}.String())}

@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -35,7 +34,7 @@ func communityQuotaReached(n int, noun string) policy.Verdict {
 func TestQuota_LimitsChannels(t *testing.T) {
 	f := newCommandFixture(t)
 	f.Configure(func(c *storetest.Config) {
-		c.Channels = channelquota.Quota{Member: 3, Community: 7}
+		c.Channels = channel.Quota{Member: 3, Community: 7}
 	})
 	overQuota := memberQuotaReached(3, "channels")
 	created := 0
@@ -86,8 +85,8 @@ SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id F
 func TestQuota_LimitsConversations(t *testing.T) {
 	f := newCommandFixture(t)
 	f.Configure(func(c *storetest.Config) {
-		c.Channels = channelquota.Quota{Member: 1, Community: 1}
-		c.Conversations = channelquota.Quota{Member: 2, Community: 4}
+		c.Channels = channel.Quota{Member: 1, Community: 1}
+		c.Conversations = channel.Quota{Member: 2, Community: 4}
 	})
 	open := func(by string, with ...string) policy.Verdict {
 		return f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
@@ -112,8 +111,8 @@ func TestQuota_ExactUnderConcurrency(t *testing.T) {
 	stores := []*storetest.Fixture{f.Replica(), f.Replica(), f.Replica()}
 	for _, s := range stores {
 		s.Configure(func(c *storetest.Config) {
-			c.Channels = channelquota.Quota{Member: 5, Community: 9}
-			c.Conversations = channelquota.Quota{Member: 4, Community: 7}
+			c.Channels = channel.Quota{Member: 5, Community: 9}
+			c.Conversations = channel.Quota{Member: 4, Community: 7}
 		})
 	}
 	require.NoError(t, f.Attest(f.Community, "bot", "alice", time.Time{}))

@@ -6,7 +6,6 @@
 package channel
 
 import (
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 )
@@ -14,11 +13,11 @@ import (
 // Store provides the channel commands and background jobs. It is safe for concurrent use.
 type Store struct {
 	db    *events.Store
-	quota channelquota.Quota
+	quota Quota
 }
 
 // New returns a Store that writes through db. Lowering quota does not affect existing channels.
-func New(db *events.Store, quota channelquota.Quota) *Store { return &Store{db: db, quota: quota} }
+func New(db *events.Store, quota Quota) *Store { return &Store{db: db, quota: quota} }
 
 // Register adds the channel commands to r.
 func (s *Store) Register(r *command.Registry) {
@@ -30,5 +29,7 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, joinHandler)
 	command.Register(r, leaveHandler)
 	command.Register(r, createInviteHandler)
+	command.Register(r, deleteEventHandler)
+	command.Register(r, pinsHandler)
 	r.OnVanish(removeAgentsOnVanish)
 }

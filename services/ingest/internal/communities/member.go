@@ -7,8 +7,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -45,7 +45,7 @@ func changeRole(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, before, af
 	if err := membership.Put(ctx, tx, pubkey, after); err != nil {
 		return err
 	}
-	return people.FollowOwnership(ctx, tx, pubkey, before, after)
+	return account.FollowOwnership(ctx, tx, pubkey, before, after)
 }
 
 // InviteOwner returns a single-use invite code that makes its claimant an owner.
@@ -74,7 +74,7 @@ func (s *Store) RemoveMember(ctx context.Context, community int64, pubkey nostr.
 		if err != nil {
 			return err
 		}
-		if err := people.FollowOwnership(ctx, tx, pubkey, role, ""); err != nil {
+		if err := account.FollowOwnership(ctx, tx, pubkey, role, ""); err != nil {
 			return err
 		}
 		before := tx.CommunityState().ACLVersion

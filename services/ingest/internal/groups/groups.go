@@ -14,9 +14,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -84,20 +84,20 @@ var (
 	ErrExists = fault.New(fault.Exists, "a group with this handle already exists")
 
 	errNotFound      = fault.New(fault.NotFound, "group not found")
-	errTooManyGroups = fault.New(fault.Restricted, fmt.Sprintf("too many groups (maximum %d)", usergroup.MaxGroups))
+	errTooManyGroups = fault.New(fault.Restricted, fmt.Sprintf("too many groups (maximum %d)", api.MaxGroups))
 	errGroupFull     = fault.New(fault.Restricted,
-		fmt.Sprintf("too many members in one group (maximum %d)", usergroup.MaxMembers))
+		fmt.Sprintf("too many members in one group (maximum %d)", api.MaxGroupMembers))
 )
 
 func object(handle string) audit.Object { return audit.Object{Type: "group", ID: handle} }
 
 // Insert creates an empty group. It returns ErrExists, and changes nothing, if the handle is taken.
-func Insert(ctx context.Context, tx *txn.Tx, g usergroup.Group) error {
+func Insert(ctx context.Context, tx *txn.Tx, g api.Group) error {
 	var count int
 	if err := tx.Conn.QueryRow(ctx, sqlCountGroups, tx.Community).Scan(&count); err != nil {
 		return fmt.Errorf("count groups: %w", err)
 	}
-	if count >= usergroup.MaxGroups {
+	if count >= api.MaxGroups {
 		return errTooManyGroups
 	}
 	tag, err := tx.Conn.Exec(ctx, sqlInsertGroup, tx.Community, g.Handle, g.Name, g.Source, g.Claim)
@@ -112,7 +112,7 @@ func Insert(ctx context.Context, tx *txn.Tx, g usergroup.Group) error {
 }
 
 // sourceOf returns a group's source, or errNotFound.
-func sourceOf(ctx context.Context, r txn.Reader, handle string) (source usergroup.Source, err error) {
+func sourceOf(ctx context.Context, r txn.Reader, handle string) (source api.GroupSource, err error) {
 	switch err := r.Conn.QueryRow(ctx, sqlSource, r.Community, handle).Scan(&source); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return "", errNotFound
@@ -158,7 +158,7 @@ func addBy(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte, modera
 	if err := tx.Conn.QueryRow(ctx, sqlCountMembers, tx.Community, handle).Scan(&count); err != nil {
 		return fmt.Errorf("count group members: %w", err)
 	}
-	room := max(usergroup.MaxMembers-count, 0)
+	room := max(api.MaxGroupMembers-count, 0)
 	if moderator != nil && len(keys) > room {
 		return errGroupFull
 	}
@@ -182,12 +182,12 @@ func Remove(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error
 }
 
 // recordChange audits a change of members and queues the group's channels. Only the provider can
-// change more than usergroup.MaxChanges members at once, and such a change gets one record.
+// change more than api.MaxGroupChanges members at once, and such a change gets one record.
 func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle string, keys []nostr.PubKey) error {
 	switch {
 	case len(keys) == 0:
 		return nil
-	case len(keys) > usergroup.MaxChanges:
+	case len(keys) > api.MaxGroupChanges:
 		tx.Audit(action, object(handle).With("count", strconv.Itoa(len(keys))))
 	default:
 		for _, key := range keys {

@@ -5,11 +5,10 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 )
 
 // maxBody is the maximum size of a request body in bytes.
@@ -32,7 +31,7 @@ func (s *Store) Routes() map[string]Route {
 }
 
 func callerOf(r *http.Request) Caller {
-	c := httpauth.CallerFrom(r.Context())
+	c := httpapi.CallerFrom(r.Context())
 	return Caller{Community: int64(c.Community), Key: c.PubKey}
 }
 
@@ -41,12 +40,12 @@ func decode(r *http.Request, v any) error {
 	if err != nil {
 		return fault.Wrap(fault.Invalid, "cannot read the body", err)
 	}
-	return httpjson.Decode(body, v)
+	return httpapi.DecodeJSON(body, v)
 }
 
 func ofGroup(next func(r *http.Request, handle string) (any, error)) Route {
 	return func(r *http.Request) (any, error) {
-		if !usergroup.ValidHandle(r.PathValue("handle")) {
+		if !api.ValidHandle(r.PathValue("handle")) {
 			return nil, errNotFound
 		}
 		return next(r, r.PathValue("handle"))
@@ -71,7 +70,7 @@ func (s *Store) serveList(r *http.Request) (any, error) {
 }
 
 func (s *Store) serveCreate(r *http.Request) (any, error) {
-	var req usergroup.Request
+	var req api.GroupRequest
 	if err := decode(r, &req); err != nil {
 		return nil, err
 	}
@@ -86,7 +85,7 @@ func (s *Store) serveGet(r *http.Request, handle string) (any, error) {
 }
 
 func (s *Store) serveUpdate(r *http.Request, handle string) (any, error) {
-	var u usergroup.Update
+	var u api.GroupUpdate
 	if err := decode(r, &u); err != nil {
 		return nil, err
 	}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -42,7 +42,7 @@ var (
 	errArchived     = fault.New(fault.Invalid, "the channel is archived")
 	errTooManyLinks = fault.New(fault.Restricted, fmt.Sprintf(
 		"too many links (maximum %d groups per channel and %d channels per group)",
-		usergroup.MaxPerChannel, usergroup.MaxChannels))
+		api.MaxGroupsPerChannel, api.MaxGroupChannels))
 )
 
 // Link adds a group's present and future members to a channel that the caller manages.
@@ -54,7 +54,7 @@ func (s *Store) Link(ctx context.Context, c Caller, handle, h string) error {
 			return fmt.Errorf("count links: %w", err)
 		case ch.Archived:
 			return errArchived
-		case ofChannel >= usergroup.MaxPerChannel, ofGroup >= usergroup.MaxChannels:
+		case ofChannel >= api.MaxGroupsPerChannel, ofGroup >= api.MaxGroupChannels:
 			return errTooManyLinks
 		}
 		tag, err := tx.Conn.Exec(ctx, sqlLink, tx.Community, ch.ID, handle, tx.Actor[:])

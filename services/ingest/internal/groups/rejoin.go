@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -94,7 +94,7 @@ func Rejoin(ctx context.Context, tx *txn.Tx, key nostr.PubKey, former []Former) 
 		return err
 	}
 	rows, _ := tx.Conn.Query(ctx, sqlRejoin, // CollectRows returns the error
-		tx.Community, key[:], former, usergroup.MaxMembers)
+		tx.Community, key[:], former, api.MaxGroupMembers)
 	handles, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return fmt.Errorf("rejoin groups: %w", err)

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -80,7 +80,7 @@ type Caller struct {
 
 // List returns the groups that the caller can see. If channel is not empty, it returns only those
 // that are linked to that channel.
-func (s *Store) List(ctx context.Context, c Caller, channel string) (list usergroup.List, err error) {
+func (s *Store) List(ctx context.Context, c Caller, channel string) (list api.GroupList, err error) {
 	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) (err error) {
 		list.Groups, err = listGroups(ctx, r, "", channel)
 		return err
@@ -88,9 +88,9 @@ func (s *Store) List(ctx context.Context, c Caller, channel string) (list usergr
 	return list, err
 }
 
-func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]usergroup.Group, error) {
+func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]api.Group, error) {
 	rows, _ := r.Conn.Query(ctx, sqlList, r.Community, r.Actor[:], handle, channel) // CollectRows returns the error
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[usergroup.Group])
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[api.Group])
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
@@ -98,7 +98,7 @@ func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]us
 }
 
 // Get returns a group with its members and channels. It refuses guests.
-func (s *Store) Get(ctx context.Context, c Caller, handle string) (d usergroup.Details, err error) {
+func (s *Store) Get(ctx context.Context, c Caller, handle string) (d api.GroupDetails, err error) {
 	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) error {
 		if role, err := r.Role(ctx, r.Actor); err != nil || role == policy.RoleGuest {
 			return cmp.Or[error](err, errGuest)
@@ -117,21 +117,21 @@ func (s *Store) Get(ctx context.Context, c Caller, handle string) (d usergroup.D
 }
 
 // Create creates a group for a moderator.
-func (s *Store) Create(ctx context.Context, c Caller, req usergroup.Request) error {
+func (s *Store) Create(ctx context.Context, c Caller, req api.GroupRequest) error {
 	if err := req.Validate(); err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}
-	g := usergroup.Group{
-		Handle: req.Handle, Name: cmp.Or(req.Name, req.Handle), Source: usergroup.Manual, Claim: req.Claim,
+	g := api.Group{
+		Handle: req.Handle, Name: cmp.Or(req.Name, req.Handle), Source: api.SourceManual, Claim: req.Claim,
 	}
 	if req.Claim != "" {
-		g.Source = usergroup.Claim
+		g.Source = api.SourceClaim
 	}
 	return s.moderate(ctx, c, func(tx *txn.Tx) error {
 		if err := authorizeSource(ctx, tx, g.Source); err != nil {
 			return err
 		}
-		if err := Insert(ctx, tx, g); err != nil || g.Source != usergroup.Claim {
+		if err := Insert(ctx, tx, g); err != nil || g.Source != api.SourceClaim {
 			return err
 		}
 		return addClaimants(ctx, tx, g.Handle, g.Claim)
@@ -140,16 +140,16 @@ func (s *Store) Create(ctx context.Context, c Caller, req usergroup.Request) err
 
 // authorizeSource leaves the provider's groups to owners. An admin could otherwise publish any
 // group's members, or replace a group of approvers with one that they edit.
-func authorizeSource(ctx context.Context, tx *txn.Tx, source usergroup.Source) error {
+func authorizeSource(ctx context.Context, tx *txn.Tx, source api.GroupSource) error {
 	role, err := tx.Role(ctx, tx.Actor)
-	if err == nil && source != usergroup.Manual && role != policy.RoleOwner {
+	if err == nil && source != api.SourceManual && role != policy.RoleOwner {
 		return errNotOwner
 	}
 	return err
 }
 
 // Update renames a group or changes its members for a moderator. It applies all of u or nothing.
-func (s *Store) Update(ctx context.Context, c Caller, handle string, u usergroup.Update) error {
+func (s *Store) Update(ctx context.Context, c Caller, handle string, u api.GroupUpdate) error {
 	if err := u.Validate(); err != nil {
 		return fault.New(fault.Invalid, err.Error())
 	}
@@ -157,7 +157,7 @@ func (s *Store) Update(ctx context.Context, c Caller, handle string, u usergroup
 		switch source, err := sourceOf(ctx, tx.Reader, handle); {
 		case err != nil:
 			return err
-		case source == usergroup.SCIM, source == usergroup.Claim && len(u.Add)+len(u.Remove) > 0:
+		case source == api.SourceSCIM, source == api.SourceClaim && len(u.Add)+len(u.Remove) > 0:
 			return errManaged
 		}
 		switch keys, err := queryKeys(ctx, tx.Reader, sqlIneligible, tx.Community, keyBytes(u.Add)); {

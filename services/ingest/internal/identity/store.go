@@ -16,7 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -34,12 +34,12 @@ LEFT JOIN ingest.archived_identities i ON i.community_id = $1 AND i.pubkey = $2`
 // Store provides the identity operations. It is safe for concurrent use.
 type Store struct {
 	db       *events.Store
-	people   *people.Store
+	people   *account.Store
 	features *command.Registry
 }
 
 // New returns a Store that writes through db. A transfer calls the OnReplace hooks of features.
-func New(db *events.Store, accounts *people.Store, features *command.Registry) *Store {
+func New(db *events.Store, accounts *account.Store, features *command.Registry) *Store {
 	return &Store{db: db, people: accounts, features: features}
 }
 
@@ -48,7 +48,7 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, s.archiveHandler(nostr.KindIdentityArchiveRequest, audit.IdentityArchived))
 	command.Register(r, s.archiveHandler(nostr.KindIdentityUnarchiveRequest, audit.IdentityUnarchived))
 	r.OnVanish(func(ctx context.Context, tx *txn.Tx) error { return forgetEmails(ctx, tx, tx.Actor) })
-	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p people.Person) error {
+	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		_, err := s.ClaimByEmail(ctx, tx, p.PubKey, p.VerifiedEmail)
 		return err
 	})

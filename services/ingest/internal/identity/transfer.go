@@ -10,8 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -72,9 +72,9 @@ func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r request) (pol
 	}
 	k.New, err = s.rebind(ctx, tx, k)
 	switch {
-	case errors.Is(err, people.ErrNoEscrow):
+	case errors.Is(err, account.ErrNoEscrow):
 		return SuccessorRequired, nil
-	case errors.Is(err, people.ErrKeyInUse):
+	case errors.Is(err, account.ErrKeyInUse):
 		return policy.Invalid("the emergency key cannot belong to an account"), nil
 	case err != nil:
 		return policy.Verdict{}, err
@@ -86,22 +86,22 @@ func (s *Store) executeTransfer(ctx context.Context, tx *txn.Tx, r request) (pol
 }
 
 // rebind moves the old key's account at the provider, if it has one, and returns the new key. If k.New
-// is zero, that is a new key in escrow. It writes nothing if it returns people.ErrNoEscrow or
-// people.ErrKeyInUse.
+// is zero, that is a new key in escrow. It writes nothing if it returns account.ErrNoEscrow or
+// account.ErrKeyInUse.
 func (s *Store) rebind(ctx context.Context, tx *txn.Tx, k command.Replacement) (nostr.PubKey, error) {
-	person, err := people.ByKey(ctx, tx.Reader, k.Old)
+	person, err := account.ByKey(ctx, tx.Reader, k.Old)
 	switch {
-	case errors.Is(err, people.ErrNotFound) && k.New.IsZero():
-		return k.New, people.ErrNoEscrow
-	case errors.Is(err, people.ErrNotFound):
+	case errors.Is(err, account.ErrNotFound) && k.New.IsZero():
+		return k.New, account.ErrNoEscrow
+	case errors.Is(err, account.ErrNotFound):
 		return k.New, nil
 	case err != nil:
 		return k.New, err
 	case k.New.IsZero():
 		return s.people.RebindEscrowed(ctx, tx, person)
 	}
-	switch _, err := people.ByKey(ctx, tx.Reader, k.New); {
-	case errors.Is(err, people.ErrNotFound):
+	switch _, err := account.ByKey(ctx, tx.Reader, k.New); {
+	case errors.Is(err, account.ErrNotFound):
 		return k.New, s.people.Rebind(ctx, tx, person, k.New)
 	case err != nil:
 		return k.New, err
@@ -113,9 +113,9 @@ func (s *Store) rebind(ctx context.Context, tx *txn.Tx, k command.Replacement) (
 	case err != nil:
 		return k.New, err
 	case sanctions.Any():
-		return k.New, people.EndLease(ctx, tx, person, people.KeyReplaced)
+		return k.New, account.EndLease(ctx, tx, person, account.KeyReplaced)
 	}
-	return k.New, people.Detach(ctx, tx, person)
+	return k.New, account.Detach(ctx, tx, person)
 }
 
 // checkSuccessor checks that k.New can receive a transfer.

@@ -13,8 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -137,7 +135,7 @@ func applyChannel(ctx context.Context, c *change) error {
 	}
 	_, created, err := source.Import(ctx, c.tx)
 	if created {
-		curation.ImportPins(c.tx, state)
+		channel.ImportPins(c.tx, state)
 	}
 	return err
 }
@@ -205,7 +203,7 @@ func applyHidden(ctx context.Context, c *change) error {
 	} else if err != nil {
 		return err
 	}
-	return conversation.ImportHidden(ctx, c.tx, c.GetChannel(), c.key, !c.removed())
+	return channel.ImportHidden(ctx, c.tx, c.GetChannel(), c.key, !c.removed())
 }
 
 // applyWorkflow ignores a removal, because a workflow ends with its event.

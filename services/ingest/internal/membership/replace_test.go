@@ -15,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/history"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -191,7 +191,7 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 
 func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	f := newTeam(t)
-	server := &history.Server{Store: f.Events, Identities: f.Identities}
+	server := &importer.HistoryServer{Store: f.Events, Identities: f.Identities}
 	register := func(emails map[string]string) (*ingestv1.ImportAuthorsResponse, error) {
 		req := &ingestv1.ImportAuthorsRequest{Community: f.Community}
 		for name, email := range emails {

@@ -14,7 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -244,7 +244,7 @@ func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error
 		return &txn.RejectedError{Verdict: AnnouncementProtected}
 	}
 	tx.Erase(ev)
-	return curation.AnnounceRemoval(ctx, tx, h, ev)
+	return channel.AnnounceRemoval(ctx, tx, h, ev)
 }
 
 // AllowEvent lifts an event's ban and closes the reports about it.

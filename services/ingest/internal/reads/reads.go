@@ -15,11 +15,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -104,11 +104,11 @@ func (s *Server) MarkRead(ctx context.Context, req *ingestv1.MarkReadRequest) (*
 		return nil, fault.New(fault.Invalid, "reader must have 32 bytes")
 	}
 	reader := nostr.PubKey(req.GetReader())
-	update := readstate.Update{Client: req.GetClient()}
+	update := api.ReadUpdate{Client: req.GetClient()}
 	for _, m := range req.GetMarks() {
-		update.Marks = append(update.Marks, readstate.Mark{
-			Timeline: readstate.Timeline{Channel: m.GetChannel(), Thread: readstate.IDOf(m.GetThread())},
-			Message:  readstate.IDOf(m.GetMessage()), Unread: m.GetUnread(),
+		update.Marks = append(update.Marks, api.Mark{
+			Timeline: api.Timeline{Channel: m.GetChannel(), Thread: api.IDOf(m.GetThread())},
+			Message:  api.IDOf(m.GetMessage()), Unread: m.GetUnread(),
 		})
 	}
 	err := update.Validate()
@@ -127,15 +127,15 @@ func (s *Server) MarkRead(ctx context.Context, req *ingestv1.MarkReadRequest) (*
 
 // apply returns the marks that moved a position.
 func (s *Server) apply(
-	ctx context.Context, community int64, reader nostr.PubKey, marks []readstate.Mark,
-) (moved []readstate.Mark, err error) {
+	ctx context.Context, community int64, reader nostr.PubKey, marks []api.Mark,
+) (moved []api.Mark, err error) {
 	var channels []string
 	var roots, ids [][]byte
 	var unread []bool
 	for _, m := range marks {
 		channels = append(channels, m.Channel)
-		roots = append(roots, readstate.IDBytes(m.Thread))
-		ids = append(ids, readstate.IDBytes(m.Message))
+		roots = append(roots, api.IDBytes(m.Thread))
+		ids = append(ids, api.IDBytes(m.Message))
 		unread = append(unread, m.Unread)
 	}
 	err = s.DB.Retry(ctx, func(conn *pgx.Conn) error {
@@ -143,10 +143,10 @@ func (s *Server) apply(
 		if err != nil {
 			return err
 		}
-		moved, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (readstate.Mark, error) {
+		moved, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Mark, error) {
 			var n int
 			if err := row.Scan(&n); err != nil {
-				return readstate.Mark{}, err
+				return api.Mark{}, err
 			}
 			return marks[n-1], nil
 		})
@@ -156,7 +156,7 @@ func (s *Server) apply(
 }
 
 // notify sends an ephemeral event that only reader can receive.
-func (s *Server) notify(ctx context.Context, community int64, reader nostr.PubKey, update readstate.Update) error {
+func (s *Server) notify(ctx context.Context, community int64, reader nostr.PubKey, update api.ReadUpdate) error {
 	if s.Key == nil || len(update.Marks) == 0 {
 		return nil
 	}

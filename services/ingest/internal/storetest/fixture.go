@@ -13,19 +13,16 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/channelquota"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
-	"github.com/apiary-relay/apiary/services/ingest/internal/conversation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/curation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
-	"github.com/apiary-relay/apiary/services/ingest/internal/people"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
 )
@@ -33,8 +30,8 @@ import (
 // Config holds the settings that tests can change with Fixture.Configure.
 type Config struct {
 	Events        events.Config
-	Channels      channelquota.Quota
-	Conversations channelquota.Quota
+	Channels      channel.Quota
+	Conversations channel.Quota
 	JoinPolicy    *membership.JoinPolicy
 	MaxOwned      int
 }
@@ -80,14 +77,13 @@ func (f *Fixture) build() {
 	f.Communities = communities.New(f.Events, f.cfg.MaxOwned)
 	f.Repos = &repos.Store{DB: f.Events, Key: f.cfg.Events.Key}
 	register(f.Commands, f.Channels, f.Members, f.Repos)
-	f.Identities = identity.New(f.Events, people.New(f.Events, nil), f.Commands)
+	f.Identities = identity.New(f.Events, account.New(f.Events, nil), f.Commands)
 	f.Identities.Register(f.Commands)
-	conversation.Register(f.Commands, f.cfg.Conversations)
+	channel.RegisterConversations(f.Commands, f.cfg.Conversations)
 }
 
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
 	channels.Register(r)
-	curation.Register(r)
 	members.Register(r)
 	moderation.Register(r)
 	repositories.Register(r)
@@ -98,9 +94,9 @@ func register(r *command.Registry, channels *channel.Store, members *membership.
 // Parser returns a parser for all commands. It needs no database.
 func Parser() policy.CommandParser {
 	r := &command.Registry{}
-	register(r, channel.New(nil, channelquota.Quota{}), membership.New(nil, nil), &repos.Store{})
-	identity.New(nil, people.New(nil, nil), r).Register(r)
-	conversation.Register(r, channelquota.Quota{})
+	register(r, channel.New(nil, channel.Quota{}), membership.New(nil, nil), &repos.Store{})
+	identity.New(nil, account.New(nil, nil), r).Register(r)
+	channel.RegisterConversations(r, channel.Quota{})
 	return r
 }
 

@@ -46,8 +46,10 @@ func statements(t *testing.T) map[string]string {
 	t.Helper()
 	names, err := filepath.Glob("../*/*.go")
 	require.NoError(t, err)
+	nested, err := filepath.Glob("../*/*/*.go")
+	require.NoError(t, err)
 	all := declarations{}
-	for _, name := range names {
+	for _, name := range append(names, nested...) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
@@ -133,9 +135,9 @@ var allowedSeqScans = map[string]string{
 	"relaykey.sqlStale":  "Seq Scan relay_keys, Seq Scan communities, Seq Scan relay_keys",
 	"repos.sqlOutdated":  "Seq Scan relay_keys",
 	// These run only while the escrow secret is rotated, or for "apiary doctor".
-	"people.sqlStalePeople":    "Seq Scan people",
-	"people.sqlStaleProviders": "Seq Scan identity_providers",
-	"people.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people",
+	"account.sqlStalePeople":    "Seq Scan people",
+	"account.sqlStaleProviders": "Seq Scan identity_providers",
+	"account.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
 }
@@ -171,7 +173,7 @@ func TestStatements_LookUpEventsByKeyOnEmptyTables(t *testing.T) {
 		"authstate.sqlReadTargets", "events.sqlThreads", "events.sqlVersions", "events.sqlSignedVersions",
 		"events.sqlDeletionTargets", "events.sqlVisibleTargets", "events.sqlDeletionChannel",
 		"authstate.sqlEvents", "authstate.sqlReferenced", "authstate.sqlEditedMessages", "events.sqlEraseEvents",
-		"events.sqlDueReminders", "events.sqlIDExists", "curation.sqlChannelEvent", "moderation.sqlReport",
+		"events.sqlDueReminders", "events.sqlIDExists", "channel.sqlChannelEvent", "moderation.sqlReport",
 	} {
 		require.Contains(t, pgtest.Scans(t, tx, all[name]),
 			pgtest.Scan{Node: "Index Scan", Table: "events", Index: "events_id"}, name)

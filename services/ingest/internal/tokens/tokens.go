@@ -17,9 +17,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -115,9 +115,9 @@ func distinct(values []string) []string { return slices.Compact(slices.Sorted(sl
 func (s *Server) CreateToken(
 	ctx context.Context, req *ingestv1.CreateTokenRequest,
 ) (*ingestv1.CreateTokenResponse, error) {
-	r := apitoken.Request{
-		Name: req.GetName(), TTLSeconds: cmp.Or(req.GetTtlSeconds(), int64(apitoken.DefaultTTL/time.Second)),
-		Grant: apitoken.Grant{Scopes: distinct(req.GetScopes()), Channels: distinct(req.GetChannels())},
+	r := api.TokenRequest{
+		Name: req.GetName(), TTLSeconds: cmp.Or(req.GetTtlSeconds(), int64(api.DefaultTokenTTL/time.Second)),
+		Grant: api.Grant{Scopes: distinct(req.GetScopes()), Channels: distinct(req.GetChannels())},
 	}
 	if err := r.Validate(); err != nil {
 		return nil, fault.New(fault.Invalid, err.Error())
@@ -131,7 +131,7 @@ func (s *Server) CreateToken(
 		if err := tx.Exec(ctx, "delete unusable tokens", sqlDeleteUnusable, tx.Community, tx.Actor[:]); err != nil {
 			return err
 		}
-		resp.Secret = apitoken.Prefix + rand.Text()
+		resp.Secret = api.TokenPrefix + rand.Text()
 		id, hash := digest(resp.GetSecret())
 		resp.Token, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
 			tx.Community, tx.Actor[:], id, hash, r.Name, r.Scopes, channels, float64(r.TTLSeconds), MaxPerIssuer))

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/apitoken"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -24,10 +24,10 @@ func challenge(h http.Header, method string) {
 }
 
 // authorize returns the requested repository if the client may read it.
-func (s *Server) authorize(r *http.Request, caller httpauth.Caller, user catalog.User) (*catalog.Repository, error) {
-	scope := apitoken.ReposRead
+func (s *Server) authorize(r *http.Request, caller httpapi.Caller, user catalog.User) (*catalog.Repository, error) {
+	scope := api.ScopeReposRead
 	if requestedService(r) == "git-receive-pack" {
-		scope = apitoken.ReposWrite
+		scope = api.ScopeReposWrite
 	}
 	if !caller.Grant.HasScope(scope) {
 		return nil, fault.New(fault.Restricted, fmt.Sprintf("the API token does not have the %s scope", scope))
@@ -53,7 +53,7 @@ func requestedService(r *http.Request) string {
 
 // authenticate verifies a NIP-98 token, which may be sent as a Basic password. It sets the caller's
 // PubKey and Owner.
-func (s *Server) authenticate(r *http.Request, caller *httpauth.Caller) (err error) {
+func (s *Server) authenticate(r *http.Request, caller *httpapi.Caller) (err error) {
 	var access catalog.Access
 	if caller.Grant != nil { // the gateway has verified an API token
 		access, err = s.Catalog.Access(r.Context(), catalog.User{Community: caller.Community, PubKey: caller.PubKey})
@@ -66,7 +66,7 @@ func (s *Server) authenticate(r *http.Request, caller *httpauth.Caller) (err err
 	return err
 }
 
-func (s *Server) checkToken(r *http.Request, caller *httpauth.Caller) (catalog.Access, error) {
+func (s *Server) checkToken(r *http.Request, caller *httpapi.Caller) (catalog.Access, error) {
 	header := r.Header.Get("Authorization")
 	if _, password, ok := r.BasicAuth(); ok {
 		header = "Nostr " + password

@@ -18,8 +18,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -94,12 +93,12 @@ func (f *fixture) start() replica {
 	require.NoError(f, err)
 	backend := httptest.NewServer(server)
 	f.Cleanup(backend.Close)
-	proxy := httpproxy.New(&http.Transport{
+	proxy := httpapi.NewProxy(&http.Transport{
 		Proxy: func(*http.Request) (*url.URL, error) { return url.Parse(backend.URL) },
 	}, log)
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller := httpauth.Caller{Community: 1, Host: r.Host, Hosts: []string{r.Host}}
-		proxy.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+		caller := httpapi.Caller{Community: 1, Host: r.Host, Hosts: []string{r.Host}}
+		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	f.Cleanup(gateway.Close)
 	return replica{server, gittest.SignedURL(f, gateway.URL+gitrepo.Path(nostrtest.PubKey("alice"), "site"), "alice")}

@@ -19,9 +19,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -96,7 +94,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	mux.Handle("GET /git/{owner}/{repo}/info/refs", s.serve("advertise", s.advertise))
 	mux.Handle("POST /git/{owner}/{repo}/git-upload-pack", s.serve("fetch", s.fetch))
 	mux.Handle("POST /git/{owner}/{repo}/git-receive-pack", s.serve("push", s.push))
-	s.Handler = httpproxy.Receive(mux)
+	s.Handler = httpapi.Receive(mux)
 
 	var errs [2]error
 	s.durations, errs[0] = s.Meter.Float64Histogram("apiary_media_git_duration", metric.WithUnit("s"),
@@ -131,7 +129,7 @@ func (s *Server) serve(operation string, h handler) http.HandlerFunc {
 		if err == nil || resp.started {
 			return
 		}
-		status := httpjson.PrepareError(w.Header(), err)
+		status := httpapi.PrepareError(w.Header(), err)
 		if status == http.StatusUnauthorized {
 			challenge(w.Header(), r.Method)
 		}
@@ -143,11 +141,11 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	if !s.installed {
 		return fault.New(fault.Unsupported, "git is not installed on this relay")
 	}
-	caller := httpauth.CallerFrom(r.Context())
+	caller := httpapi.CallerFrom(r.Context())
 	if err := s.authenticate(r, &caller); err != nil {
 		return err
 	}
-	ctx := httpauth.WithCaller(r.Context(), caller)
+	ctx := httpapi.WithCaller(r.Context(), caller)
 	r = r.WithContext(ctx)
 	// A snapshot can take megabytes, so waiting requests must not hold one.
 	person := catalog.User{Community: caller.Community, PubKey: caller.Person()}

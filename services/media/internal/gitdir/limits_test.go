@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -59,7 +59,7 @@ func TestTiers_FitTheLimitAndLeaveSlotsForOthers(t *testing.T) {
 		var used atomic.Int64
 		flood := func(in *tier, community tenant.ID, key byte) (admitted int64) {
 			before := used.Load()
-			ctx := httpauth.WithCaller(ctx, httpauth.Caller{PubKey: nostr.PubKey{key}})
+			ctx := httpapi.WithCaller(ctx, httpapi.Caller{PubKey: nostr.PubKey{key}})
 			for range 10 {
 				running.Go(func() {
 					_ = in.withSlot(ctx, community, func() error {

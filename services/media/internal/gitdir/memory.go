@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -67,7 +67,7 @@ func (t *tier) withSlot(ctx context.Context, community tenant.ID, fn func() erro
 	if t.slots == nil {
 		return fn()
 	}
-	caller := person{community, httpauth.CallerFrom(ctx).Person()}
+	caller := person{community, httpapi.CallerFrom(ctx).Person()}
 	if err := t.people.Acquire(ctx, caller, 1); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
@@ -47,11 +47,11 @@ func New(c *catalog.Catalog, agents ingestv1.AgentServiceClient) *Checker {
 // provisionally. Tokens are reusable, so anyone who has seen one can add the header to it.
 func (c *Checker) Check(r *http.Request, token *nostr.Event) (catalog.Access, error) {
 	ctx := r.Context()
-	user := catalog.User{Community: httpauth.CallerFrom(ctx).Community, PubKey: token.PubKey}
+	user := catalog.User{Community: httpapi.CallerFrom(ctx).Community, PubKey: token.PubKey}
 	access, err := c.catalog.Access(ctx, user)
 	signed := token.Tags.Count(auth.AttestationTag) > 0
 	if err == nil && (!access.Member || signed && !access.Agent) {
-		if attestation := httpauth.Attestation(r, token); attestation != nil {
+		if attestation := httpapi.Attestation(r, token); attestation != nil {
 			switch err = c.register(ctx, attestation); {
 			case err == nil:
 				access, err = c.catalog.Access(ctx, user)
@@ -67,7 +67,7 @@ func (c *Checker) Check(r *http.Request, token *nostr.Event) (catalog.Access, er
 }
 
 func (c *Checker) register(ctx context.Context, a *auth.Attestation) error {
-	caller := httpauth.CallerFrom(ctx)
+	caller := httpapi.CallerFrom(ctx)
 	if wait, ok := c.attestRate.Allow(caller.Network(), 1, time.Now()); !ok {
 		message := fmt.Sprintf("too many new agents from this IP address (maximum %d per minute)", attestsPerMinute)
 		return fault.New(fault.RateLimited, message).After(wait + time.Second)

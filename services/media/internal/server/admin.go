@@ -5,8 +5,7 @@ import (
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -14,7 +13,7 @@ import (
 // admin restricts a JSON endpoint to owners and admins. The gateway has verified the NIP-98 token.
 func (s *server) admin(endpoint func(*http.Request, catalog.User) (any, error)) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		caller := httpauth.CallerFrom(r.Context())
+		caller := httpapi.CallerFrom(r.Context())
 		u := catalog.User{Community: caller.Community, PubKey: caller.PubKey}
 		access, err := s.Catalog.Access(r.Context(), u)
 		if err != nil {
@@ -27,7 +26,7 @@ func (s *server) admin(endpoint func(*http.Request, catalog.User) (any, error)) 
 		if err != nil {
 			return err
 		}
-		httpjson.Write(w, http.StatusOK, result)
+		httpapi.WriteJSON(w, http.StatusOK, result)
 		return nil
 	}
 }
@@ -46,7 +45,7 @@ func (s *server) updateSettings(r *http.Request, u catalog.User) (any, error) {
 		return nil, err
 	}
 	var settings blossom.Settings
-	if err := httpjson.Decode(body, &settings); err != nil {
+	if err := httpapi.DecodeJSON(body, &settings); err != nil {
 		return nil, err
 	}
 	if err := s.Catalog.UpdateSettings(r.Context(), u, settings); err != nil {

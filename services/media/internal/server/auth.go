@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -24,7 +24,7 @@ type client struct {
 // authenticate verifies the request's token and checks that its key has access to the community.
 func (s *server) authenticate(r *http.Request, verb blossom.Verb) (*client, error) {
 	ctx := r.Context()
-	caller := httpauth.CallerFrom(ctx)
+	caller := httpapi.CallerFrom(ctx)
 	if caller.Grant != nil { // the gateway has checked the route's scope
 		user := catalog.User{Community: caller.Community, PubKey: caller.PubKey}
 		access, err := s.Catalog.Access(ctx, user)

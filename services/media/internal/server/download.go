@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -44,7 +44,7 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) error {
 // anonymous lookup has failed, so that a bad token does not break a public file.
 func (s *server) findReadable(r *http.Request, hash blossom.Hash) (b catalog.Blob, restricted bool, err error) {
 	ctx := r.Context()
-	caller := httpauth.CallerFrom(ctx)
+	caller := httpapi.CallerFrom(ctx)
 	public, err := s.Catalog.IsPublic(ctx, caller.Community)
 	if err != nil {
 		return b, false, err

@@ -20,8 +20,7 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/config"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/objstore"
@@ -98,16 +97,16 @@ func (f *fixture) start() {
 	backend := httptest.NewServer(handler)
 	f.Cleanup(backend.Close)
 	backend.Client().Transport.(*http.Transport).ExpectContinueTimeout = time.Minute
-	proxy := httpproxy.New(roundTripFunc(func(r *http.Request) (*http.Response, error) {
+	proxy := httpapi.NewProxy(roundTripFunc(func(r *http.Request) (*http.Response, error) {
 		r.URL.Host = backend.Listener.Addr().String()
 		return backend.Client().Transport.RoundTrip(r)
 	}), log)
 	f.gateway = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller := httpauth.Caller{Community: communities[r.Host], Scheme: "http", Host: r.Host, Hosts: []string{r.Host}}
+		caller := httpapi.Caller{Community: communities[r.Host], Scheme: "http", Host: r.Host, Hosts: []string{r.Host}}
 		if strings.HasPrefix(r.URL.Path, "/api/") { // the real gateway authenticates these routes
 			caller.PubKey = nostrtest.PubKey("alice")
 		}
-		proxy.ServeHTTP(w, r.WithContext(httpauth.WithCaller(r.Context(), caller)))
+		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	f.Cleanup(f.gateway.Close)
 	f.gateway.Client().Transport.(*http.Transport).ExpectContinueTimeout = time.Minute

@@ -9,8 +9,7 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -45,7 +44,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) error {
 	for i, b := range blobs {
 		descriptors[i] = describe(r.Context(), b)
 	}
-	httpjson.Write(w, http.StatusOK, descriptors)
+	httpapi.WriteJSON(w, http.StatusOK, descriptors)
 	return nil
 }
 
@@ -89,7 +88,7 @@ func (s *server) delete(w http.ResponseWriter, r *http.Request) error {
 // describe returns b's descriptor. Its URLs are under /media/ because Buzz clients send their
 // tokens only there.
 func describe(ctx context.Context, b catalog.Blob) blossom.Descriptor {
-	caller := httpauth.CallerFrom(ctx)
+	caller := httpapi.CallerFrom(ctx)
 	base := fmt.Sprintf("%s/media/%s.", caller.BaseURL(), b.Hash)
 	d := blossom.Descriptor{
 		URL: base + b.Ext, SHA256: b.Hash, Size: b.Size, Type: b.Type, Uploaded: b.UploadedAt.Unix(),

@@ -1,5 +1,5 @@
 // Package server implements the Blossom endpoints and the media administration API. The gateway
-// resolves the community, adds CORS headers and forwards requests through package httpproxy.
+// resolves the community, adds CORS headers and forwards requests through package httpapi.
 package server
 
 import (
@@ -15,8 +15,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
-	"github.com/apiary-relay/apiary/pkg/httpproxy"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
@@ -92,7 +91,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	for pattern, h := range s.routes() {
 		mux.Handle(pattern, s.serve(h))
 	}
-	return &Server{httpproxy.Receive(mux), &Importer{server: s}}, s.initMetrics()
+	return &Server{httpapi.Receive(mux), &Importer{server: s}}, s.initMetrics()
 }
 
 func (s *server) routes() map[string]handler {
@@ -168,7 +167,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		case !errors.As(err, new(*fault.Error)) && (postgres.IsUnavailable(err) || postgres.IsTimeout(err)):
 			f = fault.Wrap(fault.Overloaded, "", err)
 		}
-		e = &statusError{httpjson.PrepareError(w.Header(), f), fault.Message(f)}
+		e = &statusError{httpapi.PrepareError(w.Header(), f), fault.Message(f)}
 		if e.status >= http.StatusInternalServerError && f.Cause != nil {
 			logged := *f
 			logged.Cause = catalog.RedactHashes(f.Cause)
@@ -180,7 +179,7 @@ func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		w.Header().Set("Connection", "close") // respond without waiting for the rest of the body
 	}
 	w.Header().Set("X-Reason", strings.Map(printableASCII, e.message))
-	httpjson.Error(w, e.status, e.message)
+	httpapi.Error(w, e.status, e.message)
 }
 
 // printableASCII replaces the characters that are not safe in a header value.

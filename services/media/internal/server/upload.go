@@ -16,8 +16,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/httpjson"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/inspect"
@@ -111,7 +110,7 @@ func (s *server) upload(rt route) handler {
 			message := fmt.Sprintf("too many uploads (maximum %d per minute)", s.cfg.UploadRate)
 			return fault.New(fault.RateLimited, message).After(wait + time.Second)
 		}
-		if u.slot, err = s.slots.acquire(u.access.Person, httpauth.CallerFrom(ctx).Network()); err != nil {
+		if u.slot, err = s.slots.acquire(u.access.Person, httpapi.CallerFrom(ctx).Network()); err != nil {
 			return err
 		}
 		defer u.slot.release()
@@ -135,7 +134,7 @@ func (s *server) upload(rt route) handler {
 		d := describe(ctx, b)
 		d.Warning = u.warning
 		// BUD-02 specifies 201 for a new blob, but 200 is the only status that every client accepts.
-		httpjson.Write(w, http.StatusOK, d)
+		httpapi.WriteJSON(w, http.StatusOK, d)
 		return nil
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // maxSideBytes limits the JSON on each side of the anchor. The last event may cross it.
@@ -83,7 +83,7 @@ type position struct{ arrivedAt, seq int64 }
 
 // pageReader reads one page.
 type pageReader struct {
-	readstate.PageRequest
+	api.HistoryRequest
 
 	conn   *pgx.Conn
 	reader access.Reader
@@ -92,13 +92,13 @@ type pageReader struct {
 // Page returns a page of JSON events without related ones. r has one key, and req must be valid. It
 // fails with NotFound if the channel or the anchor is missing or hidden.
 func Page(
-	ctx context.Context, conn *pgx.Conn, r access.Reader, req readstate.PageRequest,
-) (page readstate.Page[[]byte], err error) {
-	p := pageReader{PageRequest: req, conn: conn, reader: r}
+	ctx context.Context, conn *pgx.Conn, r access.Reader, req api.HistoryRequest,
+) (page api.HistoryPage[[]byte], err error) {
+	p := pageReader{HistoryRequest: req, conn: conn, reader: r}
 	if len(p.Kinds) == 0 {
-		p.Kinds = readstate.Kinds()
+		p.Kinds = api.MessageKinds()
 	}
-	limit := cmp.Or(req.Limit, readstate.DefaultPage)
+	limit := cmp.Or(req.Limit, api.DefaultHistoryLimit)
 	at, err := p.anchor(ctx)
 	if err != nil {
 		return page, err
@@ -126,7 +126,7 @@ func Page(
 func (p *pageReader) anchor(ctx context.Context) (position, error) {
 	id := cmp.Or(p.Before, p.After, p.Around)
 	var arrivedAt, seq *int64
-	err := p.conn.QueryRow(ctx, sqlAnchor, arguments(p.reader, p.Channel, readstate.IDBytes(id))...).Scan(&arrivedAt, &seq)
+	err := p.conn.QueryRow(ctx, sqlAnchor, arguments(p.reader, p.Channel, api.IDBytes(id))...).Scan(&arrivedAt, &seq)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return position{}, fault.New(fault.NotFound, "channel not found")
@@ -149,7 +149,7 @@ func (p *pageReader) read(
 		kinds[i] = int32(k)
 	}
 	rows, err := p.conn.Query(ctx, sideStatements[side{!p.Thread.IsZero(), direction}], arguments(p.reader,
-		p.Channel, readstate.IDBytes(p.Thread), at.arrivedAt, at.seq, kinds, limit+1, maxSideBytes)...)
+		p.Channel, api.IDBytes(p.Thread), at.arrivedAt, at.seq, kinds, limit+1, maxSideBytes)...)
 	if err != nil {
 		return nil, false, fmt.Errorf("read timeline: %w", err)
 	}

@@ -2,7 +2,7 @@
 // has not read (ADR 84).
 //
 // Arrival order is (ingest.arrival, seq), which has no index. An event's arrival is within
-// readstate.Window of its created_at, so each statement scans an index on created_at with that margin
+// api.ArrivalWindow of its created_at, so each statement scans an index on created_at with that margin
 // and sorts the result.
 package timeline
 
@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 )
 
 // In the SQL fragments, t is a timeline with the columns channel_id and root_id, and e is an event.
@@ -20,7 +20,7 @@ import (
 const arrival = `ingest.arrival(e.created_at, e.committed_at, e.imported)`
 
 var (
-	window = strconv.Itoa(readstate.Window)
+	window = strconv.Itoa(api.ArrivalWindow)
 	// endOfTime is the highest created_at.
 	endOfTime = strconv.FormatInt(eventlog.MaxCreatedAt, 10)
 	// visible checks everything but the channel.
@@ -86,7 +86,7 @@ func arguments(r access.Reader, rest ...any) []any {
 // kindArray returns a SQL array of the kinds that count as unread.
 func kindArray() string {
 	var list []string
-	for _, k := range readstate.Kinds() {
+	for _, k := range api.MessageKinds() {
 		list = append(list, strconv.Itoa(int(k)))
 	}
 	return `'{` + strings.Join(list, ",") + `}'::integer[]`

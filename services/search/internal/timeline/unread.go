@@ -9,9 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -35,7 +34,7 @@ const (
 )
 
 var (
-	maxCount  = strconv.Itoa(readstate.MaxCount)
+	maxCount  = strconv.Itoa(api.MaxUnreadCount)
 	isMessage = `e.kind = ANY (` + kindArray() + `)`
 
 	// notAttribution is false if e names the user only as the owner of its workflow.
@@ -140,7 +139,7 @@ involved AS MATERIALIZED (
         UNION ALL
         (SELECT e.* FROM (
             SELECT e.seq FROM (
-                SELECT ingest.index_key(@community, '` + usergroup.Tag + `', convert_to(g.handle, 'UTF8')) AS key,
+                SELECT ingest.index_key(@community, '` + api.GroupTag + `', convert_to(g.handle, 'UTF8')) AS key,
                     floor(date_part('epoch', g.added_at))::bigint AS since
                 FROM ingest.group_members g WHERE g.pubkey = ` + user + ` AND g.community_id = @community
                 ORDER BY g.added_at DESC LIMIT ` + maxGroups + `
@@ -213,7 +212,7 @@ SELECT (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = @community A
     (array_agg(u.id ORDER BY u.arrived_at, u.seq))[1],
     (array_agg(u.id ORDER BY u.arrived_at DESC NULLS LAST, u.seq DESC))[1],
     (array_agg(u.id ORDER BY u.arrived_at DESC, u.seq DESC) FILTER (WHERE u.mention))[:` +
-	strconv.Itoa(readstate.MaxMentionIDs) + `],
+	strconv.Itoa(api.MaxMentionIDs) + `],
     bool_or(u.id IS NULL)
 FROM (
     SELECT channel_id, root_id, arrived_at, seq, id, bool_or(mention) AS mention FROM unread GROUP BY 1, 2, 3, 4, 5

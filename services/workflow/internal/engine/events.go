@@ -12,10 +12,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -96,7 +96,7 @@ var errOverShare = errors.New("the community exceeded its share of trigger proce
 
 // EventKinds returns the kinds that HandleEvents acts on.
 func EventKinds() []nostr.Kind {
-	kinds := slices.AppendSeq(slices.Concat(commands, readstate.Kinds()), maps.Keys(triggerTypes))
+	kinds := slices.AppendSeq(slices.Concat(commands, api.MessageKinds()), maps.Keys(triggerTypes))
 	slices.Sort(kinds)
 	return slices.Compact(kinds)
 }

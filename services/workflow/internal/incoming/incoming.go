@@ -20,11 +20,11 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/webhook"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -115,7 +115,7 @@ type channel struct {
 // administered returns the channel that where selects, if the caller is an admin of it or of the
 // community. It returns notFound if the caller cannot read it.
 func (s *Service) administered(
-	ctx context.Context, caller httpauth.Caller, where string, arg any, notFound error,
+	ctx context.Context, caller httpapi.Caller, where string, arg any, notFound error,
 ) (channel, error) {
 	rows, _ := s.db.Query(ctx, sqlChannel+where, int64(caller.Community), caller.PubKey[:], arg)
 	ch, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[channel])
@@ -131,11 +131,11 @@ func (s *Service) administered(
 }
 
 // Create adds a webhook and returns it with its URL and secret. It requires an admin of the channel.
-func (s *Service) Create(ctx context.Context, caller httpauth.Caller, req webhook.Request) (*webhook.Webhook, error) {
+func (s *Service) Create(ctx context.Context, caller httpapi.Caller, req api.WebhookRequest) (*api.Webhook, error) {
 	name := strings.TrimSpace(req.Name)
 	if !isLabel(name) {
 		return nil, fault.New(fault.Invalid,
-			fmt.Sprintf("the name must have 1 to %d printable characters", webhook.MaxNameLength))
+			fmt.Sprintf("the name must have 1 to %d printable characters", api.MaxWebhookNameLength))
 	}
 	if !isLabel(req.Channel) {
 		return nil, errNoChannel
@@ -150,7 +150,7 @@ func (s *Service) Create(ctx context.Context, caller httpauth.Caller, req webhoo
 	case !ch.CanWrite:
 		return nil, errReadOnly
 	}
-	w := &webhook.Webhook{ID: uuid.New(), Channel: ch.ID, Name: name, Creator: caller.PubKey, Secret: newSecret()}
+	w := &api.Webhook{ID: uuid.New(), Channel: ch.ID, Name: name, Creator: caller.PubKey, Secret: newSecret()}
 	w.URL = caller.BaseURL() + "/webhooks/" + w.ID.String() + "/" + w.Secret
 	community := int64(caller.Community)
 	hash := sha256.Sum256([]byte(w.Secret))
@@ -175,7 +175,7 @@ func (s *Service) Create(ctx context.Context, caller httpauth.Caller, req webhoo
 // isLabel reports whether text can be a name. It excludes control and format characters, with which a
 // name could hide or reorder the bot marker that follows it.
 func isLabel(text string) bool {
-	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= webhook.MaxNameLength &&
+	return text != "" && utf8.ValidString(text) && utf8.RuneCountInString(text) <= api.MaxWebhookNameLength &&
 		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) })
 }
 
@@ -186,17 +186,17 @@ func newSecret() string {
 }
 
 // List returns a channel's webhooks. It requires an admin of the channel or the community.
-func (s *Service) List(ctx context.Context, caller httpauth.Caller, channelID string) (webhook.List, error) {
+func (s *Service) List(ctx context.Context, caller httpapi.Caller, channelID string) (api.WebhookList, error) {
 	if !isLabel(channelID) {
-		return webhook.List{}, fault.New(fault.Invalid, "the channel parameter must be a channel ID")
+		return api.WebhookList{}, fault.New(fault.Invalid, "the channel parameter must be a channel ID")
 	}
 	ch, err := s.administered(ctx, caller, byChannelID, channelID, errNoChannel)
 	if err != nil {
-		return webhook.List{}, err
+		return api.WebhookList{}, err
 	}
 	rows, _ := s.db.Query(ctx, sqlList, int64(caller.Community), ch.Key)
-	webhooks, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (webhook.Webhook, error) {
-		w := webhook.Webhook{Channel: ch.ID}
+	webhooks, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Webhook, error) {
+		w := api.Webhook{Channel: ch.ID}
 		var creator []byte
 		if err := row.Scan(&w.ID, &w.Name, &creator, &w.CreatedAt, &w.LastPostedAt, &w.Paused); err != nil {
 			return w, err
@@ -204,12 +204,12 @@ func (s *Service) List(ctx context.Context, caller httpauth.Caller, channelID st
 		w.Creator = nostr.PubKey(creator)
 		return w, nil
 	})
-	return webhook.List{Webhooks: webhooks}, err
+	return api.WebhookList{Webhooks: webhooks}, err
 }
 
 // Revoke deletes a webhook, after any message that it is publishing. It requires an admin of the
 // community or of the webhook's channel, which may be archived.
-func (s *Service) Revoke(ctx context.Context, caller httpauth.Caller, id uuid.UUID) error {
+func (s *Service) Revoke(ctx context.Context, caller httpapi.Caller, id uuid.UUID) error {
 	ch, err := s.administered(ctx, caller, byWebhook, id, ErrNotFound)
 	if err != nil {
 		return err

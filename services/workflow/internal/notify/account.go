@@ -17,10 +17,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
@@ -73,8 +73,8 @@ WHERE community_id = $1 AND pubkey = $2`
 )
 
 // Account returns the caller's state. The first call in a community generates its VAPID keys.
-func (s *Service) Account(ctx context.Context, caller httpauth.Caller) (*notification.Account, error) {
-	a := &notification.Account{Email: notification.Email{Available: s.mailer != nil}}
+func (s *Service) Account(ctx context.Context, caller httpapi.Caller) (*api.NotificationAccount, error) {
+	a := &api.NotificationAccount{Email: api.Email{Available: s.mailer != nil}}
 	read := func() error {
 		return s.db.QueryRow(ctx, sqlAccount, int64(caller.Community), caller.PubKey[:]).Scan(
 			&a.PushKey, &a.HideText, &a.Preferences, &a.Email.Address, &a.Email.Subscribed, &a.Email.Pending,
@@ -90,7 +90,7 @@ func (s *Service) Account(ctx context.Context, caller httpauth.Caller) (*notific
 		return nil, fmt.Errorf("read notification settings: %w", err)
 	}
 	if a.Preferences.Channels == nil {
-		a.Preferences.Channels = map[string]notification.Level{}
+		a.Preferences.Channels = map[string]api.NotificationLevel{}
 	}
 	if a.Preferences.Keywords == nil {
 		a.Preferences.Keywords = []string{}
@@ -99,7 +99,7 @@ func (s *Service) Account(ctx context.Context, caller httpauth.Caller) (*notific
 }
 
 // createSettings does nothing if the community has its settings.
-func (s *Service) createSettings(ctx context.Context, caller httpauth.Caller) error {
+func (s *Service) createSettings(ctx context.Context, caller httpapi.Caller) error {
 	private, public, err := webpush.GenerateVAPIDKeys()
 	if err == nil {
 		_, err = s.db.Exec(ctx, sqlCreateSettings, int64(caller.Community), public, private)
@@ -108,7 +108,7 @@ func (s *Service) createSettings(ctx context.Context, caller httpauth.Caller) er
 }
 
 // change runs fn in a transaction that has locked the caller's row, which it creates if necessary.
-func (s *Service) change(ctx context.Context, caller httpauth.Caller, fn func(pgx.Tx) error) error {
+func (s *Service) change(ctx context.Context, caller httpapi.Caller, fn func(pgx.Tx) error) error {
 	if err := s.createSettings(ctx, caller); err != nil {
 		return err
 	}
@@ -123,9 +123,9 @@ func (s *Service) change(ctx context.Context, caller httpauth.Caller, fn func(pg
 
 // SetPreferences applies a change to the caller's preferences, or returns a fault.Invalid error. It
 // does not check that the channels exist, which would reveal hidden ones.
-func (s *Service) SetPreferences(ctx context.Context, caller httpauth.Caller, change notification.Change) error {
+func (s *Service) SetPreferences(ctx context.Context, caller httpapi.Caller, change api.PreferencesChange) error {
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
-		var p notification.Preferences
+		var p api.Preferences
 		if err := tx.QueryRow(ctx, sqlPreferences, int64(caller.Community), caller.PubKey[:]).Scan(&p); err != nil {
 			return err
 		}
@@ -134,7 +134,7 @@ func (s *Service) SetPreferences(ctx context.Context, caller httpauth.Caller, ch
 		}
 		watched := []string{}
 		for channel, level := range p.Channels {
-			if level == notification.All {
+			if level == api.LevelAll {
 				watched = append(watched, channel)
 			}
 		}
@@ -149,7 +149,7 @@ var errAgent = fault.New(fault.Restricted, "agents cannot get push or email noti
 
 // AddDevice registers a push subscription, or updates the one that has the same endpoint. It returns a
 // fault.Restricted error for an agent.
-func (s *Service) AddDevice(ctx context.Context, caller httpauth.Caller, sub notification.Subscription) error {
+func (s *Service) AddDevice(ctx context.Context, caller httpapi.Caller, sub api.PushSubscription) error {
 	if !caller.Owner.IsZero() {
 		return errAgent
 	}
@@ -159,22 +159,22 @@ func (s *Service) AddDevice(ctx context.Context, caller httpauth.Caller, sub not
 	hash := sha256.Sum256([]byte(sub.Endpoint))
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, sqlAddDevice, int64(caller.Community), caller.PubKey[:], hex.EncodeToString(hash[:16]),
-			oneLine(sub.Name, notification.MaxDeviceName), sub.Endpoint, sub.Keys.P256dh, sub.Keys.Auth,
-			notification.MaxDevices)
+			oneLine(sub.Name, api.MaxDeviceName), sub.Endpoint, sub.Keys.P256dh, sub.Keys.Auth,
+			api.MaxDevices)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.Restricted, fmt.Sprintf(
-				"a user can have at most %d devices, and an endpoint one user; remove a device first", notification.MaxDevices))
+				"a user can have at most %d devices, and an endpoint one user; remove a device first", api.MaxDevices))
 		}
 		return err
 	})
 }
 
-func (s *Service) checkSubscription(sub notification.Subscription) error {
+func (s *Service) checkSubscription(sub api.PushSubscription) error {
 	u, err := url.Parse(sub.Endpoint)
-	if err != nil || len(sub.Endpoint) > notification.MaxEndpointSize || u.Hostname() == "" || u.User != nil ||
+	if err != nil || len(sub.Endpoint) > api.MaxEndpointSize || u.Hostname() == "" || u.User != nil ||
 		strings.ContainsRune(sub.Endpoint, 0) ||
 		u.Scheme != "https" && (u.Scheme != "http" || !slices.Contains(s.cfg.PushAllow, u.Hostname())) {
-		return fmt.Errorf("endpoint must be an https URL of at most %d bytes", notification.MaxEndpointSize)
+		return fmt.Errorf("endpoint must be an https URL of at most %d bytes", api.MaxEndpointSize)
 	}
 	if _, err := ecdh.P256().NewPublicKey(decodeKey(sub.Keys.P256dh)); err != nil {
 		return errors.New("keys.p256dh must be an uncompressed P-256 point in base64url, without padding")
@@ -195,7 +195,7 @@ func decodeKey(text string) []byte {
 }
 
 // RemoveDevice deletes one of the caller's devices, or returns a fault.NotFound error.
-func (s *Service) RemoveDevice(ctx context.Context, caller httpauth.Caller, id string) error {
+func (s *Service) RemoveDevice(ctx context.Context, caller httpapi.Caller, id string) error {
 	notFound := fault.New(fault.NotFound, "device not found")
 	if _, err := hex.DecodeString(id); err != nil {
 		return notFound
@@ -209,7 +209,7 @@ func (s *Service) RemoveDevice(ctx context.Context, caller httpauth.Caller, id s
 
 // ReportActivity records that the caller is using an app, or has just stopped. Messages that arrived
 // before the report are not pushed, because the app has shown them.
-func (s *Service) ReportActivity(ctx context.Context, caller httpauth.Caller, activity notification.Activity) error {
+func (s *Service) ReportActivity(ctx context.Context, caller httpapi.Caller, activity api.Activity) error {
 	var lease time.Duration
 	if activity.Active {
 		lease = activeFor
@@ -219,7 +219,7 @@ func (s *Service) ReportActivity(ctx context.Context, caller httpauth.Caller, ac
 }
 
 // SetSettings changes the community's settings. It requires an owner or admin.
-func (s *Service) SetSettings(ctx context.Context, caller httpauth.Caller, settings notification.Settings) error {
+func (s *Service) SetSettings(ctx context.Context, caller httpapi.Caller, settings api.NotificationSettings) error {
 	community := int64(caller.Community)
 	var role access.Role
 	if err := s.db.QueryRow(ctx, sqlCommunityRole, community, caller.PubKey[:]).Scan(&role); err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpauth"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -93,7 +93,7 @@ var (
 // SetAddress subscribes an address that the caller or their sign-in provider has verified. For any
 // other, it sends a code, or returns a fault.Restricted error at a limit or for an agent. The caller
 // chooses none of the email's text.
-func (s *Service) SetAddress(ctx context.Context, caller httpauth.Caller, req notification.AddressRequest) error {
+func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api.EmailRequest) error {
 	address := strings.ToLower(strings.TrimSpace(req.Address))
 	switch {
 	case !caller.Owner.IsZero():
@@ -116,14 +116,14 @@ func (s *Service) SetAddress(ctx context.Context, caller httpauth.Caller, req no
 	})
 }
 
-func saveAddress(ctx context.Context, tx pgx.Tx, caller httpauth.Caller, address string) error {
+func saveAddress(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
 	b := &pgx.Batch{}
 	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
 	b.Queue(sqlSaveAddress, int64(caller.Community), caller.PubKey[:], address, rand.Text())
 	return tx.SendBatch(ctx, b).Close()
 }
 
-func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpauth.Caller, address string) error {
+func (s *Service) createCode(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
 	job := codeArgs{int64(caller.Community), uuid.New()}
 	b := &pgx.Batch{}
 	b.Queue(sqlLockCodes, job.Community)
@@ -160,7 +160,7 @@ func newCode() string {
 
 // VerifyAddress makes the pending address the caller's own, or returns a fault.Invalid error. The
 // caller also gets the imported messages of authors who had that address.
-func (s *Service) VerifyAddress(ctx context.Context, caller httpauth.Caller, req notification.Verification) error {
+func (s *Service) VerifyAddress(ctx context.Context, caller httpapi.Caller, req api.EmailVerification) error {
 	// The attempt must count even if the code is wrong, so it is not part of the transaction.
 	var address, code string
 	err := s.db.QueryRow(ctx, sqlTryCode, int64(caller.Community), caller.PubKey[:]).Scan(&address, &code)
@@ -181,7 +181,7 @@ func (s *Service) VerifyAddress(ctx context.Context, caller httpauth.Caller, req
 }
 
 // RemoveAddress deletes the caller's verified and pending addresses, if they have any.
-func (s *Service) RemoveAddress(ctx context.Context, caller httpauth.Caller) error {
+func (s *Service) RemoveAddress(ctx context.Context, caller httpapi.Caller) error {
 	b := &pgx.Batch{}
 	b.Queue(sqlWithdrawCodes, int64(caller.Community), caller.PubKey[:])
 	b.Queue(sqlDeleteAddress, int64(caller.Community), caller.PubKey[:])
@@ -189,7 +189,7 @@ func (s *Service) RemoveAddress(ctx context.Context, caller httpauth.Caller) err
 }
 
 // Unsubscribe stops the digests whose links have the token, or returns a fault.NotFound error.
-func (s *Service) Unsubscribe(ctx context.Context, caller httpauth.Caller, token string) (err error) {
+func (s *Service) Unsubscribe(ctx context.Context, caller httpapi.Caller, token string) (err error) {
 	var found bool
 	if validToken.MatchString(token) {
 		err = s.db.QueryRow(ctx, sqlUnsubscribe, int64(caller.Community), token).Scan(&found)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
@@ -81,7 +81,7 @@ func (digestArgs) Kind() string { return "digest" }
 // mailbox is a row of sqlDigest.
 type mailbox struct {
 	Address, Token, BaseURL string
-	Preferences             notification.Preferences
+	Preferences             api.Preferences
 	HideText                bool
 	Due, Active             bool
 	Wait                    time.Duration

@@ -6,10 +6,10 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
@@ -37,13 +37,13 @@ const (
 )
 
 // wanted returns the reasons that the user's level in a channel allows.
-func (r reasons) wanted(p *notification.Preferences, channel string) reasons {
+func (r reasons) wanted(p *api.Preferences, channel string) reasons {
 	switch p.Channels[channel] {
-	case notification.None:
+	case api.LevelNone:
 		return 0
-	case notification.Mentions:
+	case api.LevelMentions:
 		return r &^ (inConversation | watchesChannel)
-	case notification.All:
+	case api.LevelAll:
 		return r
 	default:
 		return r &^ watchesChannel

@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
@@ -44,7 +44,7 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 	require.NoError(t, err)
 	deliver := func(payer, user nostr.PubKey, messages int) (jobs int) {
 		r := &router{Service: s, community: 1}
-		to := &recipient{PubKey: user[:], Reasons: mentioned, Devices: make([]string, notification.MaxDevices)}
+		to := &recipient{PubKey: user[:], Reasons: mentioned, Devices: make([]string, api.MaxDevices)}
 		for range messages {
 			r.deliver(t.Context(), nostr.ID{}, to, budget{community: 1, payer: payer})
 		}
@@ -52,8 +52,8 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 	}
 	flooder, user, other := nostr.PubKey{1}, nostr.PubKey{2}, nostr.PubKey{3}
 	require.Less(t, deliver(flooder, user, authorBurst), 3000)
-	require.Equal(t, notification.MaxDevices, deliver(other, user, 1))
-	require.Equal(t, notification.MaxDevices, deliver(flooder, other, 1))
+	require.Equal(t, api.MaxDevices, deliver(other, user, 1))
+	require.Equal(t, api.MaxDevices, deliver(flooder, other, 1))
 }
 
 // fillSlots takes push slots for different users until one is refused.
@@ -97,9 +97,9 @@ func TestParseRetryAfter(t *testing.T) {
 }
 
 func TestPreferences_SilentFollowsTheTimeZone(t *testing.T) {
-	var p notification.Preferences
-	night := notification.QuietHours{Start: "22:00", End: "07:00", TimeZone: "Europe/Berlin"}
-	require.NoError(t, p.Apply(notification.Change{QuietHours: &night}, time.Now()))
+	var p api.Preferences
+	night := api.QuietHours{Start: "22:00", End: "07:00", TimeZone: "Europe/Berlin"}
+	require.NoError(t, p.Apply(api.PreferencesChange{QuietHours: &night}, time.Now()))
 	for utc, want := range map[string]bool{
 		"2030-01-01 20:59:00": false, "2030-01-01 21:00:00": true, "2030-01-02 05:59:00": true, "2030-01-02 06:00:00": false,
 		"2030-07-01 20:00:00": true, "2030-07-02 05:00:00": false,
@@ -117,9 +117,9 @@ func TestPreferences_RejectInvalidChanges(t *testing.T) {
 		`{"quiet_hours":{"start":"07:00","end":"09:00"}}`,
 		`{"quiet_hours":{"start":"07:00","end":"07:00","time_zone":"UTC"}}`,
 	} {
-		var c notification.Change
+		var c api.PreferencesChange
 		require.NoError(t, json.Unmarshal([]byte(change), &c))
-		require.Error(t, new(notification.Preferences).Apply(c, time.Now()), change)
+		require.Error(t, new(api.Preferences).Apply(c, time.Now()), change)
 	}
 }
 
@@ -128,15 +128,15 @@ func TestHasKeyword_MatchesWholeWords(t *testing.T) {
 		"an outage.": true, "outages, then an outage": true, "use c++20": true, "服务故障了": true,
 		"outages": false, "éoutage": false, "abc++": false, "": false,
 	} {
-		require.Equal(t, want, notification.HasKeyword(text, []string{"outage", "c++", "故障"}), text)
+		require.Equal(t, want, api.HasKeyword(text, []string{"outage", "c++", "故障"}), text)
 	}
 }
 
 func TestHasKeyword_GivesUpOnAKeywordThatFillsTheText(t *testing.T) {
 	flood := strings.Repeat("a", 10_000) + " aa outage"
-	require.False(t, notification.HasKeyword(flood, []string{"aa"}))
-	require.True(t, notification.HasKeyword(flood, []string{"aa", "outage"}))
-	require.True(t, notification.HasKeyword(strings.Repeat("said ", 100)+"ai", []string{"ai"}))
+	require.False(t, api.HasKeyword(flood, []string{"aa"}))
+	require.True(t, api.HasKeyword(flood, []string{"aa", "outage"}))
+	require.True(t, api.HasKeyword(strings.Repeat("said ", 100)+"ai", []string{"ai"}))
 }
 
 func TestMailer_RejectsUnsafeSettings(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"github.com/SherClockHolmes/webpush-go"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 )
 
@@ -66,7 +66,7 @@ type delivery struct {
 	preview
 	Endpoint, P256dh, Auth string
 	Failures               int
-	Preferences            notification.Preferences
+	Preferences            api.Preferences
 	BaseURL                string
 	PublicKey, PrivateKey  string
 	HideText, IsMember     bool
@@ -139,7 +139,7 @@ func classify(status int, err error) (outcome string) {
 }
 
 func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (status int, retryAfter time.Duration, _ error) {
-	push := notification.Push{Tag: job.Message.String(), Timestamp: d.Time.UnixMilli()}
+	push := api.Push{Tag: job.Message.String(), Timestamp: d.Time.UnixMilli()}
 	push.Title, push.Body = d.render(d.HideText)
 	payload, _ := json.Marshal(push) // it has only strings and a number
 	// The push service replaces a waiting message that has the same topic. The secret keeps it from

@@ -11,12 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/riverqueue/river"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/notification"
-	"github.com/apiary-relay/apiary/pkg/nostr/readstate"
-	"github.com/apiary-relay/apiary/pkg/nostr/usergroup"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
 
@@ -37,7 +35,7 @@ const (
 	maxAge = 24 * time.Hour
 )
 
-var messageKinds = readstate.Kinds()
+var messageKinds = api.MessageKinds()
 
 const (
 	// Index: events_pkey.
@@ -128,7 +126,7 @@ func Summarize(b *commitlog.Batch) Summary {
 // add reports whether the summary can tell whom a message concerns.
 func (s *Summary) add(raw []byte, text *strings.Builder) bool {
 	ev, err := decode(raw)
-	if err != nil || ev.Tags.Count("e") > 0 || ev.Tags.Count(usergroup.Tag) > 0 || mentionsChannel(ev) {
+	if err != nil || ev.Tags.Count("e") > 0 || ev.Tags.Count(api.GroupTag) > 0 || mentionsChannel(ev) {
 		return false
 	}
 	s.Mentioned = append(s.Mentioned, mentions(ev)...)
@@ -185,7 +183,7 @@ type watcher struct {
 type recipient struct {
 	PubKey      []byte
 	Reasons     reasons
-	Preferences notification.Preferences
+	Preferences api.Preferences
 	IsMember    bool
 	Joined      bool
 	Devices     []string
@@ -290,7 +288,7 @@ func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 	if !m.InThread && mentionsChannel(ev) {
 		a.members = inAudience
 	}
-	a.groups = usergroup.Mentions(ev)
+	a.groups = api.GroupMentions(ev)
 	text := strings.ToLower(ev.Content)
 	scanned := 0
 	for _, w := range r.watchers {
@@ -298,7 +296,7 @@ func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 			a.add(w.PubKey, watchesChannel)
 		}
 		scanned += len(w.Keywords) * len(text)
-		if scanned <= maxScanned && ev.Kind != nostr.KindApprovalRequested && notification.HasKeyword(text, w.Keywords) {
+		if scanned <= maxScanned && ev.Kind != nostr.KindApprovalRequested && api.HasKeyword(text, w.Keywords) {
 			a.add(w.PubKey, usedKeyword)
 		}
 	}

@@ -1,0 +1,151 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// GroupTag is the name of the tag with which a message mentions a group: ["G", handle].
+const GroupTag = "G"
+
+// Limits of groups.
+const (
+	MaxHandleBytes = 48
+	// MaxGroupNameBytes applies to names and to claim values.
+	MaxGroupNameBytes = 256
+	// MaxGroups is the maximum number of groups per community.
+	MaxGroups = 1000
+	// MaxGroupMembers is the maximum number of members per group.
+	MaxGroupMembers = 10_000
+	// MaxGroupChannels is the maximum number of channels that one group is linked to.
+	MaxGroupChannels = 100
+	// MaxGroupsPerChannel is the maximum number of groups that are linked to one channel.
+	MaxGroupsPerChannel = 20
+	// MaxGroupChanges is the maximum number of keys in one Update.
+	MaxGroupChanges = 100
+	// MaxGroupMentions is the maximum number of groups that one message notifies.
+	MaxGroupMentions = 10
+)
+
+var handlePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
+
+// ValidHandle reports whether text can identify a group. "channel", "here" and "everyone" cannot,
+// because readers take them to mean all members.
+func ValidHandle(text string) bool {
+	return len(text) <= MaxHandleBytes && handlePattern.MatchString(text) &&
+		!slices.Contains([]string{"channel", "here", "everyone"}, text)
+}
+
+// GroupMentions returns the handles of the first MaxGroupMentions distinct groups that ev mentions. The groups
+// need not exist.
+func GroupMentions(ev *nostr.Event) []string {
+	var handles []string
+	for tag := range ev.Tags.All(GroupTag) {
+		if len(handles) < MaxGroupMentions && ValidHandle(tag.Value()) && !slices.Contains(handles, tag.Value()) {
+			handles = append(handles, tag.Value())
+		}
+	}
+	return handles
+}
+
+// GroupSource says who decides a group's members.
+type GroupSource string
+
+// Sources. A group's source never changes.
+const (
+	// SourceManual groups are edited by the community's owners and admins.
+	SourceManual GroupSource = "manual"
+	// SourceClaim groups hold the people whose groups claim has a certain value.
+	SourceClaim GroupSource = "claim"
+	// SourceSCIM groups are created and edited by the identity provider.
+	SourceSCIM GroupSource = "scim"
+)
+
+// Group describes a group.
+type Group struct {
+	// Handle identifies the group in its community. It never changes.
+	Handle string      `json:"handle"`
+	Name   string      `json:"name"`
+	Source GroupSource `json:"source"`
+	// Claim is the provider's name for a group whose source is Claim.
+	Claim string `json:"claim,omitempty"`
+	// MemberCount is 0 for guests.
+	MemberCount int `json:"member_count"`
+	// Joined reports whether the caller is a member.
+	Joined bool `json:"joined"`
+}
+
+// GroupList is the response to GET /api/groups, sorted by handle.
+type GroupList struct {
+	Groups []Group `json:"groups"`
+}
+
+// GroupDetails is the response to GET /api/groups/{handle}.
+type GroupDetails struct {
+	Group
+	// Members is in order of joining.
+	Members []nostr.PubKey `json:"members"`
+	// Channels holds the IDs of the linked channels that the caller can see.
+	Channels []string `json:"channels"`
+}
+
+// Provisioning is the response to GET /api/scim.
+type Provisioning struct {
+	// URL is the base URL of the community's SCIM service.
+	URL string `json:"url"`
+	// Users and Groups count what the identity provider has provisioned.
+	Users  int `json:"users"`
+	Groups int `json:"groups"`
+	// Matched counts the users who have signed in. Unmatched counts the active people who have signed
+	// in but match no user, and whom SCIM therefore cannot deactivate.
+	Matched   int `json:"matched"`
+	Unmatched int `json:"unmatched"`
+}
+
+// GroupRequest is the body of POST /api/groups.
+type GroupRequest struct {
+	Handle string `json:"handle"`
+	// Name is optional. The default is the handle.
+	Name string `json:"name,omitempty"`
+	// Claim, if set, fills the group from the provider's groups claim.
+	Claim string `json:"claim,omitempty"`
+}
+
+// Validate returns an error that describes the first invalid field.
+func (r *GroupRequest) Validate() error {
+	if !ValidHandle(r.Handle) {
+		return fmt.Errorf("the handle must have 1 to %d lowercase letters, digits, hyphens or underscores, "+
+			"start with a letter or digit, and not be channel, here or everyone", MaxHandleBytes)
+	}
+	return errors.Join(checkText("name", r.Name), checkText("claim", r.Claim))
+}
+
+// GroupUpdate is the body of POST /api/groups/{handle}. Empty fields change nothing. Remove applies after
+// Add.
+type GroupUpdate struct {
+	Name   string         `json:"name,omitempty"`
+	Add    []nostr.PubKey `json:"add,omitempty"`
+	Remove []nostr.PubKey `json:"remove,omitempty"`
+}
+
+// Validate returns an error that describes the first invalid field.
+func (u *GroupUpdate) Validate() error {
+	if len(u.Add)+len(u.Remove) > MaxGroupChanges {
+		return fmt.Errorf("too many keys in one request (maximum %d)", MaxGroupChanges)
+	}
+	return checkText("name", u.Name)
+}
+
+func checkText(field, text string) error {
+	if len(text) > MaxGroupNameBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+		return fmt.Errorf("the %s must have at most %d bytes and no control characters", field, MaxGroupNameBytes)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package api
+
+// Limits of requests.
+const (
+	// MaxPreferencesSize is the maximum size of a request's body, in bytes.
+	MaxPreferencesSize = 128 << 10
+	// MaxDevices is the maximum number of devices per user and community.
+	MaxDevices = 20
+	// MaxDeviceName is the maximum length of a device's name, in characters.
+	MaxDeviceName = 80
+	// MaxEndpointSize is the maximum length of Subscription.Endpoint, in bytes.
+	MaxEndpointSize = 2048
+)
+
+// NotificationAccount is a user's notification state in one community. Every route but the one for activity
+// responds with it.
+type NotificationAccount struct {
+	NotificationSettings
+	Preferences Preferences `json:"preferences"`
+	// Devices is ordered by age, oldest first.
+	Devices []Device `json:"devices"`
+	Email   Email    `json:"email"`
+	// PushKey is the community's VAPID public key (RFC 8292): an uncompressed P-256 point in base64url.
+	PushKey string `json:"push_key"`
+}
+
+// NotificationSettings applies to a whole community. Only its owners and admins may change it.
+type NotificationSettings struct {
+	// HideText keeps message text out of notifications. They still name the author and the channel.
+	HideText bool `json:"hide_text"`
+}
+
+// Device is a registered push subscription, without its secrets.
+type Device struct {
+	// ID is the first 16 bytes of the endpoint's SHA-256, in hex.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// CreatedAt is in Unix seconds.
+	CreatedAt int64 `json:"created_at"`
+	// Failing is set if the push service did not accept the latest notification.
+	Failing bool `json:"failing"`
+}
+
+// PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription.
+type PushSubscription struct {
+	Name     string `json:"name"`
+	Endpoint string `json:"endpoint"`
+	Keys     Keys   `json:"keys"`
+}
+
+// Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding.
+type Keys struct {
+	// P256dh is an uncompressed P-256 point.
+	P256dh string `json:"p256dh"`
+	// Auth has 16 bytes.
+	Auth string `json:"auth"`
+}
+
+// Email is the state of a user's email notifications.
+type Email struct {
+	// Available is set if the operator has configured an SMTP server.
+	Available bool `json:"available"`
+	// Address is the verified address, or empty.
+	Address string `json:"address"`
+	// Subscribed is set if Address receives digests.
+	Subscribed bool `json:"subscribed"`
+	// Pending is an address that waits for its code, or empty.
+	Pending string `json:"pending"`
+	// Suggested is the address that the sign-in provider has verified, or empty. It needs no code.
+	Suggested string `json:"suggested"`
+}
+
+// EmailRequest asks for digests at an address. Unless the address is already verified, the relay
+// sends it a code.
+type EmailRequest struct {
+	Address string `json:"address"`
+}
+
+// EmailVerification proves control of Email.Pending.
+type EmailVerification struct {
+	Code string `json:"code"`
+}
+
+// Activity reports whether the user is using the app. An app that is in use must repeat the report
+// every minute, and alert the user itself.
+type Activity struct {
+	Active bool `json:"active"`
+}
+
+// Push is the plaintext of a push message.
+type Push struct {
+	// Tag is the message's event ID. A device that gets it twice must show it once.
+	Tag   string `json:"tag"`
+	Title string `json:"title"`
+	Body  string `json:"body"`
+	// Timestamp is when the relay accepted the message, in Unix milliseconds.
+	Timestamp int64 `json:"timestamp"`
+}

@@ -1,0 +1,205 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	_ "time/tzdata" // container images have no time zone database
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Limits of Preferences.
+const (
+	// MaxChannelLevels is the maximum number of channels that have a level.
+	MaxChannelLevels = 1000
+	// MaxKeywords is the maximum number of keywords.
+	MaxKeywords = 20
+	// MaxKeywordLength is the maximum length of a keyword, in characters.
+	MaxKeywordLength = 50
+	// MaxPause is how far ahead PausedUntil may be.
+	MaxPause = 366 * 24 * time.Hour
+)
+
+// NotificationLevel selects the messages of a channel that notify.
+type NotificationLevel string
+
+// Levels.
+const (
+	// LevelDefault is All in a conversation, and Mentions elsewhere.
+	LevelDefault NotificationLevel = "default"
+	// LevelAll adds every top-level message to Mentions.
+	LevelAll NotificationLevel = "all"
+	// LevelMentions covers mentions, keywords, approval requests and replies in followed threads.
+	LevelMentions NotificationLevel = "mentions"
+	// LevelNone mutes the channel.
+	LevelNone NotificationLevel = "none"
+)
+
+// Preferences holds a user's choices for all of their devices and their email.
+type Preferences struct {
+	// Channels has the levels that are not Default, by channel ID.
+	Channels map[string]NotificationLevel `json:"channels"`
+	// Keywords are in lowercase. They match whole words in the channels that the user has joined.
+	Keywords   []string   `json:"keywords"`
+	QuietHours QuietHours `json:"quiet_hours,omitzero"`
+	// PausedUntil is the end of "do not disturb", in Unix seconds.
+	PausedUntil int64 `json:"paused_until"`
+	// UpdatedAt is when Channels last changed, in Unix seconds.
+	UpdatedAt int64 `json:"updated_at"`
+}
+
+// QuietHours is a daily period without notifications. The zero value means none.
+type QuietHours struct {
+	// Start and End have the form 15:04. The period spans midnight if End is before Start.
+	Start string `json:"start"`
+	End   string `json:"end"`
+	// TimeZone is an IANA name, such as Europe/Berlin.
+	TimeZone string `json:"time_zone"`
+}
+
+// PreferencesChange updates Preferences. Absent fields and channels keep their values.
+type PreferencesChange struct {
+	Channels    map[string]NotificationLevel `json:"channels,omitempty"`
+	Keywords    *[]string                    `json:"keywords,omitempty"`
+	QuietHours  *QuietHours                  `json:"quiet_hours,omitempty"`
+	PausedUntil *int64                       `json:"paused_until,omitempty"`
+}
+
+// Apply validates c and applies it. After an error, p is partly changed and must be discarded.
+func (p *Preferences) Apply(c PreferencesChange, now time.Time) (err error) {
+	if err := p.setLevels(c.Channels, now); err != nil {
+		return err
+	}
+	if c.Keywords != nil {
+		if p.Keywords, err = normalizeKeywords(*c.Keywords); err != nil {
+			return err
+		}
+	}
+	if c.PausedUntil != nil {
+		p.PausedUntil = *c.PausedUntil
+		if p.PausedUntil < 0 || p.PausedUntil > now.Add(MaxPause).Unix() {
+			return errors.New("paused_until must be in Unix seconds, and at most a year ahead")
+		}
+	}
+	if c.QuietHours != nil {
+		p.QuietHours = *c.QuietHours
+		return p.QuietHours.validate()
+	}
+	return nil
+}
+
+func (p *Preferences) setLevels(levels map[string]NotificationLevel, now time.Time) error {
+	if p.Channels == nil {
+		p.Channels = map[string]NotificationLevel{}
+	}
+	for channel, level := range levels {
+		if !nostr.ValidChannelID(channel) {
+			return errors.New("the keys of channels must be channel IDs")
+		}
+		switch level {
+		case LevelDefault:
+			delete(p.Channels, channel)
+		case LevelAll, LevelMentions, LevelNone:
+			p.Channels[channel] = level
+		default:
+			return errors.New("a level must be all, mentions, none or default")
+		}
+		p.UpdatedAt = now.Unix()
+	}
+	if len(p.Channels) > MaxChannelLevels {
+		return fmt.Errorf("at most %d channels can have a level; reset one first", MaxChannelLevels)
+	}
+	return nil
+}
+
+func normalizeKeywords(list []string) ([]string, error) {
+	if len(list) > MaxKeywords {
+		return nil, fmt.Errorf("keywords must have at most %d elements", MaxKeywords)
+	}
+	keywords := []string{}
+	for _, keyword := range list {
+		keyword = strings.ToLower(strings.TrimSpace(keyword))
+		length := utf8.RuneCountInString(keyword)
+		if length < 2 || length > MaxKeywordLength || strings.ContainsFunc(keyword, unicode.IsControl) {
+			return nil, fmt.Errorf("a keyword must have 2 to %d printable characters", MaxKeywordLength)
+		}
+		if !slices.Contains(keywords, keyword) {
+			keywords = append(keywords, keyword)
+		}
+	}
+	return keywords, nil
+}
+
+const clockLayout = "15:04"
+
+func (q QuietHours) validate() error {
+	if q == (QuietHours{}) {
+		return nil
+	}
+	for _, clock := range []string{q.Start, q.End} {
+		if _, err := time.Parse(clockLayout, clock); err != nil || len(clock) != len(clockLayout) || q.Start == q.End {
+			return errors.New("quiet hours need different start and end times, such as 22:00 and 07:00")
+		}
+	}
+	if _, err := time.LoadLocation(q.TimeZone); err != nil || q.TimeZone == "" || q.TimeZone == "Local" {
+		return errors.New("the time zone must be an IANA name, such as Europe/Berlin")
+	}
+	return nil
+}
+
+// Silent reports whether now is within "do not disturb" or the quiet hours.
+func (p *Preferences) Silent(now time.Time) bool {
+	if now.Unix() < p.PausedUntil {
+		return true
+	}
+	q := p.QuietHours
+	zone, err := time.LoadLocation(q.TimeZone)
+	if err != nil {
+		return false
+	}
+	clock := now.In(zone).Format(clockLayout)
+	if q.End < q.Start {
+		return clock >= q.Start || clock < q.End
+	}
+	return clock >= q.Start && clock < q.End
+}
+
+// maxNearMisses bounds the work per keyword. One member can choose both the keywords and the text.
+const maxNearMisses = 200
+
+// HasKeyword reports whether text, which must be in lowercase, has one of the keywords as a whole
+// word. Scripts that do not separate words match anywhere. It gives up on a keyword after 200
+// occurrences inside other words.
+func HasKeyword(text string, keywords []string) bool {
+	for _, keyword := range keywords {
+		first, size := utf8.DecodeRuneInString(keyword)
+		last, _ := utf8.DecodeLastRuneInString(keyword)
+		from := 0
+		for range maxNearMisses {
+			i := strings.Index(text[from:], keyword)
+			if i < 0 {
+				break
+			}
+			from += i
+			before, _ := utf8.DecodeLastRuneInString(text[:from])
+			after, _ := utf8.DecodeRuneInString(text[from+len(keyword):])
+			if !sameWord(before, first) && !sameWord(last, after) {
+				return true
+			}
+			from += size
+		}
+	}
+	return false
+}
+
+func sameWord(a, b rune) bool { return isWordRune(a) && isWordRune(b) }
+
+func isWordRune(r rune) bool {
+	return unicode.In(r, unicode.Letter, unicode.Number) &&
+		!unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Hangul, unicode.Thai)
+}

@@ -1,0 +1,165 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Limits of requests and responses.
+const (
+	// MaxMarks is the maximum number of marks in a request, and of channels that a summary is limited to.
+	MaxMarks = 100
+	// MaxClientBytes is the maximum length of Update.Client.
+	MaxClientBytes = 64
+	// MaxUnreadCount is the number at which counting stops.
+	MaxUnreadCount = 100
+	// MaxMentionIDs is the maximum length of Unread.MentionIDs.
+	MaxMentionIDs = 20
+	// DefaultHistoryLimit is the default of HistoryRequest.Limit.
+	DefaultHistoryLimit = 50
+	// MaxHistoryLimit is the maximum of HistoryRequest.Limit.
+	MaxHistoryLimit = 200
+	// MaxHistoryKinds is the maximum length of HistoryRequest.Kinds.
+	MaxHistoryKinds = 32
+)
+
+// ArrivalWindow is the greatest difference between an event's arrival and its created_at, in seconds. It
+// exceeds the default clock skew, and must match the SQL function ingest.arrival.
+const ArrivalWindow = 960
+
+// MessageKinds returns the kinds that count as unread messages.
+func MessageKinds() []nostr.Kind {
+	return []nostr.Kind{
+		nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
+		nostr.KindApprovalRequested,
+	}
+}
+
+// Timeline identifies a channel's top level or a thread.
+type Timeline struct {
+	Channel string `json:"channel"`
+	// Thread is the ID of the thread's root, or zero for the top level.
+	Thread nostr.ID `json:"thread,omitzero"`
+}
+
+// Mark moves a read position.
+type Mark struct {
+	Timeline
+	// Message is the last message that was read, or zero for everything so far.
+	Message nostr.ID `json:"message,omitzero"`
+	// Unread puts the position just before Message. Without it, the position never moves back.
+	Unread bool `json:"unread,omitempty"`
+}
+
+// ReadUpdate is the body of POST /api/read, and the content of a kind 20078 event.
+type ReadUpdate struct {
+	Marks []Mark `json:"marks"`
+	// Client lets a device recognize its own updates.
+	Client string `json:"client,omitempty"`
+}
+
+// Validate checks the limits, and that each timeline has at most one mark.
+func (u *ReadUpdate) Validate() error {
+	switch {
+	case len(u.Marks) == 0 || len(u.Marks) > MaxMarks:
+		return fmt.Errorf("marks must have 1 to %d elements", MaxMarks)
+	case len(u.Client) > MaxClientBytes:
+		return fmt.Errorf("client must have at most %d bytes", MaxClientBytes)
+	}
+	seen := map[Timeline]bool{}
+	for _, m := range u.Marks {
+		switch {
+		case !nostr.ValidChannelID(m.Channel):
+			return errChannel
+		case m.Unread && m.Message.IsZero():
+			return errors.New("unread requires message")
+		case seen[m.Timeline]:
+			return errors.New("a channel or thread can have only one mark")
+		}
+		seen[m.Timeline] = true
+	}
+	return nil
+}
+
+var errChannel = errors.New("channel must be a channel ID")
+
+// Unread describes the unread messages of a timeline.
+type Unread struct {
+	Timeline
+	// Count includes Mentions. Both stop at MaxUnreadCount.
+	Count    int      `json:"unread"`
+	Mentions int      `json:"mentions"`
+	First    nostr.ID `json:"first_unread"`
+	Last     nostr.ID `json:"last_unread"`
+	// MentionIDs lists the newest unread mentions, oldest first.
+	MentionIDs []nostr.ID `json:"mention_ids"`
+}
+
+// UnreadSummary lists the timelines that have unread messages, most recent first.
+type UnreadSummary struct {
+	Channels []Unread `json:"channels"`
+	Threads  []Unread `json:"threads"`
+	// Following lists the roots of the threads whose replies count, whether or not any are unread.
+	Following []nostr.ID `json:"following"`
+}
+
+// HistoryRequest is the body of POST /api/history. Without an anchor, it selects the newest messages.
+type HistoryRequest struct {
+	Timeline
+	// Before, After and Around are anchors. At most one may be set. Only Around includes the anchor.
+	Before nostr.ID `json:"before,omitzero"`
+	After  nostr.ID `json:"after,omitzero"`
+	Around nostr.ID `json:"around,omitzero"`
+	Limit  int      `json:"limit,omitempty"`
+	// Kinds defaults to [MessageKinds].
+	Kinds []nostr.Kind `json:"kinds,omitempty"`
+}
+
+// Validate checks the limits.
+func (r *HistoryRequest) Validate() error {
+	anchors := 0
+	for _, id := range []nostr.ID{r.Before, r.After, r.Around} {
+		if !id.IsZero() {
+			anchors++
+		}
+	}
+	switch {
+	case !nostr.ValidChannelID(r.Channel):
+		return errChannel
+	case anchors > 1:
+		return errors.New("before, after and around cannot be combined")
+	case r.Limit < 0 || r.Limit > MaxHistoryLimit:
+		return fmt.Errorf("limit must be 1 to %d", MaxHistoryLimit)
+	case len(r.Kinds) > MaxHistoryKinds:
+		return fmt.Errorf("kinds must have at most %d elements", MaxHistoryKinds)
+	}
+	return nil
+}
+
+// HistoryPage is the response of POST /api/history. E represents an event.
+type HistoryPage[E any] struct {
+	// Messages is in arrival order.
+	Messages []E `json:"messages"`
+	// Related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root.
+	Related  []E  `json:"related"`
+	HasOlder bool `json:"has_older"`
+	HasNewer bool `json:"has_newer"`
+}
+
+// IDBytes returns id as it appears in RPCs and in the database, where the zero ID is empty.
+func IDBytes(id nostr.ID) []byte {
+	if id.IsZero() {
+		return []byte{}
+	}
+	return id[:]
+}
+
+// IDOf is the inverse of IDBytes. It returns the zero ID unless b has 32 bytes.
+func IDOf(b []byte) nostr.ID {
+	if len(b) != len(nostr.ID{}) {
+		return nostr.ID{}
+	}
+	return nostr.ID(b)
+}

@@ -1,0 +1,118 @@
+package api
+
+import "github.com/apiary-relay/apiary/pkg/nostr"
+
+// Paths below a community's URL. Register CallbackPath and LogoutPath with the provider.
+const (
+	InfoPath     = "/api/sign-in"
+	StartPath    = "/api/sign-in/start"
+	FinishPath   = "/api/sign-in/finish"
+	CallbackPath = "/api/sign-in/callback"
+	LogoutPath   = "/api/sign-in/logout"
+	ProviderPath = "/api/sign-in/provider"
+	PeoplePath   = "/api/sign-in/people"
+)
+
+// SignInInfo tells anyone how to sign in to a community.
+type SignInInfo struct {
+	// Enabled is true if the community has a provider.
+	Enabled bool `json:"enabled"`
+	// Required is true if members have no access until they sign in.
+	Required bool `json:"required"`
+	// Escrow is true if the relay keeps keys, so that a sign-in does not need one.
+	Escrow bool `json:"escrow"`
+}
+
+// SignInStart begins a sign-in.
+type SignInStart struct {
+	// Link makes the signing key the person's own. Otherwise it is a one-time key, to which the relay
+	// encrypts the key from escrow.
+	Link bool `json:"link,omitempty"`
+	// Port is where a native client listens for the code, on 127.0.0.1 (RFC 8252). 0 selects the web app.
+	Port uint16 `json:"port,omitempty"`
+}
+
+// SignInStarted is the response to [SignInStart]. It is valid for ten minutes.
+type SignInStarted struct {
+	// URL is the provider's page.
+	URL string `json:"url"`
+	// State accompanies the code. The client must ignore a code that comes with any other state.
+	State string `json:"state"`
+}
+
+// SignInFinish completes a sign-in. A state is accepted once.
+type SignInFinish struct {
+	Code  string `json:"code"`
+	State string `json:"state"`
+}
+
+// SignInFinished is the response to [SignInFinish].
+type SignInFinished struct {
+	// PubKey is the person's key, and Role is its role in the community.
+	PubKey nostr.PubKey `json:"pubkey"`
+	Role   string       `json:"role"`
+	// Key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a
+	// sign-in with Link.
+	Key string `json:"key,omitempty"`
+	// Escrowed is true if the relay keeps the key. Otherwise the person must keep a copy.
+	Escrowed bool `json:"escrowed"`
+	// Name and Picture come from the provider. The client publishes them if the key has no profile.
+	// Picture is a PNG or JPEG file, and is sent only at the first sign-in.
+	Name    string `json:"name,omitempty"`
+	Picture []byte `json:"picture,omitempty"`
+}
+
+// Provider holds a community's settings. Only an owner can change them.
+type Provider struct {
+	// Issuer is the provider's URL, exactly as it appears in ID tokens.
+	Issuer   string `json:"issuer"`
+	ClientID string `json:"client_id"`
+	// ClientSecret is never returned. Omit it to keep the current one, unless Issuer changes.
+	ClientSecret string `json:"client_secret,omitempty"`
+	// Scopes are requested in addition to openid. The default is profile, email and offline_access.
+	Scopes []string `json:"scopes"`
+	// PromptConsent sends prompt=consent, without which some providers issue no refresh token.
+	PromptConsent bool `json:"prompt_consent"`
+	// GroupsClaim names the claim that lists a person's groups. Dots select a nested claim. The default is
+	// "groups".
+	GroupsClaim string `json:"groups_claim"`
+	// ExternalIDClaim names the claim that SCIM's externalId matches. The default is "sub".
+	ExternalIDClaim string `json:"external_id_claim"`
+	// AdminGroups, MemberGroups and GuestGroups give their roles, in that order of precedence. If
+	// MemberGroups is empty, an account in none of the groups is a member. Otherwise it is refused.
+	AdminGroups  []string `json:"admin_groups"`
+	MemberGroups []string `json:"member_groups"`
+	GuestGroups  []string `json:"guest_groups"`
+	// Required denies access to members who have not signed in, except ExemptKey. It needs a closed
+	// community.
+	Required bool `json:"required"`
+	// ForbidEscrow makes everyone link a key of their own.
+	ForbidEscrow bool `json:"forbid_escrow"`
+	// ExemptKey is an owner's key for emergencies, which never depends on the provider. The default is
+	// the current one, or else the caller's.
+	ExemptKey nostr.PubKey `json:"exempt_key,omitzero"`
+}
+
+// Person is an account that has signed in.
+type Person struct {
+	ID     string       `json:"id"`
+	PubKey nostr.PubKey `json:"pubkey"`
+	Name   string       `json:"name"`
+	// Email is empty unless the provider has verified it.
+	Email string `json:"email"`
+	// Escrowed is true if the relay keeps the key.
+	Escrowed bool `json:"escrowed"`
+	// Active is false for a person who was deactivated through SCIM.
+	Active bool `json:"active"`
+	// AccessUntil is when the lease ends, in Unix seconds, or 0 if it has ended.
+	AccessUntil int64 `json:"access_until"`
+	// Renews is true if the relay has a refresh token with which to extend the lease.
+	Renews bool `json:"renews"`
+}
+
+// People is one page of a community's people, ordered by ID.
+type People struct {
+	People []Person `json:"people"`
+	// Next is the value of the "after" parameter for the next page, or "" on the last one.
+	Next string `json:"next,omitempty"`
+}

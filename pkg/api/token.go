@@ -1,0 +1,132 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// TokenPrefix starts every secret, so that secret scanners can recognize it.
+const TokenPrefix = "apiary_"
+
+// Limits of a token.
+const (
+	DefaultTokenTTL   = 30 * 24 * time.Hour
+	MaxTokenTTL       = 365 * 24 * time.Hour
+	MaxTokenChannels  = 64
+	MaxTokenNameBytes = 100
+)
+
+// Scopes. No scope implies another.
+const (
+	ScopeMessagesRead  = "messages:read"
+	ScopeMessagesWrite = "messages:write"
+	ScopeReposRead     = "repos:read"
+	ScopeReposWrite    = "repos:write"
+	ScopeFilesRead     = "files:read"
+	ScopeFilesWrite    = "files:write"
+	ScopeAuditRead     = "audit:read"
+	ScopeWorkflowsRead = "workflows:read"
+	ScopeSCIM          = "scim"
+)
+
+var (
+	// channelScopes are the scopes whose routes enforce Grant.Channels.
+	channelScopes = []string{ScopeMessagesRead, ScopeMessagesWrite, ScopeReposRead, ScopeReposWrite}
+	allScopes     = slices.Concat(channelScopes, []string{ScopeFilesRead, ScopeFilesWrite, ScopeAuditRead, ScopeWorkflowsRead, ScopeSCIM})
+)
+
+// Grant is the part of its issuer's permissions that a token may use. A nil Grant stands for a
+// request signed with the key itself, and restricts nothing.
+type Grant struct {
+	Scopes []string `json:"scopes"`
+	// Channels limits the token to these channel IDs, unless it is empty.
+	Channels []string `json:"channels,omitempty"`
+}
+
+// HasScope reports whether g includes scope.
+func (g *Grant) HasScope(scope string) bool { return g == nil || slices.Contains(g.Scopes, scope) }
+
+// LimitsChannels reports whether g is limited to specific channels.
+func (g *Grant) LimitsChannels() bool { return g != nil && len(g.Channels) > 0 }
+
+// HasChannel reports whether g includes a channel. Pass "" for data outside any channel.
+func (g *Grant) HasChannel(id string) bool {
+	return !g.LimitsChannels() || slices.Contains(g.Channels, id)
+}
+
+// TokenRequest is the body of POST /api/tokens.
+type TokenRequest struct {
+	// Name describes the token's purpose. It need not be unique.
+	Name string `json:"name"`
+	Grant
+	// TTLSeconds is the token's lifetime. Zero selects DefaultTokenTTL.
+	TTLSeconds int64 `json:"ttl_secs,omitempty"`
+}
+
+// Validate returns an error that describes the first invalid field.
+func (r *TokenRequest) Validate() error {
+	switch {
+	case r.Name == "" || len(r.Name) > MaxTokenNameBytes || strings.ContainsFunc(r.Name, unicode.IsControl):
+		return fmt.Errorf("name must have 1 to %d bytes and no control characters", MaxTokenNameBytes)
+	case r.TTLSeconds < 0 || r.TTLSeconds > int64(MaxTokenTTL/time.Second):
+		return fmt.Errorf("lifetime must be between 1 second and %d days", MaxTokenTTL/(24*time.Hour))
+	case len(r.Scopes) == 0:
+		return errors.New("at least one scope is required")
+	case len(r.Channels) > MaxTokenChannels:
+		return fmt.Errorf("too many channels (maximum %d)", MaxTokenChannels)
+	}
+	for _, scope := range r.Scopes {
+		if !slices.Contains(allScopes, scope) {
+			return fmt.Errorf("unknown scope %q; use one of %s", scope, strings.Join(allScopes, ", "))
+		}
+		if r.LimitsChannels() && !slices.Contains(channelScopes, scope) {
+			return fmt.Errorf("scope %s cannot be limited to channels; create a separate token for it", scope)
+		}
+	}
+	for _, id := range r.Channels {
+		if !nostr.ValidChannelID(id) {
+			return fmt.Errorf("%q is not a channel ID", id)
+		}
+	}
+	return nil
+}
+
+// Token describes an API token. Times are in Unix seconds.
+type Token struct {
+	ID string `json:"id"`
+	// Secret is the credential. The relay returns it only when it creates the token.
+	Secret string       `json:"token,omitempty"`
+	Name   string       `json:"name"`
+	Issuer nostr.PubKey `json:"issuer"`
+	Grant
+	CreatedAt int64 `json:"created_at"`
+	ExpiresAt int64 `json:"expires_at"`
+	// LastUsedAt is accurate to a minute. It is zero if the token was never used.
+	LastUsedAt int64 `json:"last_used_at,omitempty"`
+}
+
+// TokenList is the response to GET /api/tokens.
+type TokenList struct {
+	Tokens []Token `json:"tokens"`
+}
+
+// TokenSecret returns the secret that r carries as a bearer token, or as a Basic password or user
+// name. Tools that were written for GitHub use the user name or the scheme "token".
+func TokenSecret(r *http.Request) (secret string, ok bool) {
+	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") && !strings.EqualFold(scheme, "token") {
+		var user string
+		user, secret, _ = r.BasicAuth()
+		if !strings.HasPrefix(secret, TokenPrefix) {
+			secret = user
+		}
+	}
+	return secret, strings.HasPrefix(secret, TokenPrefix)
+}

@@ -1,0 +1,378 @@
+package buzz
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/workflow"
+)
+
+// Limits of a channel's settings here, in bytes. Buzz allows more.
+const (
+	maxNameBytes = 256
+	maxTextBytes = 4096
+)
+
+// state is what Buzz keeps outside its events. Its tables are the authority: the lists that Buzz signs
+// include banned users and can be out of date.
+type state struct {
+	records []*record
+	skipped []skipped
+
+	icon        string
+	owner       nostr.PubKey
+	roles       map[nostr.PubKey]string // of the members who are not banned
+	banned      map[nostr.PubKey]bool
+	agentOwners map[nostr.PubKey]nostr.PubKey
+	// channels holds the reason for leaving each channel out, or "" if it is imported.
+	channels map[string]string
+	// workflows holds the IDs of the events that define a workflow.
+	workflows map[nostr.ID]bool
+
+	paused        int // scheduled workflows that wait for the final run
+	callsWebhooks bool
+}
+
+// skipped is an item for the report.
+type skipped struct{ itemType, id, reason string }
+
+func (s *state) add(r *record) { s.records = append(s.records, seal(r)) }
+
+func (s *state) skip(itemType, id, reason string) {
+	s.skipped = append(s.skipped, skipped{itemType, id, reason})
+}
+
+func (s *state) isBanned(key nostr.PubKey) bool { return s.banned[key] || s.banned[s.agentOwners[key]] }
+
+// admits reports whether Buzz lets key connect. open is true if it admits non-members.
+func (s *state) admits(key nostr.PubKey, open bool) bool {
+	return !s.isBanned(key) && (open || s.roles[key] != "" || s.roles[s.agentOwners[key]] != "")
+}
+
+// imports reports whether a channel is imported.
+func (s *state) imports(channel string) bool {
+	reason, ok := s.channels[channel]
+	return ok && reason == ""
+}
+
+func (im *copier) readState(ctx context.Context) error {
+	s := &im.state
+	s.roles = map[nostr.PubKey]string{}
+	s.banned = map[nostr.PubKey]bool{}
+	s.agentOwners = map[nostr.PubKey]nostr.PubKey{}
+	s.channels = map[string]string{}
+	s.workflows = map[nostr.ID]bool{}
+	if s.icon != "" {
+		s.add(&record{Type: iconRecord, Text: s.icon})
+	}
+	for _, read := range []func(context.Context) error{
+		im.readAgents, im.readSanctions, im.readMembers, im.readChannels, im.readInvites, im.readArchived,
+		im.readWorkflows, im.readRepositories,
+	} {
+		if err := read(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hexKey scans a public key in hex.
+type hexKey struct{ *nostr.PubKey }
+
+// Scan implements sql.Scanner.
+func (k hexKey) Scan(value any) (err error) {
+	text, _ := value.(string)
+	*k.PubKey, err = nostr.ParsePubKey(strings.ToLower(text))
+	return err
+}
+
+func (im *copier) readAgents(ctx context.Context) error {
+	var agent, owner nostr.PubKey
+	return im.each(ctx, "agents", `
+SELECT encode(pubkey, 'hex'), encode(agent_owner_pubkey, 'hex') FROM users
+WHERE community_id = $1 AND agent_owner_pubkey IS NOT NULL ORDER BY pubkey`,
+		[]any{hexKey{&agent}, hexKey{&owner}}, func() error {
+			im.state.agentOwners[agent] = owner
+			im.state.add(&record{Type: agentRecord, Id: agent.String(), User: keyBytes(owner)})
+			return nil
+		})
+}
+
+func keyBytes(key nostr.PubKey) []byte { return key[:] }
+
+func (im *copier) readSanctions(ctx context.Context) error {
+	var key nostr.PubKey
+	var ban bool
+	var reason string
+	var until int64
+	return im.each(ctx, "bans", `
+SELECT encode(pubkey, 'hex'), true, coalesce(ban_reason, ''),
+    coalesce(ceil(extract(epoch FROM ban_expires_at)), 0)::bigint
+FROM community_bans WHERE community_id = $1 AND banned AND (ban_expires_at IS NULL OR ban_expires_at > now())
+UNION ALL
+SELECT encode(pubkey, 'hex'), false, coalesce(mute_reason, ''), ceil(extract(epoch FROM muted_until))::bigint
+FROM community_bans WHERE community_id = $1 AND muted_until > now()`,
+		[]any{hexKey{&key}, &ban, &reason, &until}, func() error {
+			r := &record{Type: timeoutRecord, Id: key.String(), Text: reason, ExpiresAt: until}
+			if ban {
+				r.Type = banRecord
+				im.state.banned[key] = true
+			}
+			im.state.add(r)
+			return nil
+		})
+}
+
+const bannedReason = "the user is banned"
+
+func (im *copier) readMembers(ctx context.Context) error {
+	s := &im.state
+	var key nostr.PubKey
+	var role string
+	return im.each(ctx, "members", `SELECT pubkey, role FROM relay_members WHERE community_id = $1 ORDER BY pubkey`,
+		[]any{hexKey{&key}, &role}, func() error {
+			if s.isBanned(key) {
+				s.skip("members", key.String(), bannedReason)
+				return nil
+			}
+			if role == "owner" {
+				s.owner = key
+			}
+			s.roles[key] = role
+			s.add(&record{Type: memberRecord, Id: key.String(), Role: role})
+			return nil
+		})
+}
+
+// membership is a row of Buzz's channel_members.
+type membership struct {
+	key, addedBy nostr.PubKey
+	role         string
+	hidden       bool
+}
+
+// channelRow is a row of Buzz's channels.
+type channelRow struct {
+	id, name, channelType, about, topic, purpose, deadline string
+	private, archived, deleted                             bool
+	ttl                                                    int
+}
+
+func (im *copier) readChannels(ctx context.Context) error {
+	members := map[string][]membership{}
+	var ch channelRow
+	var m membership
+	if err := im.each(ctx, "channel members", `
+SELECT channel_id::text, encode(pubkey, 'hex'), encode(coalesce(invited_by, pubkey), 'hex'), role::text,
+    hidden_at IS NOT NULL
+FROM channel_members WHERE community_id = $1 AND removed_at IS NULL ORDER BY joined_at, pubkey`,
+		[]any{&ch.id, hexKey{&m.key}, hexKey{&m.addedBy}, &m.role, &m.hidden}, func() error {
+			members[ch.id] = append(members[ch.id], m)
+			return nil
+		}); err != nil {
+		return err
+	}
+	return im.each(ctx, "channels", `
+SELECT id::text, name, channel_type::text, coalesce(description, ''), coalesce(topic, ''), coalesce(purpose, ''),
+    coalesce(extract(epoch FROM ttl_deadline)::text, ''), visibility::text <> 'open', archived_at IS NOT NULL,
+    deleted_at IS NOT NULL, coalesce(ttl_seconds, 0)
+FROM channels WHERE community_id = $1 ORDER BY id`, []any{
+		&ch.id, &ch.name, &ch.channelType, &ch.about, &ch.topic, &ch.purpose, &ch.deadline,
+		&ch.private, &ch.archived, &ch.deleted, &ch.ttl,
+	}, func() error {
+		im.addChannel(ch, members[ch.id])
+		return nil
+	})
+}
+
+func (im *copier) addChannel(ch channelRow, all []membership) {
+	s := &im.state
+	if ch.deleted {
+		s.channels[ch.id] = "the channel was deleted"
+		s.skip("channels", ch.id, s.channels[ch.id])
+		return
+	}
+	direct := ch.channelType == "dm"
+	list := &nostr.Event{Kind: nostr.KindGroupMembers}
+	for _, m := range all {
+		id := ch.id + "/" + m.key.String()
+		switch {
+		case direct, s.admits(m.key, im.Buzz.Open): // a DM is identified by all of its participants
+			list.Tags = append(list.Tags, nostr.Tag{"p", m.key.String()})
+			s.addMembership(ch, m)
+		case s.isBanned(m.key):
+			s.skip("channel members", id, bannedReason)
+		default:
+			s.skip("channel members", id, "the user is not a member of the community")
+		}
+	}
+	if len(list.Tags) == 0 && (ch.private || direct) {
+		s.channels[ch.id] = "the channel is private and has no member with access"
+		s.skip("channels", ch.id, s.channels[ch.id])
+		return
+	}
+	s.channels[ch.id] = ""
+	metadata := &nostr.Event{Kind: nostr.KindGroupMetadata, PubKey: im.keys[0], Tags: ch.tags()}
+	r := &record{Type: channelRecord, Channel: ch.id, Events: [][]byte{metadata.AppendJSON(nil)}}
+	if direct {
+		r.Events = append(r.Events, list.AppendJSON(nil))
+	}
+	s.add(r)
+}
+
+func (s *state) addMembership(ch channelRow, m membership) {
+	if owner, ok := s.agentOwners[m.addedBy]; ok {
+		m.addedBy = owner
+	}
+	r := seal(&record{Type: channelMemberRecord, Channel: ch.id, Id: m.key.String(), Role: m.role})
+	// These matter only for a new member, so they are not part of the digest.
+	r.User = m.addedBy[:]
+	r.OpenChannel = !ch.private
+	s.records = append(s.records, r)
+	if m.hidden {
+		s.add(&record{Type: hiddenRecord, Channel: ch.id, Id: m.key.String()})
+	}
+}
+
+// tags returns the tags of kind 39000. Anyone can join an open channel in Buzz, so none is closed.
+func (ch channelRow) tags() nostr.Tags {
+	tags := nostr.Tags{
+		{"d", ch.id},
+		{"t", ch.channelType},
+		{"name", truncate(strings.TrimSpace(strings.TrimLeft(ch.name, "#")), maxNameBytes)},
+		{"about", truncate(ch.about, maxTextBytes)},
+		{"topic", truncate(ch.topic, maxTextBytes)},
+		{"purpose", truncate(ch.purpose, maxTextBytes)},
+		{"archived", strconv.FormatBool(ch.archived)},
+	}
+	if ch.private {
+		tags = append(tags, nostr.Tag{"private"})
+	}
+	if ch.ttl > 0 {
+		// Activity in Buzz changes the deadline, and thereby restarts the timer here.
+		tags = append(tags, nostr.Tag{"ttl", strconv.Itoa(ch.ttl)}, nostr.Tag{"ttl_deadline", ch.deadline})
+	}
+	return tags
+}
+
+func truncate(text string, limit int) string {
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+}
+
+func (im *copier) readInvites(ctx context.Context) error {
+	var hash []byte
+	var creator nostr.PubKey
+	var expiresAt int64
+	var uses, maxUses int32
+	return im.each(ctx, "invites", `
+SELECT token_hash, created_by, floor(extract(epoch FROM expires_at))::bigint, use_count, coalesce(max_uses, 0)
+FROM relay_invites WHERE community_id = $1 AND expires_at > now() AND (max_uses IS NULL OR use_count < max_uses)`,
+		[]any{&hash, hexKey{&creator}, &expiresAt, &uses, &maxUses}, func() error {
+			if !access.Role(im.state.roles[creator]).Moderates() {
+				im.state.skip("invites", hex.EncodeToString(hash), "its creator is no longer an owner or admin")
+				return nil
+			}
+			im.state.add(&record{
+				Type: inviteRecord, Id: hex.EncodeToString(hash), User: keyBytes(creator), ExpiresAt: expiresAt,
+				Uses: uses, MaxUses: maxUses,
+			})
+			return nil
+		})
+}
+
+func (im *copier) readArchived(ctx context.Context) error {
+	var key nostr.PubKey
+	return im.each(ctx, "archived identities", `SELECT pubkey FROM archived_identities WHERE community_id = $1`,
+		[]any{hexKey{&key}}, func() error {
+			im.state.add(&record{Type: archivedRecord, Id: key.String()})
+			return nil
+		})
+}
+
+// readWorkflows pairs each workflow with its event. Buzz keeps the event of a deleted workflow.
+func (im *copier) readWorkflows(ctx context.Context) error {
+	type settings struct {
+		owner           nostr.PubKey
+		channel, secret string
+		enabled         bool
+	}
+	s := &im.state
+	rows := map[string]settings{}
+	var id string
+	var w settings
+	if err := im.each(ctx, "workflows", `
+SELECT id::text, encode(owner_pubkey, 'hex'), coalesce(channel_id::text, ''),
+    coalesce(definition->>'_webhook_secret', ''), enabled AND status::text = 'active'
+FROM workflows WHERE community_id = $1`, []any{&id, hexKey{&w.owner}, &w.channel, &w.secret, &w.enabled}, func() error {
+		rows[id] = w
+		return nil
+	}); err != nil {
+		return err
+	}
+	newestFirst := fmt.Sprintf("kind = %d ORDER BY created_at DESC, id", nostr.KindWorkflow)
+	err := im.eachEvent(ctx, newestFirst, func(ev *nostr.Event, _ string) error {
+		id := ev.DTag()
+		w, ok := rows[id]
+		if h, _ := ev.Channel(); !ok || w.owner != ev.PubKey || w.channel != h || !s.imports(h) {
+			return nil
+		}
+		delete(rows, id)
+		definition, err := workflow.Parse(ev.Content)
+		if err != nil {
+			s.skip("workflows", id, "the definition is invalid here: "+err.Error())
+			return nil //nolint:nilerr // the report has it
+		}
+		r := &record{Type: workflowRecord, Id: id, Events: [][]byte{ev.AppendJSON(nil)}, Disabled: !w.enabled}
+		if w.enabled && definition.Enabled && definition.Schedule != nil && !im.Final {
+			r.Disabled = true // it would run on both relays
+			s.paused++
+		}
+		if w.secret != "" {
+			hash := sha256.Sum256([]byte(w.secret))
+			r.SecretHash = hash[:]
+		}
+		s.callsWebhooks = s.callsWebhooks || definition.CallsWebhooks()
+		s.workflows[ev.ID] = true
+		s.add(r)
+		return nil
+	})
+	for id := range rows {
+		s.skip("workflows", id, "its channel is not imported, or no event defines it")
+	}
+	return err
+}
+
+// readRepositories finds the announcements by the owners of the reserved names.
+func (im *copier) readRepositories(ctx context.Context) error {
+	s := &im.state
+	owners := map[string]nostr.PubKey{}
+	var name string
+	var owner nostr.PubKey
+	if err := im.each(ctx, "repositories", `SELECT repo_id, owner_pubkey FROM git_repo_names WHERE community_id = $1`,
+		[]any{&name, hexKey{&owner}}, func() error {
+			owners[name] = owner
+			return nil
+		}); err != nil {
+		return err
+	}
+	newestFirst := fmt.Sprintf("kind = %d ORDER BY created_at DESC, id", nostr.KindGitRepository)
+	err := im.eachEvent(ctx, newestFirst, func(ev *nostr.Event, _ string) error {
+		name := ev.DTag()
+		if h, _ := ev.Tags.First(kind.RepositoryChannelTag); owners[name] == ev.PubKey && s.imports(h) {
+			delete(owners, name)
+			s.add(&record{Type: repositoryRecord, Id: name, User: ev.PubKey[:], Events: [][]byte{ev.AppendJSON(nil)}})
+		}
+		return nil
+	})
+	for name := range owners {
+		s.skip("repositories", name, "it was deleted or has no imported channel, so nobody can fetch it")
+	}
+	return err
+}

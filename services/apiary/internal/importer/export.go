@@ -1,0 +1,95 @@
+package importer
+
+import (
+	"bufio"
+	"compress/gzip"
+	"context"
+	"encoding/hex"
+	"errors"
+	"io"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
+	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
+)
+
+// Export is the "apiary export" command.
+type Export struct {
+	communityFlags `embed:""`
+
+	File  string `arg:"" optional:"" default:"-" help:"Output file, or - for standard output. A .gz or .zst suffix selects compression."`
+	Since *int64 `help:"Omit events created before this time, in Unix seconds." env:"-" placeholder:"TIME"`
+	Until *int64 `help:"Omit events created after this time, in Unix seconds." env:"-" placeholder:"TIME"`
+}
+
+type exportResult struct {
+	Events    int64  `json:"events"`
+	SourceKey string `json:"source_key"`
+}
+
+// Run implements command.Command.
+func (c *Export) Run(ctx context.Context, env command.Env) error {
+	const summary = "exported %d events; import them with --source-key %s"
+	return c.with(ctx, func(from *community) error {
+		var result exportResult
+		write := func(w io.Writer) error {
+			bar := progress.Count(env.Progress(), "exporting", "events", 0)
+			defer func() { _ = bar.Close() }()
+			buffered := bufio.NewWriterSize(w, bufferBytes)
+			return errors.Join(c.write(ctx, from, buffered, bar, &result), buffered.Flush())
+		}
+		if c.File != "-" {
+			if err := writeFile(c.File, write); err != nil {
+				return err
+			}
+			return env.Print(result, summary, result.Events, result.SourceKey)
+		}
+		if err := write(env.Out); err != nil {
+			return err
+		}
+		env.Notef(summary, result.Events, result.SourceKey)
+		return nil
+	})
+}
+
+func (c *Export) write(ctx context.Context, from *community, w io.Writer, bar *progress.Bar, r *exportResult) error {
+	if err := from.scan(ctx, c.Since, c.Until, func(e *ingestv1.ExportedEvent) error {
+		r.Events++
+		_ = bar.Add(1)
+		return writeLine(w, e.GetRaw())
+	}); err != nil {
+		return err
+	}
+	// State comes last, so a channel that turned private during the export is described as private.
+	stream, err := from.ingest.ExportState(ctx, &ingestv1.ExportStateRequest{Community: from.id})
+	for err == nil {
+		var state *ingestv1.ExportStateResponse
+		if state, err = stream.Recv(); err == nil {
+			r.SourceKey = hex.EncodeToString(state.GetPubkey())
+			err = writeLine(w, state.GetRaw())
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return operator.Explain("export channel state", "ingest", err)
+}
+
+// writeFile is command.WriteFile with the compression that the suffix of path selects.
+func writeFile(path string, write func(io.Writer) error) error {
+	return command.WriteFile(path, func(f io.Writer) error {
+		switch filepath.Ext(path) {
+		case ".gz":
+			w := gzip.NewWriter(f)
+			return errors.Join(write(w), w.Close())
+		case ".zst":
+			w, _ := zstd.NewWriter(f) // fails only for invalid options
+			return errors.Join(write(w), w.Close())
+		}
+		return write(f)
+	})
+}

@@ -1,0 +1,269 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/importer/slack"
+	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
+)
+
+// authorsPerCall is the limit of the ImportAuthors RPC.
+const authorsPerCall = 100
+
+// Slack is the "apiary import slack" command.
+type Slack struct {
+	DestinationFlags `embed:""`
+
+	File        string `arg:"" help:"ZIP file that Slack exported."`
+	URL         string `help:"Public address of the community, for the links to files. Default: https://HOST." env:"-" placeholder:"URL"`
+	NoDownloads bool   `help:"Do not download attachments from Slack. A later run can add them." env:"-"`
+}
+
+// Run implements command.Command.
+func (c *Slack) Run(ctx context.Context, env command.Env) error {
+	c.URL = strings.TrimSuffix(cmp.Or(c.URL, "https://"+c.Host), "/")
+	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return command.Usagef("--url %q is not an http:// or https:// URL", c.URL)
+	}
+	f, err := os.Open(c.File)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return c.Open(ctx, env, func(d *Destination) error {
+		if err := d.RequireClosed(); err != nil {
+			return err
+		}
+		export, err := check(ctx, env, f)
+		if err != nil {
+			return fmt.Errorf("read %s: %w; nothing was imported", c.File, err)
+		}
+		r := &run{flags: c, env: env, to: d, Import: slack.Import{
+			Export: export, Skip: d.Report.Skip,
+			Dir: filepath.Join(c.WorkDir, fmt.Sprintf("%s.slack-files-%d", c.Host, d.Community)),
+		}}
+		return r.run(ctx)
+	})
+}
+
+func check(ctx context.Context, env command.Env, f *os.File) (*slack.Export, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	bar := progress.Count(env.Progress(), "checking", "messages", 0)
+	defer func() { _ = bar.Close() }()
+	return slack.Open(ctx, f, info.Size(), func() { _ = bar.Add(1) })
+}
+
+// run is one run of the command.
+type run struct {
+	slack.Import
+
+	flags *Slack
+	env   command.Env
+	to    *Destination
+}
+
+func (r *run) run(ctx context.Context) error {
+	ledger, err := r.tempFile()
+	if err != nil {
+		return err
+	}
+	defer ledger.Close()
+	if err := r.resume(ctx, ledger); err != nil {
+		return err
+	}
+	// Keys that are not registered yet could authenticate, so they come before their memberships.
+	if err := r.registerAuthors(ctx); err != nil {
+		return err
+	}
+	r.to.Report.Of("channels") // sets the order of the rows
+	r.to.Report.Of("messages")
+	if err := r.copyFiles(ctx); err != nil {
+		return err
+	}
+	if err := r.load(ctx); err != nil {
+		return err
+	}
+	if r.flags.DryRun {
+		return nil
+	}
+	r.to.Report.Notef("Keep %s for any later import of this workspace, and delete it after the last.", r.seedPath())
+	return os.RemoveAll(r.Dir)
+}
+
+// tempFile returns a file that has no name, and so does not outlive the process.
+func (r *run) tempFile() (*os.File, error) {
+	f, err := os.CreateTemp(r.flags.WorkDir, "slack-")
+	if err == nil {
+		_ = os.Remove(f.Name())
+	}
+	return f, err
+}
+
+func (r *run) seedPath() string { return filepath.Join(r.flags.WorkDir, r.flags.Host+".slack-seed") }
+
+// resume loads or creates the seed, and finds the messages of earlier runs.
+func (r *run) resume(ctx context.Context, ledger *os.File) error {
+	text, err := os.ReadFile(r.seedPath())
+	isNew := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case isNew:
+		_, err = rand.Read(r.Seed[:])
+	case err == nil:
+		err = nostr.ParseHex(r.Seed[:], strings.TrimSpace(string(text)))
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", r.seedPath(), err)
+	}
+	bar := progress.Count(r.env.Progress(), "comparing", "events", 0)
+	err = r.Recall(ledger, func(visit func([]byte) error) error {
+		return r.to.Scan(ctx, func(raw []byte) error {
+			_ = bar.Add(1)
+			return visit(raw)
+		})
+	})
+	_ = bar.Close()
+	if errors.Is(err, slack.ErrOtherSeed) {
+		return command.Usagef("%v; set --work-dir to the directory with the first run's %s, or use a new community",
+			err, filepath.Base(r.seedPath()))
+	}
+	if err != nil || !isNew || r.flags.DryRun {
+		return err
+	}
+	return r.saveSeed()
+}
+
+// saveSeed fails if a concurrent run has saved its own.
+func (r *run) saveSeed() error {
+	f, err := os.OpenFile(r.seedPath(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, hex.EncodeToString(r.Seed[:]))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func (r *run) registerAuthors(ctx context.Context) error {
+	authors := r.Export.Authors()
+	count := r.to.Report.Of("authors")
+	var withEmail, guests, claimed int64
+	for batch := range slices.Chunk(authors, authorsPerCall) {
+		req := &ingestv1.ImportAuthorsRequest{Community: r.to.Community}
+		for _, a := range batch {
+			key := r.Key(a.ID)
+			req.Authors = append(req.Authors, &ingestv1.ImportedAuthor{Pubkey: key[:], Email: a.Email})
+			if a.Email != "" {
+				withEmail++
+			}
+			if a.Guest {
+				guests++
+			}
+		}
+		if r.flags.DryRun {
+			count.Imported += int64(len(batch))
+			continue
+		}
+		resp, err := Call(ctx, "import authors", ingestv1.NewHistoryServiceClient(r.to.Ingest).ImportAuthors, req)
+		if err != nil {
+			return err
+		}
+		count.Imported += resp.GetAdded()
+		count.Unchanged += int64(len(batch)) - resp.GetAdded()
+		claimed += resp.GetClaimed()
+	}
+	r.to.Report.Notef("Authors with an email address to claim their history: %d of %d (%d claimed in this run).",
+		withEmail, len(authors), claimed)
+	if guests > 0 {
+		r.to.Report.Notef("Guests in Slack: %d. Invite them as guests, because members read all public channels.", guests)
+	}
+	return nil
+}
+
+func (r *run) copyFiles(ctx context.Context) (err error) {
+	if r.Export.Files == 0 {
+		return nil
+	}
+	if r.flags.DryRun {
+		r.to.Report.Notef("Files in the export: %d. A dry run does not download them.", r.Export.Files)
+		return nil
+	}
+	if err := os.MkdirAll(r.Dir, 0o700); err != nil {
+		return err
+	}
+	bar := progress.Count(r.env.Progress(), "copying", "files", r.Export.Files)
+	defer func() { _ = bar.Close() }()
+	copier := slack.Copier{Put: r.putFile, Progress: func() { _ = bar.Add(1) }}
+	if !r.flags.NoDownloads {
+		if copier.Downloader, err = slack.NewDownloader(); err != nil {
+			return err
+		}
+	}
+	err = r.CopyFiles(ctx, copier)
+	if errors.Is(err, slack.ErrOutage) {
+		return fmt.Errorf("%w; repeat the command to resume, or pass --no-downloads", err)
+	}
+	return err
+}
+
+// putFile implements slack.Copier.Put.
+func (r *run) putFile(ctx context.Context, u slack.Upload) (nostr.Tag, error) {
+	file := File{Name: u.ID, Uploaders: []nostr.PubKey{u.Uploader}, Time: u.Time}
+	blob, err := r.to.PutFile(ctx, file, u.Content)
+	if blob == nil {
+		return nil, err
+	}
+	hash := hex.EncodeToString(blob.GetSha256())
+	base := r.flags.URL + "/media/" + hash
+	imeta := nostr.Tag{
+		"imeta", "url " + base + "." + blob.GetExt(), "m " + blob.GetType(), "x " + hash, fmt.Sprint("size ", blob.GetSize()),
+	}
+	if blob.GetWidth() > 0 {
+		imeta = append(imeta, fmt.Sprintf("dim %dx%d", blob.GetWidth(), blob.GetHeight()))
+	}
+	if blob.GetBlurhash() != "" {
+		imeta = append(imeta, "blurhash "+blob.GetBlurhash(), "thumb "+base+".thumb.jpg")
+	}
+	return imeta, nil
+}
+
+// load converts the export and imports its events.
+func (r *run) load(ctx context.Context) error {
+	events, err := r.tempFile()
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+	bar := progress.Count(r.env.Progress(), "converting", "messages", r.Export.Messages)
+	counts, err := r.Write(ctx, events, func() { _ = bar.Add(1) })
+	_ = bar.Close()
+	size, seekErr := events.Seek(0, io.SeekCurrent)
+	if err := cmp.Or(err, seekErr); err != nil {
+		return fmt.Errorf("convert %s: %w", r.flags.File, err)
+	}
+	messages := r.to.Report.Of("messages")
+	messages.Imported = counts.New
+	messages.Unchanged = counts.Known
+	source := Source{Keys: []nostr.PubKey{r.SourceKey()}}
+	err = r.to.Load(ctx, source, io.NewSectionReader(events, 0, size), size)
+	if rejected := r.to.Report.Of("events").Skipped; rejected > 0 {
+		r.to.Report.Notef("The relay rejected %d events. The row for messages counts them as imported.", rejected)
+	}
+	return err
+}

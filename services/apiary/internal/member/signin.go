@@ -1,0 +1,179 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+)
+
+// SignIn are the subcommands of "apiary sign-in".
+type SignIn struct {
+	Show   signInShowCmd   `cmd:"" help:"Show the provider's settings."`
+	Set    setCmd          `cmd:"" help:"Connect an OpenID Connect provider, or change its settings. Requires an owner."`
+	Remove signInRemoveCmd `cmd:"" help:"Disconnect the provider. People whose access has ended are banned, and the others keep theirs."`
+	People peopleCmd       `cmd:"" help:"List the people who have signed in, and when their access ends."`
+}
+
+type signInShowCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *signInShowCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "read sign-in settings", func(ctx context.Context, relay *sdk.Client) error {
+		var p api.Provider
+		if err := relay.Call(ctx, http.MethodGet, api.ProviderPath, nil, &p); err != nil {
+			return err
+		}
+		return printProvider(env, c.Relay, p)
+	})
+}
+
+func printProvider(env command.Env, relayURL string, p api.Provider) error {
+	base := strings.TrimSuffix(relayURL, "/")
+	if rest, ok := strings.CutPrefix(base, "ws"); ok {
+		base = "http" + rest
+	}
+	list := func(values []string, empty string) string { return cmp.Or(strings.Join(values, ", "), empty) }
+	return env.Table(p, [][]any{
+		{"issuer", p.Issuer},
+		{"client ID", p.ClientID},
+		{"redirect URI", base + api.CallbackPath},
+		{"logout URI", base + api.LogoutPath},
+		{"scopes", list(p.Scopes, "none")},
+		{"prompt consent", p.PromptConsent},
+		{"groups claim", p.GroupsClaim},
+		{"external ID claim", p.ExternalIDClaim},
+		{"admin groups", list(p.AdminGroups, "none")},
+		{"member groups", list(p.MemberGroups, "every account")},
+		{"guest groups", list(p.GuestGroups, "none")},
+		{"required", p.Required},
+		{"escrow", !p.ForbidEscrow},
+		{"exempt key", p.ExemptKey},
+	})
+}
+
+type setCmd struct {
+	command.RequestFlags `embed:""`
+
+	Issuer          string         `help:"The provider's issuer URL. Changing it ends everyone's access, and does not carry over escrowed keys." env:"-" placeholder:"URL"`
+	ClientID        string         `help:"Client ID at the provider." env:"-" placeholder:"ID"`
+	ClientSecret    config.Secret  `help:"Client secret. Required for a new issuer." placeholder:"SECRET"`
+	Scopes          []string       `help:"Scopes to request in addition to openid. Default: profile,email,offline_access." env:"-" placeholder:"SCOPE"`
+	PromptConsent   *bool          `help:"Ask for consent at each sign-in. Some providers issue no refresh token otherwise." negatable:"" env:"-"`
+	GroupsClaim     string         `help:"Claim that lists a person's groups. Default: groups." env:"-" placeholder:"CLAIM"`
+	ExternalIDClaim string         `name:"external-id-claim" help:"Claim that SCIM's externalId matches. Default: sub." env:"-" placeholder:"CLAIM"`
+	AdminGroups     *string        `help:"Comma-separated groups whose people are admins." env:"-" placeholder:"GROUPS"`
+	MemberGroups    *string        `help:"Comma-separated groups whose people are members. An empty value admits every account." env:"-" placeholder:"GROUPS"`
+	GuestGroups     *string        `help:"Comma-separated groups whose people are guests." env:"-" placeholder:"GROUPS"`
+	Required        *bool          `help:"Deny access to members until they sign in, except the exempt key." negatable:"" env:"-"`
+	Escrow          *bool          `help:"Keep people's keys and release them after sign-in. On by default." negatable:"" env:"-"`
+	ExemptKey       command.PubKey `help:"An owner's key that never depends on the provider. Default: your key." env:"-" placeholder:"PUBKEY"`
+}
+
+func (c *setCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "change sign-in settings", func(ctx context.Context, relay *sdk.Client) error {
+		var p api.Provider
+		err := relay.Call(ctx, http.MethodGet, api.ProviderPath, nil, &p)
+		if err != nil && !errors.Is(err, sdk.ErrNotFound) {
+			return err
+		}
+		c.apply(&p)
+		var saved api.Provider
+		if err := relay.Call(ctx, http.MethodPut, api.ProviderPath, p, &saved); err != nil {
+			return err
+		}
+		return printProvider(env, c.Relay, saved)
+	})
+}
+
+// apply changes the settings for which a flag was given.
+func (c *setCmd) apply(p *api.Provider) {
+	p.Issuer = cmp.Or(c.Issuer, p.Issuer)
+	p.ClientID = cmp.Or(c.ClientID, p.ClientID)
+	p.ClientSecret = strings.TrimSpace(c.ClientSecret.Reveal())
+	p.GroupsClaim = cmp.Or(c.GroupsClaim, p.GroupsClaim)
+	p.ExternalIDClaim = cmp.Or(c.ExternalIDClaim, p.ExternalIDClaim)
+	p.ExemptKey = cmp.Or(c.ExemptKey.Key, p.ExemptKey)
+	if len(c.Scopes) > 0 {
+		p.Scopes = c.Scopes
+	}
+	for groups, flag := range map[*[]string]*string{
+		&p.AdminGroups: c.AdminGroups, &p.MemberGroups: c.MemberGroups, &p.GuestGroups: c.GuestGroups,
+	} {
+		if flag != nil {
+			*groups = slices.DeleteFunc(strings.Split(*flag, ","), func(group string) bool { return group == "" })
+		}
+	}
+	if c.PromptConsent != nil {
+		p.PromptConsent = *c.PromptConsent
+	}
+	if c.Required != nil {
+		p.Required = *c.Required
+	}
+	if c.Escrow != nil {
+		p.ForbidEscrow = !*c.Escrow
+	}
+}
+
+type signInRemoveCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *signInRemoveCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "remove sign-in provider", func(ctx context.Context, relay *sdk.Client) error {
+		if err := relay.Call(ctx, http.MethodDelete, api.ProviderPath, nil, &struct{}{}); err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"removed": true}, "Removed the sign-in provider.")
+	})
+}
+
+type peopleCmd struct {
+	command.RequestFlags `embed:""`
+}
+
+func (c *peopleCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "list people", func(ctx context.Context, relay *sdk.Client) error {
+		var all []api.Person
+		for path := api.PeoplePath; ; {
+			var page api.People
+			if err := relay.Call(ctx, http.MethodGet, path, nil, &page); err != nil {
+				return err
+			}
+			all = append(all, page.People...)
+			if page.Next == "" {
+				break
+			}
+			path = api.PeoplePath + "?after=" + page.Next
+		}
+		return command.List(env, all, []any{"PUBKEY", "NAME", "EMAIL", "KEY", "ACCESS"}, func(p api.Person) []any {
+			custody := "self-held"
+			if p.Escrowed {
+				custody = "escrow"
+			}
+			return []any{p.PubKey.String()[:8], p.Name, p.Email, custody, describeAccess(p)}
+		})
+	})
+}
+
+func describeAccess(p api.Person) string {
+	until := "until " + time.Unix(p.AccessUntil, 0).Format(time.DateTime)
+	switch {
+	case !p.Active:
+		return "deactivated"
+	case p.AccessUntil == 0:
+		return "ended"
+	case p.Renews:
+		return until + ", renewing"
+	}
+	return until
+}

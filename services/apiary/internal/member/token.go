@@ -1,0 +1,102 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+)
+
+type tokenCmd struct {
+	Create tokenCreateCmd `cmd:"" help:"Create an API token and print its secret."`
+	List   tokenListCmd   `cmd:"" help:"List API tokens."`
+	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token immediately."`
+}
+
+type tokenCreateCmd struct {
+	command.RequestFlags `embed:""`
+
+	Name    string            `arg:"" help:"Purpose of the token."`
+	Scope   []string          `help:"Scopes to grant: messages:read, messages:write, repos:read, repos:write, files:read, files:write, audit:read, workflows:read or scim." required:"" env:"-"`
+	Channel []command.Channel `help:"Channels to limit the token to." sep:"none" env:"-"`
+	Expires command.Duration  `help:"Lifetime of the token, at most 365d." default:"30d" env:"-"`
+}
+
+func (c *tokenCreateCmd) Run(ctx context.Context, env command.Env) error {
+	request := api.TokenRequest{
+		Name: c.Name, Grant: api.Grant{Scopes: c.Scope, Channels: command.ChannelIDs(c.Channel)},
+		TTLSeconds: max(int64(time.Duration(c.Expires)/time.Second), 1),
+	}
+	if err := request.Validate(); err != nil {
+		return command.WithCode(command.Usage, err)
+	}
+	return c.Do(ctx, env, "create token", func(ctx context.Context, relay *sdk.Client) error {
+		token, err := relay.CreateToken(ctx, request)
+		if err != nil {
+			return err
+		}
+		env.Notef("Token %s expires at %s. Its secret will not be shown again.", token.ID, tokenTime(token.ExpiresAt))
+		return env.Print(token, "%s", token.Secret)
+	})
+}
+
+type tokenListCmd struct {
+	command.RequestFlags `embed:""`
+
+	Issuer command.User `help:"List this user's tokens instead of yours. Requires the owner or admin role." placeholder:"USER" env:"-"`
+}
+
+func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
+	return c.Do(ctx, env, "list tokens", func(ctx context.Context, relay *sdk.Client) error {
+		tokens, err := relay.Tokens(ctx, cmp.Or(c.Issuer.Key, relay.PubKey()))
+		if err != nil {
+			return err
+		}
+		var ids []string
+		for _, t := range tokens {
+			ids = append(ids, t.Channels...)
+		}
+		name := command.ChannelLabels(ctx, env, relay, ids)
+		header := []any{"ID", "NAME", "SCOPES", "CHANNELS", "EXPIRES", "LAST USED"}
+		return command.List(env, tokens, header, func(t api.Token) []any {
+			var names []string
+			for _, id := range t.Channels {
+				names = append(names, name(id))
+			}
+			channels := cmp.Or(strings.Join(names, ","), "(all)")
+			if t.Issuer != relay.PubKey() {
+				channels = "(hidden)"
+			}
+			return []any{t.ID, t.Name, strings.Join(t.Scopes, ","), channels, tokenTime(t.ExpiresAt), tokenTime(t.LastUsedAt)}
+		})
+	})
+}
+
+type tokenRevokeCmd struct {
+	command.RequestFlags `embed:""`
+
+	ID string `arg:"" help:"Token ID, as shown by client token list."`
+}
+
+func (c *tokenRevokeCmd) Run(ctx context.Context, env command.Env) error {
+	if strings.HasPrefix(c.ID, api.TokenPrefix) {
+		return command.Usagef(`pass the token's ID, not its secret; run "apiary client token list" to find it`)
+	}
+	return c.Do(ctx, env, "revoke token", func(ctx context.Context, relay *sdk.Client) error {
+		if err := relay.RevokeToken(ctx, c.ID); err != nil {
+			return err
+		}
+		return env.Print(command.Fields{"id": c.ID}, "Revoked token %s.", c.ID)
+	})
+}
+
+func tokenTime(unix int64) string {
+	if unix == 0 {
+		return "never"
+	}
+	return time.Unix(unix, 0).UTC().Format(time.RFC3339)
+}

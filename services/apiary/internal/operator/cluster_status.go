@@ -1,0 +1,166 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
+	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
+	"github.com/apiary-relay/apiary/services/apiary"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
+)
+
+const (
+	// watchDelay plus the time to collect the status is two seconds.
+	watchDelay  = 1500 * time.Millisecond
+	clearScreen = "\x1b[H\x1b[2J"
+)
+
+// target selects the local server or a cluster.
+type target struct {
+	Flags  `embed:""`
+	Ingest string `help:"Address of an ingest replica, to inspect a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+}
+
+// with calls do with a new connection to ingest that prints nothing.
+func (t *target) with(do func(*Directory) error) error {
+	return t.WithTarget(serve.Ingest, t.Ingest, func(address string, credentials *serviceauth.Credentials) error {
+		directory, err := Dial(address, credentials, command.Env{Out: io.Discard, Err: io.Discard})
+		if err != nil {
+			return command.Usagef("--ingest: %v", err)
+		}
+		return errors.Join(do(directory), directory.Close())
+	})
+}
+
+func (t *target) status(ctx context.Context, diagnose bool) (resp *statusv1.GetStatusResponse, err error) {
+	err = t.with(func(d *Directory) error {
+		resp, err = d.Status(ctx, diagnose)
+		return err
+	})
+	return resp, err
+}
+
+// Status is the status command.
+type Status struct {
+	target `embed:""`
+	Watch  bool `help:"Refresh every two seconds until interrupted." short:"w" env:"-"`
+}
+
+// Run implements command.Command.
+func (c *Status) Run(ctx context.Context, env command.Env) error {
+	previous, err := c.status(ctx, false) // the baseline for rates
+	if err != nil {
+		return err
+	}
+	for {
+		current, err := c.status(ctx, false)
+		switch {
+		case err == nil:
+			if c.Watch && !env.JSON {
+				startFrame(env.Out)
+			}
+			if err := printStatus(env, previous, current); err != nil {
+				return err
+			}
+			previous = current
+		case !c.Watch:
+			return err
+		case ctx.Err() == nil:
+			env.Notef("%v; retrying", err)
+		}
+		if !c.Watch || !lifecycle.Sleep(ctx, watchDelay) {
+			return nil
+		}
+	}
+}
+
+func startFrame(out io.Writer) {
+	separator := "\n"
+	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		separator = clearScreen
+	}
+	fmt.Fprintln(out, separator+time.Now().Format(time.DateTime))
+}
+
+func printStatus(env command.Env, previous, current *statusv1.GetStatusResponse) error {
+	if env.JSON {
+		return printJSON(env, current)
+	}
+	rows := [][]any{{"SERVICE", "HOST", "VERSION", "UPTIME", "CONNS", "SUBS", "RATE", "BACKLOG", "STATE"}}
+	for _, r := range current.GetReplicas() {
+		rows = append(rows, []any{
+			r.GetService(), r.GetHost(), r.GetVersion(), r.GetTime().AsTime().Sub(r.GetStartTime().AsTime()).Round(time.Second),
+			gauge(r, clusterstatus.Connections), gauge(r, clusterstatus.Subscriptions), rate(previous, r),
+			gauge(r, clusterstatus.Backlog), state(r),
+		})
+	}
+	for _, service := range missingServices(current) {
+		rows = append(rows, []any{service, "-", "-", "-", "-", "-", "-", "-", "no response"})
+	}
+	if len(current.GetConsumers()) > 0 {
+		rows = append(rows, nil, []any{"CONSUMER", "LAG", "DEAD LETTERS"})
+	}
+	for _, c := range current.GetConsumers() {
+		rows = append(rows, []any{c.GetName(), time.Duration(c.GetLagSeconds()) * time.Second, c.GetDeadLetters()})
+	}
+	return env.Table(nil, rows)
+}
+
+func printJSON(env command.Env, resp *statusv1.GetStatusResponse) error {
+	data, err := clusterstatus.JSON(resp)
+	if err != nil {
+		return err
+	}
+	return command.WriteJSON(env.Out, data)
+}
+
+func gauge(r *statusv1.Replica, stat string) any {
+	if value, ok := r.GetStats()[stat]; ok {
+		return int64(value)
+	}
+	return "-"
+}
+
+func rate(previous *statusv1.GetStatusResponse, r *statusv1.Replica) string {
+	for _, p := range previous.GetReplicas() {
+		elapsed := r.GetTime().AsTime().Sub(p.GetTime().AsTime())
+		if p.GetId() == r.GetId() && len(p.GetStats()) > 0 && len(r.GetStats()) > 0 && elapsed > 0 {
+			processed := r.GetStats()[clusterstatus.Processed] - p.GetStats()[clusterstatus.Processed]
+			return fmt.Sprintf("%.0f/s", processed/elapsed.Seconds())
+		}
+	}
+	return "-"
+}
+
+func state(r *statusv1.Replica) string {
+	parts := []string{r.GetState()}
+	for _, d := range r.GetDependencies() {
+		if d.GetError() != "" {
+			parts = append(parts, d.GetName()+" down")
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// missingServices returns the sorted names of the services that have no replica in resp.
+func missingServices(resp *statusv1.GetStatusResponse) (names []string) {
+	for _, d := range apiary.Services(&apiary.Config{}) {
+		if !slices.ContainsFunc(resp.GetReplicas(), func(r *statusv1.Replica) bool { return r.GetService() == d.Name }) {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,300 @@
+package clientapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+)
+
+// maxThreadWindows is the maximum number of thread windows per request.
+const maxThreadWindows = 4
+
+// maxExtended is the maximum number of filters with extensions per request. Each costs several
+// RPCs.
+const maxExtended = 5
+
+// extension holds the filter fields that the HTTP API accepts in addition to those of NIP-01.
+type extension struct {
+	BeforeID   *string `json:"before_id"`
+	Page       *int    `json:"page"`
+	TopLevel   bool    `json:"top_level"`
+	IncludeAux bool    `json:"include_aux"`
+	Summaries  bool    `json:"include_summaries"`
+
+	SearchMode string `json:"search_mode"`
+
+	FeedTypes []string `json:"feed_types"`
+
+	ThreadWindow bool `json:"thread_window"`
+
+	DepthLimit *uint32 `json:"depth_limit"`
+	Cursor     *int64  `json:"thread_cursor"`
+	CursorID   *string `json:"thread_cursor_id"`
+}
+
+// aliases maps the alternative spellings that some clients use to field names.
+var aliases = map[string]string{
+	"searchMode": "search_mode", "search_page": "page", "searchPage": "page",
+	"depthLimit": "depth_limit", "threadCursor": "thread_cursor", "threadCursorId": "thread_cursor_id",
+}
+
+// extensions lists all extension field names, including aliases.
+var extensions = slices.AppendSeq([]string{
+	"before_id", "page", "top_level", "include_aux", "include_summaries", "depth_limit", "thread_cursor",
+	"thread_cursor_id", "search_mode", "feed_types", "thread_window",
+}, maps.Keys(aliases))
+
+// splitExtensions splits a JSON array of filters into the plain filters, as JSON, and their
+// extensions. list is empty or has one element per filter, which is nil for a filter without
+// extensions. Malformed input is returned unchanged.
+func splitExtensions(body []byte) (rest []byte, list []*extension, err error) {
+	if !slices.ContainsFunc(extensions, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`"`)) }) {
+		return body, nil, nil
+	}
+	var objects []json.RawMessage
+	if json.Unmarshal(body, &objects) != nil {
+		return body, nil, nil //nolint:nilerr // the filter decoder reports it
+	}
+	list = make([]*extension, len(objects))
+	rest = []byte{'['}
+	for i, object := range objects {
+		if i > 0 {
+			rest = append(rest, ',')
+		}
+		if rest, list[i], err = stripExtensions(rest, object); err != nil {
+			return nil, nil, err
+		}
+	}
+	return append(rest, ']'), list, nil
+}
+
+// stripExtensions appends object to rest without its extension fields. It preserves duplicate keys
+// so that the filter decoder can reject them.
+func stripExtensions(rest []byte, object json.RawMessage) ([]byte, *extension, error) {
+	d := json.NewDecoder(bytes.NewReader(object))
+	if open, err := d.Token(); err != nil || open != json.Delim('{') {
+		return append(rest, object...), nil, nil //nolint:nilerr // the filter decoder reports it
+	}
+	var kept, taken fields
+	for d.More() {
+		var value json.RawMessage
+		token, err := d.Token()
+		name, ok := token.(string)
+		if err == nil && ok {
+			err = d.Decode(&value)
+		}
+		if err != nil || !ok {
+			return nil, nil, fault.Wrap(fault.Invalid, "invalid filters: a filter must be a JSON object", err)
+		}
+		if other, ok := aliases[name]; ok {
+			name = other
+		}
+		to := &kept
+		if slices.Contains(extensions, name) {
+			if slices.Contains(taken.names, name) {
+				return nil, nil, fault.New(fault.Invalid, "invalid filters: filter has a duplicate key")
+			}
+			to = &taken
+		}
+		if err := to.add(name, value); err != nil {
+			return nil, nil, fault.Internal(err) // a string always marshals
+		}
+	}
+	rest = append(append(append(rest, '{'), kept.text...), '}')
+	if len(taken.names) == 0 {
+		return rest, nil, nil
+	}
+	var e extension
+	if err := json.Unmarshal(slices.Concat([]byte{'{'}, taken.text, []byte{'}'}), &e); err != nil {
+		return nil, nil, fault.Wrap(fault.Invalid,
+			"invalid filters: "+strings.Join(taken.names, " or ")+" has the wrong type", err)
+	}
+	return rest, &e, nil
+}
+
+// fields accumulates the members of a JSON object, without the braces.
+type fields struct {
+	names []string
+	text  []byte
+}
+
+func (f *fields) add(name string, value json.RawMessage) error {
+	quoted, err := json.Marshal(name)
+	if err != nil {
+		return err
+	}
+	if len(f.names) > 0 {
+		f.text = append(f.text, ',')
+	}
+	f.names = append(f.names, name)
+	f.text = append(append(append(f.text, quoted...), ':'), value...)
+	return nil
+}
+
+// paging validates page, before_id and search_mode.
+func (e *extension) paging(f *nostr.Filter, cfg *Config) (*searchv1.Paging, error) {
+	p := &searchv1.Paging{Prefix: e.SearchMode != ""}
+	if p.GetPrefix() && (e.SearchMode != "prefix" || f.Search == "") {
+		return nil, fault.New(fault.Invalid, "search_mode must be prefix and requires search")
+	}
+	if e.BeforeID != nil {
+		id, err := nostr.ParseID(*e.BeforeID)
+		switch {
+		case f.Until == nil:
+			return nil, fault.New(fault.Invalid, "before_id requires until to be set")
+		case err != nil:
+			return nil, fault.New(fault.Invalid, "before_id must be a 64-char hex event id")
+		case f.Search != "" || e.Page != nil:
+			return nil, fault.New(fault.Invalid, "before_id cannot be combined with search or page")
+		default:
+			p.AfterId = id[:]
+		}
+	}
+	if e.Page != nil {
+		limit := cfg.DefaultLimit
+		if f.Limit != nil {
+			limit = min(cfg.MaxLimit, *f.Limit)
+		}
+		switch {
+		case *e.Page < 1:
+			return nil, fault.New(fault.Invalid, "page must be at least 1")
+		case *e.Page > nostrpb.MaxPaged || *e.Page*limit > nostrpb.MaxPaged:
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("page times limit is more than %d; use until and before_id instead", nostrpb.MaxPaged))
+		}
+		p.Offset = uint32((*e.Page - 1) * limit)
+	}
+	return p, nil
+}
+
+// window validates a top_level filter, which requests a page of a channel.
+func (e *extension) window(f *nostr.Filter) (w query.Window, err error) {
+	channels, _ := f.Tag('h')
+	w = query.Window{Filter: *f, Aux: e.IncludeAux, Summaries: e.Summaries}
+	switch {
+	case len(channels) != 1:
+		return w, fault.New(fault.Invalid, "top_level requires exactly one #h channel")
+	case f.Search != "" || e.Page != nil:
+		return w, fault.New(fault.Invalid, "top_level cannot be combined with search or page")
+	case (e.BeforeID != nil) != (f.Until != nil):
+		return w, fault.New(fault.Invalid, "top_level cursor requires both until and before_id, or neither")
+	case e.BeforeID != nil:
+		id, err := nostr.ParseID(*e.BeforeID)
+		if err != nil {
+			return w, fault.New(fault.Invalid, "top_level: before_id must be a 64-hex event id")
+		}
+		w.After = id[:]
+	}
+	return w, nil
+}
+
+// feeds holds the values of feed_types.
+var feeds = map[string]kind.Feeds{
+	"mentions": kind.Mentions, "needs_action": kind.NeedsAction, "activity": kind.Activity,
+	"agent_activity": kind.Activity,
+}
+
+// feed validates a feed_types filter.
+func (e *extension) feed(f *nostr.Filter, caller nostr.PubKey) (feed query.Feed, err error) {
+	// The buzz CLI names the caller in #p for every feed type. That must not narrow the activity feed.
+	f.Tags = slices.DeleteFunc(slices.Clone(f.Tags), func(c nostr.TagCondition) bool {
+		return c.Name == 'p' && slices.Equal(c.Values, []string{caller.String()})
+	})
+	feed.Filter = *f
+	for _, name := range e.FeedTypes {
+		t, ok := feeds[name]
+		if !ok {
+			return feed, fault.New(fault.Invalid, "feed_types must be mentions, needs_action, activity or agent_activity")
+		}
+		feed.Types = append(feed.Types, t)
+	}
+	channels, _ := f.Tag('h')
+	if len(f.IDs) > 0 || len(f.Tags) > min(len(channels), 1) || f.Search != "" || e.Page != nil || e.BeforeID != nil ||
+		e.DepthLimit != nil {
+		return feed, fault.New(fault.Invalid,
+			"feed_types can only be combined with kinds, authors, #h, since, until and limit")
+	}
+	return feed, nil
+}
+
+// thread validates a depth_limit filter, which requests a page of a thread.
+func (e *extension) thread(f *nostr.Filter) (t query.Thread, err error) {
+	roots, _ := f.Tag('e')
+	channels, _ := f.Tag('h')
+	t = query.Thread{Filter: *f, Depth: *e.DepthLimit, After: e.Cursor, Aux: e.IncludeAux}
+	switch {
+	case len(roots) != 1:
+		return t, fault.New(fault.Invalid, "depth_limit requires exactly one #e")
+	case len(channels) > 1 || len(f.Tags) > 1+len(channels) || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil ||
+		f.Until != nil || f.Search != "" || e.Page != nil || e.BeforeID != nil:
+		return t, fault.New(fault.Invalid, "depth_limit can only be combined with kinds, limit and one #h")
+	case e.Cursor == nil && e.CursorID != nil:
+		return t, fault.New(fault.Invalid, "thread_cursor_id requires thread_cursor")
+	case e.CursorID != nil:
+		id, err := nostr.ParseID(*e.CursorID)
+		if err != nil {
+			return t, fault.New(fault.Invalid, "thread_cursor_id must be a 64-hex event id")
+		}
+		t.AfterID = id[:]
+	}
+	return t, nil
+}
+
+func (e *extension) isThreadWindow() bool { return e != nil && e.ThreadWindow }
+
+// Limits of a thread window. Larger values are rejected rather than clamped, because the relay
+// signs bounds that must match the request.
+const (
+	defaultWindowReplies = 50
+	maxWindowReplies     = 200
+	maxWindowDepth       = 100 // also the default
+)
+
+// threadWindow validates a thread_window filter.
+func (e *extension) threadWindow(f *nostr.Filter) (w query.ThreadWindow, err error) {
+	w = query.ThreadWindow{Filter: *f, Limit: defaultWindowReplies, Depth: maxWindowDepth, Aux: e.IncludeAux}
+	channels, _ := f.Tag('h')
+	roots, _ := f.Tag('e')
+	if len(channels) != 1 || len(roots) != 1 {
+		return w, fault.New(fault.Invalid, "thread_window requires exactly one #h channel and one #e event id")
+	}
+	if w.Root, err = nostr.ParseID(roots[0]); err != nil {
+		return w, fault.New(fault.Invalid, "thread_window requires exactly one #h channel and one #e event id")
+	}
+	if f.Limit != nil {
+		w.Limit = uint32(min(max(*f.Limit, 0), maxWindowReplies+1))
+	}
+	if e.DepthLimit != nil {
+		w.Depth = *e.DepthLimit
+	}
+	switch {
+	case len(f.Tags) > 2 || len(f.IDs) > 0 || len(f.Authors) > 0 || f.Since != nil || f.Search != "" ||
+		e.TopLevel || e.Summaries || e.FeedTypes != nil || e.Page != nil || e.SearchMode != "" ||
+		e.Cursor != nil || e.CursorID != nil:
+		return w, fault.New(fault.Invalid,
+			"thread_window can only be combined with kinds, limit, depth_limit, include_aux, until and before_id")
+	case w.Limit < 1 || w.Limit > maxWindowReplies:
+		return w, fault.New(fault.Invalid, fmt.Sprintf("thread_window: limit must be 1 to %d", maxWindowReplies))
+	case w.Depth < 1 || w.Depth > maxWindowDepth:
+		return w, fault.New(fault.Invalid, fmt.Sprintf("thread_window: depth_limit must be 1 to %d", maxWindowDepth))
+	case (e.BeforeID != nil) != (f.Until != nil):
+		return w, fault.New(fault.Invalid, "thread_window cursor requires both until and before_id, or neither")
+	case e.BeforeID != nil:
+		id, err := nostr.ParseID(*e.BeforeID)
+		if err != nil || *f.Until < 0 {
+			return w, fault.New(fault.Invalid, "thread_window: before_id must be a 64-hex event id and until at least 0")
+		}
+		w.After = id[:]
+	}
+	return w, nil
+}

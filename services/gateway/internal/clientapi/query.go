@@ -1,0 +1,210 @@
+package clientapi
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/gateway/internal/query"
+)
+
+// defaultSearchLimit is the default limit of a filter with a search field.
+const defaultSearchLimit = 100
+
+// threadWindowTimeout is the timeout that clients expect for a request with thread windows.
+const threadWindowTimeout = 8 * time.Second
+
+// Query takes an array of filters and returns an array of stored events. Plain filters run
+// together, as in a REQ. The results of each filter with extensions follow, in order.
+func (a *API) Query(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
+		body, exts, err := splitExtensions(req.Body)
+		if err != nil {
+			return nil, err
+		}
+		filters, err := a.filters(req, body)
+		if err != nil {
+			return nil, err
+		}
+		parts, err := a.split(req, filters, exts)
+		if err != nil {
+			return nil, err
+		}
+		ctx, cancel := a.withWindowTimeout(ctx, exts)
+		defer cancel()
+		events := eventArray{text: []byte{'['}, maxBytes: maxResponse}
+		for _, run := range parts {
+			if err := events.collect(ctx, run); err != nil {
+				return nil, err
+			}
+		}
+		return json.RawMessage(append(events.text, ']')), nil
+	})
+}
+
+// subquery runs one independent part of a request and calls each for every event.
+type subquery func(ctx context.Context, each func(raw []byte) error) error
+
+// eventArray builds a size-limited JSON array of events.
+type eventArray struct {
+	text     []byte
+	maxBytes int
+}
+
+// collect appends the results of a subquery. It retries once if access rights change while it runs.
+func (a *eventArray) collect(ctx context.Context, run subquery) error {
+	before := len(a.text)
+	err := run(ctx, a.add)
+	if errors.Is(err, query.ErrACLChanged) {
+		a.text = a.text[:before]
+		err = run(ctx, a.add)
+	}
+	return err
+}
+
+func (a *eventArray) add(raw []byte) error {
+	if len(a.text)+len(raw)+len(",]") > a.maxBytes {
+		return fault.New(fault.Invalid,
+			fmt.Sprintf("the response is larger than %d bytes; narrow it with limit, since or until", a.maxBytes))
+	}
+	if len(a.text) > 1 {
+		a.text = append(a.text, ',')
+	}
+	a.text = append(a.text, raw...)
+	return nil
+}
+
+// withWindowTimeout applies threadWindowTimeout if any filter requests a thread window.
+func (a *API) withWindowTimeout(ctx context.Context, exts []*extension) (context.Context, context.CancelFunc) {
+	if !slices.ContainsFunc(exts, (*extension).isThreadWindow) {
+		return ctx, func() {}
+	}
+	return context.WithTimeoutCause(ctx, threadWindowTimeout,
+		fault.New(fault.Overloaded, "thread windows timed out; request fewer or smaller windows"))
+}
+
+// split groups filters into subqueries. exts is empty or has one element per filter.
+func (a *API) split(req request, filters []nostr.Filter, exts []*extension) ([]subquery, error) {
+	var plain []nostr.Filter
+	var parts []subquery
+	windows := 0
+	for i, f := range filters {
+		if f.Search != "" && f.Limit == nil {
+			f.Limit = new(min(defaultSearchLimit, a.cfg.MaxLimit))
+		}
+		if len(exts) == 0 || exts[i] == nil {
+			plain = append(plain, f)
+			continue
+		}
+		if exts[i].isThreadWindow() {
+			windows++
+			if windows > maxThreadWindows {
+				return nil, fault.New(fault.Invalid, "at most four thread windows per query")
+			}
+		}
+		if len(parts) == maxExtended {
+			return nil, fault.New(fault.Invalid,
+				fmt.Sprintf("invalid filters: more than %d use extension fields", maxExtended))
+		}
+		run, err := a.extendedQuery(req, &f, exts[i])
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, run)
+	}
+	if len(plain) > 0 {
+		parts = slices.Insert(parts, 0, func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.Stored(ctx, req.queryCaller(), plain, each)
+		})
+	}
+	return parts, nil
+}
+
+// extendedQuery returns the subquery for a filter with extensions.
+func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquery, error) {
+	c := req.queryCaller()
+	switch {
+	case f.Graph != nil:
+		return nil, fault.New(fault.Invalid, "invalid filters: _graph can be combined only with limit")
+	case e.ThreadWindow:
+		w, err := e.threadWindow(f)
+		return func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.ThreadWindow(ctx, c, req.community.Host, w, each)
+		}, err
+	case e.TopLevel:
+		w, err := e.window(f)
+		return func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.Window(ctx, c, w, each)
+		}, err
+	case e.FeedTypes != nil:
+		feed, err := e.feed(f, req.PubKey)
+		return func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.Feed(ctx, c, feed, each)
+		}, err
+	case e.DepthLimit != nil:
+		t, err := e.thread(f)
+		return func(ctx context.Context, each func([]byte) error) error {
+			return a.Queries.Thread(ctx, c, t, each)
+		}, err
+	default:
+		paging, err := e.paging(f, &a.cfg)
+		return func(ctx context.Context, each func([]byte) error) error {
+			_, err := a.Queries.StoredPage(ctx, c, *f, paging, each)
+			return err
+		}, err
+	}
+}
+
+// Count takes an array of filters and returns {"count", "hll"?}, as in NIP-45.
+func (a *API) Count(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
+		filters, err := a.filters(req, req.Body)
+		if err != nil {
+			return nil, err
+		}
+		n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
+		if fault.ReasonOf(err) == fault.Restricted {
+			// The filter is too broad. That is a bad request, not a lack of permission.
+			err = fault.Wrap(fault.Invalid, fault.Message(err), err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return struct {
+			Count uint64 `json:"count"`
+			HLL   string `json:"hll,omitempty"`
+		}{n, hex.EncodeToString(hll)}, nil
+	})
+}
+
+// CompleteID returns {"ids"}: the readable events whose IDs start with the {prefix} wildcard.
+func (a *API) CompleteID(w http.ResponseWriter, r *http.Request) {
+	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
+		ids, err := a.Queries.CompleteID(ctx, req.queryCaller(), strings.ToValidUTF8(r.PathValue("prefix"), "?"))
+		return map[string][]nostr.ID{"ids": ids}, err
+	})
+}
+
+// filters decodes and validates filters by the same rules as a REQ.
+func (a *API) filters(req request, body []byte) ([]nostr.Filter, error) {
+	filters, err := wire.DecodeFilters(body, a.cfg.Wire)
+	if err != nil {
+		return nil, fault.Wrap(fault.Invalid, "invalid filters: "+decodeMessage(err), err)
+	}
+	if err = req.checkTokenRead(filters...); err == nil {
+		err = a.Queries.Validate(req.principal(), filters)
+	}
+	if fault.ReasonOf(err) == fault.Restricted {
+		err = withPrefix(err)
+	}
+	return filters, err
+}

@@ -1,0 +1,63 @@
+package clientapi
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
+)
+
+// maxBlobReport is the maximum size of a BUD-09 report in bytes.
+const maxBlobReport = 16 << 10
+
+// ReportBlob publishes a report about blobs (BUD-09), which puts it in the moderation queue. The
+// request has no token: the event's signature identifies the reporter.
+func (a *API) ReportBlob(w http.ResponseWriter, r *http.Request) {
+	policy := httpapi.Policy{MaxBody: maxBlobReport, Anonymous: true}
+	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
+		return a.reportBlob(ctx, a.newRequest(ctx, req))
+	})
+	if err != nil {
+		w.Header().Set("X-Reason", fault.Message(err))
+	}
+	a.reply(w, r, struct{}{}, err)
+}
+
+func (a *API) reportBlob(ctx context.Context, req request) error {
+	raw := bytes.TrimSpace(req.Body)
+	ev, err := wire.DecodeEvent(raw, a.cfg.Wire)
+	if err == nil {
+		err = ev.Verify()
+	}
+	if err != nil {
+		return fault.Wrap(fault.Invalid, "the body must be a signed event", err)
+	}
+	hash, _ := ev.Tags.First("x")
+	if _, err := blossom.ParseHash(hash); err != nil || ev.Kind != nostr.KindReport {
+		return fault.New(fault.Invalid, "the event must have kind 1984 and an x tag with the blob's SHA-256")
+	}
+	if ev.Tags.Count("-") > 0 {
+		return fault.New(fault.Restricted, "a protected event (NIP-70) must be sent to POST /events")
+	}
+	req.PubKey = ev.PubKey
+	if err := a.Limiter.CheckHTTPEvent(req.limitKey(), time.Now()); err != nil {
+		return err
+	}
+	req.Owner, err = a.Authz.AuthorizePublish(ctx, req.community, req.client, req.PubKey, nil, nil, ev)
+	if err != nil {
+		return err
+	}
+	v := a.Publisher.Publish(ctx,
+		submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: raw})
+	if !fault.Succeeded(v.Reason) {
+		return fault.New(v.Reason, v.Message)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package channel
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Sets the hidden flag to $4. Affects no row if the flag already has that value.
+	// Indexes: channels_h_key, channel_members_pkey.
+	sqlHideConversation = `
+UPDATE ingest.channel_members m SET hidden_at = CASE WHEN $4 THEN now() END
+FROM ingest.channels c
+WHERE c.community_id = $1 AND c.h = $2 AND m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $3
+    AND (m.hidden_at IS NOT NULL) <> $4`
+
+	// Indexes: channel_members_hidden, channels_pkey.
+	sqlHidden = `
+SELECT c.h FROM ingest.channel_members m
+JOIN ingest.channels c ON c.community_id = m.community_id AND c.id = m.channel_id
+WHERE m.community_id = $1 AND m.pubkey = $2 AND m.hidden_at IS NOT NULL
+ORDER BY m.hidden_at, c.id LIMIT $3`
+
+	// Clears the flags set up to and including second $3. Index: channel_members_hidden.
+	sqlClearHidden = `
+UPDATE ingest.channel_members SET hidden_at = NULL
+WHERE community_id = $1 AND pubkey = $2 AND hidden_at IS NOT NULL AND hidden_at < to_timestamp($3::bigint + 1)`
+)
+
+// MaxHidden is the maximum number of conversations that a user can hide. They must all fit in one
+// event.
+const MaxHidden = 1000
+
+var (
+	// Hidden is the OK response to kind 41012.
+	Hidden = policy.Response(map[string]any{})
+	// TooManyHidden rejects hiding more than MaxHidden conversations.
+	TooManyHidden = policy.Restricted(fmt.Sprintf("hidden conversation limit reached (maximum %d)", MaxHidden))
+)
+
+// Hide is the payload of kind 41012. It hides conversation H from the author's list
+// until the author opens it again. New messages do not unhide it, and other participants are not
+// notified.
+type Hide struct{ H string }
+
+var hideHandler = command.Handler[*Hide]{
+	Kind: nostr.KindHideConversation,
+	// Clients learn what is hidden only from a relay-signed event.
+	Rules:   policy.CommandRules{Scope: scope, NeedsKey: true, EmitBytes: policy.ConversationEmitBytes},
+	Parse:   parseHide,
+	Execute: hideConversation,
+	Action:  audit.ConversationHidden,
+	// The record omits the conversation because an admin who reads it could be a participant.
+	Object: func(tx *txn.Tx, _ *Hide) audit.Object { return audit.User(tx.Actor) },
+}
+
+func parseHide(c *policy.Candidate) (*Hide, policy.Verdict) {
+	h, v := parseConversation(c)
+	return &Hide{h}, v
+}
+
+func hideConversation(ctx context.Context, tx *txn.Tx, hide *Hide) (policy.Verdict, error) {
+	ch, err := Load(ctx, tx, hide.H, tx.Actor)
+	if err != nil {
+		return policy.Verdict{}, err
+	}
+	if v := authorizeConversation(ch); !v.Accepted() {
+		return v, nil
+	}
+	hidden, err := listHidden(ctx, tx)
+	switch {
+	case err != nil:
+		return policy.Verdict{}, err
+	case len(hidden) >= MaxHidden && !slices.Contains(hidden, hide.H):
+		return TooManyHidden, nil
+	}
+	return Hidden, setHidden(ctx, tx, hide.H, true)
+}
+
+// setHidden hides or unhides a conversation for the actor.
+func setHidden(ctx context.Context, tx *txn.Tx, h string, hide bool) error {
+	tag, err := tx.Conn.Exec(ctx, sqlHideConversation, tx.Community, h, tx.Actor[:], hide)
+	if err != nil {
+		return fmt.Errorf("update hidden flag: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return emitHidden(ctx, tx)
+}
+
+// clearHidden undoes the hide commands that a vanish request erases. The user remains a
+// participant, so the others keep their side of each conversation.
+func clearHidden(ctx context.Context, tx *txn.Tx) error {
+	tag, err := tx.Conn.Exec(ctx, sqlClearHidden, tx.Community, tx.Actor[:], tx.Event.CreatedAt)
+	if err != nil {
+		return fmt.Errorf("clear hidden conversations: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return emitHidden(ctx, tx)
+}
+
+// listHidden returns the actor's hidden conversations in the order they were hidden.
+func listHidden(ctx context.Context, tx *txn.Tx) ([]string, error) {
+	rows, err := tx.Conn.Query(ctx, sqlHidden, tx.Community, tx.Actor[:], MaxHidden)
+	if err != nil {
+		return nil, fmt.Errorf("read hidden conversations: %w", err)
+	}
+	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return nil, fmt.Errorf("read hidden conversations: %w", err)
+	}
+	return list, nil
+}
+
+// emitHidden emits the actor's list of hidden conversations (kind 30622). Only the actor can read
+// it.
+func emitHidden(ctx context.Context, tx *txn.Tx) error {
+	list, err := listHidden(ctx, tx)
+	if err != nil {
+		return err
+	}
+	viewer := tx.Actor.String()
+	d := txn.Draft{Kind: nostr.KindHiddenConversations, Tags: nostr.Tags{{"d", viewer}, {"p", viewer}}}
+	for _, h := range list {
+		d.Tags = append(d.Tags, nostr.Tag{"h", h})
+	}
+	tx.Emit(d)
+	return nil
+}
+
+// ImportHidden hides or unhides a conversation for a user who did so on another relay.
+func ImportHidden(ctx context.Context, tx *txn.Tx, h string, user nostr.PubKey, hide bool) error {
+	operator := tx.Actor
+	tx.Actor = user
+	defer func() { tx.Actor = operator }()
+	return setHidden(ctx, tx, h, hide)
+}

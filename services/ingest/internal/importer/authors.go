@@ -1,0 +1,34 @@
+package importer
+
+import (
+	"context"
+
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// ImportAuthors implements ingestv1.HistoryServiceServer.
+func (s *HistoryServer) ImportAuthors(
+	ctx context.Context, req *ingestv1.ImportAuthorsRequest,
+) (*ingestv1.ImportAuthorsResponse, error) {
+	var list [][]byte
+	for _, a := range req.GetAuthors() {
+		list = append(list, a.GetPubkey())
+	}
+	keys, err := parseKeys(list)
+	if err != nil {
+		return nil, err
+	}
+	authors := make([]identity.Author, len(keys))
+	for i, key := range keys {
+		authors[i] = identity.Author{PubKey: key, Email: req.GetAuthors()[i].GetEmail()}
+	}
+	var added, claimed int
+	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+		added, claimed, err = s.Identities.Import(ctx, tx, authors)
+		return err
+	})
+	return &ingestv1.ImportAuthorsResponse{Added: int64(added), Claimed: int64(claimed)}, historyError(err)
+}

@@ -1,0 +1,187 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"google.golang.org/grpc"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
+	"github.com/apiary-relay/apiary/pkg/rpc"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Limits of one page. The last event can exceed pageBytes.
+const (
+	pageEvents = 2000
+	pageBytes  = 2 << 20
+)
+
+var (
+	// Omits kinds $5 and the events that are waiting to be erased. IDs descend within a second, which
+	// is the order of the index. Indexes: events_time, channels_pkey, vanished_pkey.
+	sqlExport = `
+SELECT created_at, id, h, body FROM (
+    SELECT *, sum(size) OVER (ORDER BY ord, id DESC ROWS UNBOUNDED PRECEDING) AS total FROM (
+        SELECT e.ord, e.created_at, e.id, coalesce(c.h, '') AS h, e.size, e.body
+        FROM ingest.events e
+        LEFT JOIN LATERAL (
+            SELECT h FROM ingest.channels c WHERE c.community_id = $1 AND c.id = e.channel_id OFFSET 0
+        ) AS c ON true
+        WHERE e.community_id = $1 AND e.ord BETWEEN $2 AND $3
+            AND (e.ord > $2 OR $4::bytea IS NULL OR e.id < $4) AND e.kind <> ALL ($5::integer[])
+            AND (e.channel_id IS NULL OR c.h IS NOT NULL)
+            AND ` + access.Unexpired("e", access.DatabaseTime) + `
+            AND (e.kind = 62 OR NOT ` + access.Vanished("$1", "e.pubkey", "e.created_at") + `)
+        ORDER BY e.ord, e.id DESC LIMIT $6) AS page
+) AS sized
+WHERE total - size < $7
+ORDER BY ord, id DESC`
+
+	// Without statistics, as just after an import, the planner would sort all remaining events for
+	// every page.
+	sqlDisableSort = `SELECT set_config('enable_sort', 'off', true)`
+
+	// Index: channels_pkey.
+	sqlChannels = `SELECT h FROM ingest.channels WHERE community_id = $1 ORDER BY id`
+
+	// Lists the members who are not banned, and then each ban and timeout with its expiry in Unix
+	// seconds, or 0. A replaced key counts as banned, because a thief may hold it.
+	// Indexes: community_members_pkey, banned_pubkeys_pkey, archived_identities_pkey, timeouts_pkey.
+	sqlMemberTags = `
+SELECT ARRAY['member', encode(m.pubkey, 'hex'), m.role] FROM ingest.community_members m
+WHERE m.community_id = $1
+    AND NOT ` + access.Banned("$1", "m.pubkey") + `
+UNION ALL
+SELECT ARRAY['banned', encode(pubkey, 'hex'), coalesce(ceil(extract(epoch FROM expires_at))::bigint, 0)::text]
+FROM ingest.banned_pubkeys WHERE community_id = $1 AND (expires_at IS NULL OR expires_at > now())
+UNION ALL
+SELECT ARRAY['banned', encode(pubkey, 'hex'), '0']
+FROM ingest.archived_identities WHERE community_id = $1 AND replaced_by IS NOT NULL AND NOT imported
+UNION ALL
+SELECT ARRAY['timeout', encode(pubkey, 'hex'), ceil(extract(epoch FROM expires_at))::bigint::text]
+FROM ingest.timeouts WHERE community_id = $1 AND expires_at > now()`
+
+	// Indexes: channel_members_pkey, banned_pubkeys_pkey.
+	sqlChannelMemberTags = `
+SELECT ARRAY['p', encode(m.pubkey, 'hex'), '', m.role] FROM ingest.channel_members m
+WHERE m.community_id = $1 AND m.channel_id = $2 AND ($3 OR NOT ` + access.Banned("$1", "m.pubkey") + `)`
+)
+
+var stateKinds = kind.List(func(r kind.Rules) bool { return r.Sender == kind.Relay && r.Class != kind.Regular })
+
+// ExportEvents implements ingestv1.HistoryServiceServer.
+func (s *HistoryServer) ExportEvents(
+	ctx context.Context, req *ingestv1.ExportEventsRequest,
+) (*ingestv1.ExportEventsResponse, error) {
+	if len(req.GetAfterId()) == 0 {
+		if _, err := s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) error {
+			tx.Audit(audit.HistoryExported, audit.Community())
+			return nil
+		}); err != nil {
+			return nil, historyError(err)
+		}
+	}
+	low, high := eventlog.OrdRange(req.GetSince(), req.GetUntil())
+	if len(req.GetAfterId()) > 0 {
+		after, err := nostrpb.Fixed[nostr.ID](req.GetAfterId(), "after_id")
+		if err != nil {
+			return nil, err
+		}
+		low = max(low, eventlog.Ord(req.GetSince(), after))
+	}
+	resp := &ingestv1.ExportEventsResponse{}
+	b := &pgx.Batch{} // runs as one implicit transaction
+	b.Queue(sqlDisableSort)
+	b.Queue(sqlExport,
+		req.GetCommunity(), low, high, req.GetAfterId(), stateKinds, pageEvents, pageBytes,
+	).Query(func(rows pgx.Rows) (err error) {
+		resp.Events, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*ingestv1.ExportedEvent, error) {
+			e := &ingestv1.ExportedEvent{}
+			return e, row.Scan(&e.CreatedAt, &e.Id, &e.Channel, (*eventlog.JSON)(&e.Raw))
+		})
+		return err
+	})
+	return resp, historyError(s.Store.Pool.SendBatch(ctx, b).Close())
+}
+
+// ExportState implements ingestv1.HistoryServiceServer. It does not use the stored member lists,
+// which can be truncated or out of date.
+func (s *HistoryServer) ExportState(
+	req *ingestv1.ExportStateRequest, stream grpc.ServerStreamingServer[ingestv1.ExportStateResponse],
+) (err error) {
+	key := s.Key
+	if key == nil {
+		if key, err = nostr.GenerateSecretKey(); err != nil {
+			return err
+		}
+	}
+	return historyError(s.eachState(stream.Context(), req.GetCommunity(), func(k nostr.Kind, tags nostr.Tags) error {
+		ev := &nostr.Event{Kind: k, Tags: tags, CreatedAt: s.Now().Unix()}
+		if err := ev.Sign(key); err != nil {
+			return err
+		}
+		return stream.Send(&ingestv1.ExportStateResponse{Raw: ev.AppendJSON(nil), Pubkey: ev.PubKey[:]})
+	}))
+}
+
+func (s *HistoryServer) eachState(ctx context.Context, community int64, emit func(nostr.Kind, nostr.Tags) error) error {
+	emitList := func(k nostr.Kind, first nostr.Tag, query string, args ...any) error {
+		rows, _ := s.Store.Pool.Query(ctx, query, args...) // rows reports the error
+		tags, err := pgx.AppendRows(nostr.Tags{first}, rows, pgx.RowTo[nostr.Tag])
+		if err != nil {
+			return fmt.Errorf("list members: %w", err)
+		}
+		return emit(k, tags)
+	}
+	access, err := s.access(ctx, community)
+	if err != nil {
+		return err
+	}
+	if err := emitList(nostr.KindRelayMembers, nostr.Tag{"access", access}, sqlMemberTags, community); err != nil {
+		return err
+	}
+	rows, _ := s.Store.Pool.Query(ctx, sqlChannels, community)
+	channels, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return fmt.Errorf("list channels: %w", err)
+	}
+	for _, h := range channels {
+		var ch *channel.Channel
+		var pins nostr.Tags
+		if err := s.Store.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+			if ch, err = channel.Read(ctx, r, h); err != nil {
+				return err
+			}
+			pins, err = channel.PinTags(ctx, r, ch)
+			return err
+		}); err != nil {
+			return err
+		}
+		if !ch.Exists {
+			continue
+		}
+		// A conversation keeps its banned participants, because they are part of its identity.
+		if err := errors.Join(emit(nostr.KindGroupMetadata, ch.MetadataTags()), emitList(
+			nostr.KindGroupMembers, nostr.Tag{"d", h}, sqlChannelMemberTags, community, ch.ID, ch.Type == channel.Direct,
+		)); err != nil {
+			return err
+		}
+		if pins == nil {
+			continue
+		}
+		if err := emit(nostr.KindGroupPins, pins); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,365 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: people_subject.
+	sqlBySubject = `
+SELECT ` + personColumns + ` FROM ingest.people p WHERE p.community_id = $1 AND p.issuer = $2 AND p.subject = $3`
+
+	// Binds a provisioned row to an account. A row that is bound already never matches.
+	// Index: people_external_id.
+	sqlBind = `
+UPDATE ingest.people p SET issuer = $2, subject = $3
+WHERE p.community_id = $1 AND p.external_id = $4 AND p.subject IS NULL
+RETURNING ` + personColumns
+
+	// Merges the active SCIM user with external ID $3 into person $2, if neither is matched yet.
+	// Indexes: people_external_id, people_pkey, scim_members_person, scim_members_pkey.
+	sqlAdoptUser = `
+WITH u AS (
+    DELETE FROM ingest.people
+    WHERE community_id = $1 AND external_id = $3 AND subject IS NULL AND user_name IS NOT NULL AND active
+        AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2 AND p.user_name IS NULL)
+    RETURNING id, scim_id, user_name, scim_attributes
+), moved AS (
+    INSERT INTO ingest.scim_members (community_id, handle, person)
+    SELECT $1, s.handle, $2 FROM ingest.scim_members s WHERE s.person = (SELECT id FROM u) AND s.community_id = $1
+    ON CONFLICT DO NOTHING
+)
+UPDATE ingest.people p
+SET external_id = $3, scim_id = u.scim_id, user_name = u.user_name, scim_attributes = u.scim_attributes
+FROM u WHERE p.community_id = $1 AND p.id = $2`
+
+	// Index: people_external_id.
+	sqlInsertPerson = `
+INSERT INTO ingest.people AS p (community_id, issuer, subject, external_id)
+SELECT $1, $2, $3, CASE WHEN NOT EXISTS (
+    SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $4) THEN nullif($4, '') END
+RETURNING ` + personColumns
+
+	// Keeps the earlier refresh token if there is no new one. Index: people_pkey.
+	sqlStartSession = `
+UPDATE ingest.people SET session = session + 1, signed_in_at = now(), name = coalesce(nullif($3, ''), name),
+    sid = nullif($4, ''), refresh_token = coalesce($5, refresh_token),
+    renew_at = CASE WHEN $5::bytea IS NULL THEN renew_at ELSE now() + $6::interval END
+WHERE community_id = $1 AND id = $2`
+
+	// The external ID follows the claim until SCIM has matched the person, because the settings can name
+	// another claim later. Indexes: people_pkey, people_external_id.
+	sqlSaveClaims = `
+UPDATE ingest.people SET verified_email = $3, groups = coalesce($4::text[], '{}'), role = $5,
+    external_id = CASE WHEN user_name IS NULL AND $6 <> '' AND NOT EXISTS (
+        SELECT FROM ingest.people other WHERE other.community_id = $1 AND other.external_id = $6)
+    THEN $6 ELSE external_id END
+WHERE community_id = $1 AND id = $2`
+
+	// SCIM can have a separate row for an account that signed in before the claim was set correctly.
+	// Index: people_external_id.
+	sqlDeactivated = `
+SELECT EXISTS (SELECT FROM ingest.people WHERE community_id = $1 AND external_id = $2 AND NOT active)`
+
+	// Index: http_tokens_pkey.
+	sqlUseOnce = `
+INSERT INTO ingest.http_tokens (community_id, event_id, expires_at) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING`
+)
+
+// Errors of a sign-in. Their messages are meant for clients.
+var (
+	ErrReplayed    = fault.New(fault.Invalid, "this token has already been used")
+	ErrNotAdmitted = fault.New(fault.Restricted, "your account is not in a group that can use this community")
+	ErrDeactivated = fault.New(fault.Restricted, "your account has been deactivated")
+	ErrSelfHeld    = fault.New(fault.Restricted,
+		"your account is linked to a key that you hold; sign in with that key, or ask an admin to replace it")
+	ErrOtherKey = fault.New(fault.Restricted,
+		"your account already has another key; use that key, or ask an admin to replace it")
+	ErrExemptKey = fault.New(fault.Restricted, "the emergency key cannot be linked to an account")
+
+	errBanned          = fault.New(fault.Blocked, policy.Banned.Message)
+	errProviderChanged = fault.New(fault.Invalid, "the community's provider has changed; sign in again")
+)
+
+// Claims is what a provider says about an account.
+type Claims struct {
+	Subject string
+	// SessionID is the sid claim, and ExternalID the claim that the settings name. Both can be empty.
+	SessionID, ExternalID string
+	Name, Picture         string
+	// VerifiedEmail is in lower case. It is empty unless the provider has verified the address.
+	VerifiedEmail string
+	// Groups is sorted.
+	Groups []string
+}
+
+// Once identifies a token that is accepted only once. It is remembered until Expiry.
+type Once struct {
+	ID     string
+	Expiry time.Time
+}
+
+func (o Once) use(ctx context.Context, tx *txn.Tx) error {
+	id := sha256.Sum256([]byte("sign-in " + o.ID)) // the table also holds event IDs
+	switch tag, err := tx.Conn.Exec(ctx, sqlUseOnce, tx.Community, id[:], o.Expiry); {
+	case err != nil:
+		return fmt.Errorf("record token: %w", err)
+	case tag.RowsAffected() == 0:
+		return ErrReplayed
+	}
+	return nil
+}
+
+// Login is a sign-in whose ID token has been verified.
+type Login struct {
+	// Provider issued the token.
+	Provider Provider
+	Claims   Claims
+	// Nonce is that of the token.
+	Nonce Once
+	// RefreshToken is empty if the provider gave none.
+	RefreshToken string
+	// OwnKey is a key that the client has proved to hold. If it is zero, the key comes from escrow.
+	OwnKey nostr.PubKey
+}
+
+// Admission is the result of a sign-in.
+type Admission struct {
+	PubKey nostr.PubKey
+	Role   access.Role
+	// First is true if the account had no key before, and Escrowed if the relay keeps its key now.
+	First, Escrowed bool
+	// Key is the key from escrow, or nil after a sign-in with OwnKey.
+	Key *nostr.SecretKey
+}
+
+// SignIn makes the account's key a member with a lease. A refusal changes nothing, and is a
+// [fault.Error].
+func (s *Store) SignIn(ctx context.Context, l Login) (a Admission, err error) {
+	_, err = s.db.ModifyActive(ctx, l.Provider.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
+		a, err = s.signIn(ctx, tx, l)
+		return err
+	})
+	return a, err
+}
+
+func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, err error) {
+	provider, err := readProvider(ctx, tx.Reader)
+	role := provider.roleOf(l.Claims.Groups)
+	switch {
+	case err != nil:
+		return a, err
+	case provider.Issuer != l.Provider.Issuer:
+		return a, errProviderChanged
+	case role == "":
+		return a, ErrNotAdmitted
+	}
+	if err := l.Nonce.use(ctx, tx); err != nil {
+		return a, err
+	}
+	p, err := findOrCreate(ctx, tx, provider.Issuer, l.Claims)
+	if err != nil {
+		return a, err
+	}
+	a.First = p.PubKey.IsZero()
+	deactivated, err := isDeactivated(ctx, tx, p, l.Claims)
+	switch {
+	case err != nil:
+		return a, err
+	case deactivated:
+		return a, ErrDeactivated
+	case l.OwnKey.IsZero():
+		a.Key, err = s.release(provider, &p)
+	default:
+		err = link(ctx, tx, provider, &p, l.OwnKey)
+	}
+	if err != nil {
+		return a, err
+	}
+	if err := s.startSession(ctx, tx, p, l); err != nil {
+		return a, err
+	}
+	tx.Actor = p.PubKey
+	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
+	if a.Key != nil {
+		tx.Audit(audit.KeyReleased, p.object())
+	}
+	a.PubKey = p.PubKey
+	a.Escrowed = p.Escrowed
+	p.Name = cmp.Or(l.Claims.Name, p.Name)
+	if a.Role, err = s.apply(ctx, tx, p, l.Claims, role, true); err != nil || l.RefreshToken != "" {
+		return a, err
+	}
+	return a, limitUnrenewable(ctx, tx, p.PubKey)
+}
+
+func findOrCreate(ctx context.Context, tx *txn.Tx, issuer string, c Claims) (Person, error) {
+	p, err := queryPerson(ctx, tx.Reader, sqlBySubject, issuer, c.Subject)
+	if err == nil && c.ExternalID != "" && c.ExternalID != p.ExternalID {
+		return adoptUser(ctx, tx, p, c.ExternalID)
+	}
+	if errors.Is(err, ErrNotFound) && c.ExternalID != "" {
+		p, err = queryPerson(ctx, tx.Reader, sqlBind, issuer, c.Subject, c.ExternalID)
+	}
+	if errors.Is(err, ErrNotFound) {
+		p, err = queryPerson(ctx, tx.Reader, sqlInsertPerson, issuer, c.Subject, c.ExternalID)
+	}
+	return p, err
+}
+
+// adoptUser makes p the SCIM user with the given external ID, if there is an unmatched one. That is the
+// only way back for a person who was deleted while they had another external ID, or none.
+func adoptUser(ctx context.Context, tx *txn.Tx, p Person, externalID string) (Person, error) {
+	tag, err := tx.Conn.Exec(ctx, sqlAdoptUser, tx.Community, p.ID, externalID)
+	if err != nil {
+		return p, fmt.Errorf("match SCIM user: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return p, nil
+	}
+	if err := SetActive(ctx, tx, p, true); err != nil {
+		return p, err
+	}
+	return ByID(ctx, tx.Reader, p.ID)
+}
+
+func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactivated bool, err error) {
+	if !p.Active || c.ExternalID == "" || c.ExternalID == p.ExternalID {
+		return !p.Active, nil
+	}
+	if err := tx.Conn.QueryRow(ctx, sqlDeactivated, tx.Community, c.ExternalID).Scan(&deactivated); err != nil {
+		return false, fmt.Errorf("check deactivation: %w", err)
+	}
+	return deactivated, nil
+}
+
+// release returns p's key from escrow. It sets a new one in p if there is none.
+func (s *Store) release(provider Provider, p *Person) (key *nostr.SecretKey, err error) {
+	switch {
+	case provider.ForbidEscrow:
+		return nil, ErrNoEscrow
+	case p.Escrowed:
+		text, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...)
+		if err != nil {
+			return nil, err
+		}
+		return nostr.ParseSecretKey(text)
+	case !p.PubKey.IsZero():
+		// The lease is not renewed either. An admin may have rebound the account to someone else's key.
+		return nil, ErrSelfHeld
+	}
+	key, p.sealedKey, err = s.generateKey(*p)
+	if err != nil {
+		return nil, err
+	}
+	p.PubKey = key.PubKey()
+	p.Escrowed = true
+	return key, nil
+}
+
+// link sets a key that the client holds in p.
+func link(ctx context.Context, tx *txn.Tx, provider Provider, p *Person, key nostr.PubKey) error {
+	switch {
+	case key == provider.ExemptKey:
+		return ErrExemptKey
+	case p.PubKey.IsZero():
+		p.PubKey = key
+		return detach(ctx, tx, key, p.Issuer)
+	case p.PubKey != key:
+		return ErrOtherKey
+	case provider.ForbidEscrow: // the person has the key, so nothing is lost
+		p.sealedKey = nil
+		p.Escrowed = false
+	}
+	return nil
+}
+
+// detach takes a key from an account at an earlier issuer, if it has one. That is how people keep their
+// identity when a community changes providers. The copy in escrow does not follow, or an owner could
+// collect keys by connecting a provider of their own and waiting for people to sign in.
+func detach(ctx context.Context, tx *txn.Tx, key nostr.PubKey, issuer string) error {
+	holder, err := ByKey(ctx, tx.Reader, key)
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	case holder.Issuer == issuer, !holder.Active:
+		return ErrKeyInUse
+	}
+	return tx.Exec(ctx, "detach key", sqlSetKey, tx.Community, holder.ID, nil, nil)
+}
+
+// startSession stores p's key and the tokens of l, unless the key is banned.
+func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login) error {
+	banned, err := tx.IsBanned(ctx, p.PubKey)
+	if err != nil || banned {
+		return cmp.Or(err, error(errBanned))
+	}
+	var token []byte
+	if l.RefreshToken != "" {
+		if token, err = s.keyring.Seal(l.RefreshToken, p.label(purposeRefreshToken)...); err != nil {
+			return err
+		}
+	}
+	if err := tx.Exec(ctx, "store key", sqlSetKey, tx.Community, p.ID, p.PubKey[:], p.sealedKey); err != nil {
+		return err
+	}
+	return tx.Exec(ctx, "start session", sqlStartSession,
+		tx.Community, p.ID, l.Claims.Name, l.Claims.SessionID, token, RenewalInterval)
+}
+
+// apply grants p a lease, stores the claims and returns the key's role. join adds the key if it is not
+// a member. A member's role changes only when the claimed role does, so a moderator's choice lasts
+// until then. Owners keep theirs.
+func (s *Store) apply(
+	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
+) (access.Role, error) {
+	err := tx.Exec(ctx, "store claims", sqlSaveClaims, tx.Community, p.ID, c.VerifiedEmail, c.Groups, claimed,
+		c.ExternalID)
+	if err != nil {
+		return "", err
+	}
+	if err := grantLease(ctx, tx, p.PubKey); err != nil {
+		return "", err
+	}
+	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil || role == "" && !join {
+		return "", err
+	}
+	changed := claimed != cmp.Or(p.Role, access.RoleMember)
+	if role == "" || changed && role != claimed && role != access.RoleOwner {
+		action := audit.MemberRoleChanged
+		if role == "" {
+			action = audit.MemberAdded
+		}
+		tx.Audit(action, p.object().With("role", string(claimed)))
+		role = claimed
+		if err := membership.Put(ctx, tx, p.PubKey, role); err != nil {
+			return "", err
+		}
+	}
+	p.VerifiedEmail = c.VerifiedEmail
+	p.Groups = c.Groups
+	p.Role = claimed
+	for _, hook := range s.hooks {
+		if err := hook(ctx, tx, p); err != nil {
+			return "", err
+		}
+	}
+	return role, nil
+}

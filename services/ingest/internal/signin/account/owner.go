@@ -1,0 +1,44 @@
+package account
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Deletes the lease of a key without an account. Indexes: leases_pkey, people_pubkey.
+const sqlExemptOwner = `
+DELETE FROM ingest.leases WHERE community_id = $1 AND pubkey = $2
+    AND NOT EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey = $2)`
+
+// Gives a key an ended lease if sign-in is required, unless it has a lease or is an agent.
+// Indexes: identity_providers_pkey, agents_pkey, leases_pkey.
+var sqlRequireLease = `
+INSERT INTO ingest.leases (community_id, pubkey)
+SELECT $1, $2 FROM ingest.identity_providers p
+WHERE p.community_id = $1 AND p.required AND ` + access.OwnerOf("$1", "$2") + ` IS NULL
+ON CONFLICT DO NOTHING`
+
+// FollowOwnership must be called when an operator changes a key's role, where "" means no member. A new
+// owner without an account has access until the settings are next saved. A former owner has to sign
+// in like any member, even if theirs was the emergency key.
+func FollowOwnership(ctx context.Context, tx *txn.Tx, key nostr.PubKey, before, after access.Role) error {
+	statement := sqlRequireLease
+	switch {
+	case (before == access.RoleOwner) == (after == access.RoleOwner):
+		return nil
+	case after == access.RoleOwner:
+		statement = sqlExemptOwner
+	}
+	tag, err := tx.Conn.Exec(ctx, statement, tx.Community, key[:])
+	if err != nil {
+		return fmt.Errorf("update owner's lease: %w", err)
+	}
+	if tag.RowsAffected() == 0 {
+		return nil
+	}
+	return revoke(ctx, tx, key)
+}

@@ -1,0 +1,271 @@
+package account
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
+	providerColumns = `p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id),
+    p.issuer, p.client_id, p.client_secret, p.scopes, p.groups_claim, p.external_id_claim,
+    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key, p.prompt_consent`
+
+	// Index: identity_providers_pkey.
+	sqlProvider = `SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`
+
+	// Index: communities_pkey.
+	sqlCommunityUUID = `SELECT uuid::text FROM ingest.communities WHERE id = $1`
+
+	// Index: identity_providers_pkey.
+	sqlDeleteProvider = `DELETE FROM ingest.identity_providers WHERE community_id = $1`
+
+	sqlInsertProvider = `
+INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
+    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13, $14)`
+
+	// Index: people_pkey.
+	sqlEndSessions = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`
+
+	// Identifiers from one provider mean nothing to another. $3 includes the people who never signed in.
+	// Index: people_pkey.
+	sqlForgetExternalIDs = `
+UPDATE ingest.people SET external_id = NULL, user_name = NULL, scim_attributes = '{}'
+WHERE community_id = $1 AND coalesce(issuer <> $2, $3)`
+
+	// Index: leases_pkey.
+	sqlDeleteLeases = `DELETE FROM ingest.leases WHERE community_id = $1`
+
+	// Keeps out those whom the provider no longer vouches for. $2 is the actor.
+	// Indexes: people_pkey, leases_pkey, banned_pubkeys_pkey.
+	sqlBanLapsed = `
+INSERT INTO ingest.banned_pubkeys (community_id, pubkey, reason, decided_by)
+SELECT $1, p.pubkey, 'Company sign-in had ended when the provider was removed.', $2
+FROM ingest.people p JOIN ingest.leases l ON l.community_id = $1 AND l.pubkey = p.pubkey
+WHERE p.community_id = $1 AND l.until <= now()
+ON CONFLICT (community_id, pubkey) DO UPDATE SET expires_at = NULL`
+)
+
+// Leaves leases for exactly the keys that need one. Those of people always do. If sign-in is required
+// ($2), so do all members, for whom the owner stands in if they are agents. $3 is the exempt key.
+// Indexes: people_pkey, community_members_pkey, agents_pkey, leases_pkey.
+var sqlSyncLeases = `
+WITH needed AS (
+    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND p.pubkey IS NOT NULL
+    UNION
+    SELECT coalesce(` + access.OwnerOf("$1", "m.pubkey") + `, m.pubkey)
+    FROM ingest.community_members m WHERE m.community_id = $1 AND $2
+    EXCEPT
+    SELECT $3::bytea
+), dropped AS (
+    DELETE FROM ingest.leases l WHERE l.community_id = $1 AND l.pubkey NOT IN (SELECT pubkey FROM needed)
+)
+INSERT INTO ingest.leases (community_id, pubkey) SELECT $1, pubkey FROM needed ON CONFLICT DO NOTHING`
+
+// Indexes: community_members_pkey, and those of package access.
+var sqlActiveRole = `
+SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1", "$2") + ` ELSE '' END`
+
+// Errors about providers. Their messages are meant for clients.
+var (
+	ErrNoProvider   = fault.New(fault.NotFound, "this community has no company sign-in")
+	ErrNotOwner     = fault.New(fault.Restricted, "only an owner can change company sign-in")
+	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in")
+
+	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer")
+	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in")
+	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
+)
+
+// Provider is a community's settings. ClientSecret is always empty; see Store.ClientSecret.
+type Provider struct {
+	api.Provider
+	Community int64
+
+	communityUUID string
+	sealedSecret  []byte
+}
+
+// label returns the context to which the client secret is bound.
+func (p Provider) label() []string { return []string{purposeClientSecret, p.communityUUID, p.Issuer} }
+
+// StateLabel returns labels for Keyring.Seal that bind the state of a sign-in to the community, and to
+// this connection of its provider. Connecting the same issuer again voids the state. Otherwise an owner
+// could start a sign-in, switch to a provider that intercepts a victim's code for it, and switch back.
+func (p Provider) StateLabel(extra string) []string {
+	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret), extra}
+}
+
+// roleOf returns the role that groups give, or "" if they are not admitted.
+func (p Provider) roleOf(groups []string) access.Role {
+	in := func(list []string) bool {
+		return slices.ContainsFunc(list, func(group string) bool { return slices.Contains(groups, group) })
+	}
+	switch {
+	case in(p.AdminGroups):
+		return access.RoleAdmin
+	case in(p.MemberGroups):
+		return access.RoleMember
+	case in(p.GuestGroups):
+		return access.RoleGuest
+	case len(p.MemberGroups) == 0:
+		return access.RoleMember
+	}
+	return ""
+}
+
+func scanProvider(row pgx.CollectableRow) (p Provider, err error) {
+	var exempt []byte
+	err = row.Scan(&p.Community, &p.communityUUID, &p.Issuer, &p.ClientID, &p.sealedSecret, &p.Scopes, &p.GroupsClaim,
+		&p.ExternalIDClaim, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Required, &p.ForbidEscrow, &exempt,
+		&p.PromptConsent)
+	copy(p.ExemptKey[:], exempt)
+	return p, err
+}
+
+func readProvider(ctx context.Context, r txn.Reader) (Provider, error) {
+	rows, _ := r.Conn.Query(ctx, sqlProvider, r.Community)
+	p, err := pgx.CollectOneRow(rows, scanProvider)
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return p, ErrNoProvider
+	case err != nil:
+		return p, fmt.Errorf("read provider: %w", err)
+	}
+	return p, nil
+}
+
+// Provider returns a community's provider, or ErrNoProvider.
+func (s *Store) Provider(ctx context.Context, community int64) (p Provider, err error) {
+	err = s.db.Precheck(ctx, community, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		p, err = readProvider(ctx, r)
+		return err
+	})
+	return p, err
+}
+
+// ClientSecret decrypts p's client secret.
+func (s *Store) ClientSecret(p Provider) (string, error) {
+	return s.keyring.Open(p.sealedSecret, p.label()...)
+}
+
+// Authorize returns ErrNotOwner or ErrNotModerator unless actor has access and at least the given
+// role, which is that of an owner or an admin. It takes no lock.
+func (s *Store) Authorize(ctx context.Context, community int64, actor nostr.PubKey, least access.Role) error {
+	return s.db.Precheck(ctx, community, actor, func(r txn.Reader) error { return authorize(ctx, r, least) })
+}
+
+func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
+	var role access.Role
+	switch err := r.Conn.QueryRow(ctx, sqlActiveRole, r.Community, r.Actor[:]).Scan(&role); {
+	case err != nil:
+		return fmt.Errorf("read role: %w", err)
+	case least == access.RoleOwner && role != least:
+		return ErrNotOwner
+	case !role.Moderates():
+		return ErrNotModerator
+	}
+	return nil
+}
+
+// SaveProvider stores valid settings on behalf of an owner. A new issuer ends every lease, and never
+// receives the keys of the old one's people.
+func (s *Store) SaveProvider(ctx context.Context, community int64, actor nostr.PubKey, settings api.Provider) error {
+	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
+		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
+			return err
+		}
+		old, err := readProvider(ctx, tx.Reader)
+		if err != nil && !errors.Is(err, ErrNoProvider) {
+			return err
+		}
+		p, err := s.complete(ctx, tx, old, settings)
+		if err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		if p.Issuer != old.Issuer {
+			b.Queue(sqlEndSessions, community)
+			b.Queue(sqlDeleteLeases, community)
+			b.Queue(sqlForgetExternalIDs, community, p.Issuer, old.Issuer != "")
+		}
+		b.Queue(sqlDeleteProvider, community)
+		b.Queue(sqlInsertProvider, community, p.Issuer, p.ClientID, p.sealedSecret, p.Scopes, p.GroupsClaim,
+			p.ExternalIDClaim, p.AdminGroups, p.MemberGroups, p.GuestGroups, p.Required, p.ForbidEscrow, p.ExemptKey[:],
+			p.PromptConsent)
+		b.Queue(sqlSyncLeases, community, p.Required, p.ExemptKey[:])
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+			return fmt.Errorf("store provider: %w", err)
+		}
+		tx.Audit(audit.ProviderSaved, audit.Community().With("issuer", p.Issuer).With("exempt_key", p.ExemptKey.String()).
+			With("required", strconv.FormatBool(p.Required)).With("escrow", strconv.FormatBool(!p.ForbidEscrow)))
+		tx.RevokeAll()
+		return tx.BumpACL(ctx)
+	})
+	return err
+}
+
+// complete returns the provider that results from applying settings to old, which can be zero.
+func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings api.Provider) (Provider, error) {
+	p := Provider{Provider: settings, Community: tx.Community, sealedSecret: old.sealedSecret}
+	p.ExemptKey = cmp.Or(p.ExemptKey, old.ExemptKey, tx.Actor)
+	role, err := tx.Role(ctx, p.ExemptKey)
+	if err != nil {
+		return p, err
+	}
+	switch _, err := ByKey(ctx, tx.Reader, p.ExemptKey); {
+	case err == nil, role != access.RoleOwner:
+		return p, errExemptKey
+	case !errors.Is(err, ErrNotFound):
+		return p, err
+	case p.Required && !tx.CommunityState().Closed: // non-members have no lease
+		return p, errNotClosed
+	case p.ClientSecret == "" && p.Issuer != old.Issuer:
+		return p, errNoClientSecret
+	case p.ClientSecret == "":
+		return p, nil
+	}
+	if err := tx.Conn.QueryRow(ctx, sqlCommunityUUID, tx.Community).Scan(&p.communityUUID); err != nil {
+		return p, fmt.Errorf("read community: %w", err)
+	}
+	p.sealedSecret, err = s.keyring.Seal(p.ClientSecret, p.label()...)
+	return p, err
+}
+
+// RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,
+// except that people whose lease has ended are banned. Escrowed keys are kept for the same issuer.
+func (s *Store) RemoveProvider(ctx context.Context, community int64, actor nostr.PubKey) error {
+	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
+		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
+			return err
+		}
+		if _, err := readProvider(ctx, tx.Reader); err != nil {
+			return err
+		}
+		b := &pgx.Batch{}
+		b.Queue(sqlEndSessions, community)
+		b.Queue(sqlBanLapsed, community, actor[:])
+		b.Queue(sqlDeleteLeases, community)
+		b.Queue(sqlDeleteProvider, community)
+		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+			return fmt.Errorf("remove provider: %w", err)
+		}
+		tx.Audit(audit.ProviderRemoved, audit.Community())
+		return tx.BumpACL(ctx)
+	})
+	return err
+}

@@ -1,0 +1,191 @@
+package oidc
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
+	"golang.org/x/oauth2"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+)
+
+const (
+	// stateTTL is how long a person has to sign in at the provider.
+	stateTTL = 10 * time.Minute
+	// maxLogoutAge is how long after it was issued a logout token is accepted.
+	maxLogoutAge = time.Hour
+)
+
+var (
+	errState  = fault.New(fault.Invalid, "this sign-in has expired or was started elsewhere; sign in again")
+	errLogout = fault.New(fault.Invalid, "logout_token is not valid")
+)
+
+// state is what the relay must remember during a sign-in. It travels sealed in the state parameter,
+// after the client's port and a dot, so that any replica can finish the sign-in.
+type state struct {
+	// Key signed the start request.
+	Key      nostr.PubKey `json:"k"`
+	Link     bool         `json:"l"`
+	Nonce    string       `json:"n"`
+	Verifier string       `json:"v"`
+	Redirect string       `json:"r"`
+	Expiry   int64        `json:"e"` // Unix seconds
+}
+
+func (s *Server) start(r *http.Request) (any, error) {
+	var req api.SignInStart
+	if err := decode(r, &req); err != nil {
+		return nil, err
+	}
+	c, err := s.clientOf(r.Context(), communityOf(r))
+	if err != nil {
+		return nil, err
+	}
+	if c.ForbidEscrow && !req.Link {
+		return nil, account.ErrNoEscrow
+	}
+	caller := httpapi.CallerFrom(r.Context())
+	st := state{
+		Key: caller.PubKey, Link: req.Link, Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
+		Redirect: caller.BaseURL() + api.CallbackPath, Expiry: time.Now().Add(stateTTL).Unix(),
+	}
+	encoded, _ := json.Marshal(st) // always succeeds
+	port := strconv.Itoa(int(req.Port))
+	sealed, err := s.Keyring.Seal(string(encoded), c.StateLabel(port)...)
+	if err != nil {
+		return nil, err
+	}
+	text := port + "." + base64.RawURLEncoding.EncodeToString(sealed)
+	c.oauth.RedirectURL = st.Redirect
+	// Google asks for access_type instead of the offline_access scope. Others ignore it.
+	options := []oauth2.AuthCodeOption{
+		oidc.Nonce(st.Nonce), oauth2.S256ChallengeOption(st.Verifier), oauth2.AccessTypeOffline,
+	}
+	if c.PromptConsent {
+		options = append(options, oauth2.ApprovalForce)
+	}
+	return api.SignInStarted{URL: c.oauth.AuthCodeURL(text, options...), State: text}, nil
+}
+
+// openState returns the state of a sign-in that key has started at c, or errState.
+func (s *Server) openState(c *client, text string, key nostr.PubKey) (st state, err error) {
+	port, encoded, _ := strings.Cut(text, ".")
+	sealed, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil {
+		return st, errState
+	}
+	opened, err := s.Keyring.Open(sealed, c.StateLabel(port)...)
+	if err != nil || json.Unmarshal([]byte(opened), &st) != nil || st.Key != key || time.Now().Unix() >= st.Expiry {
+		return st, errState
+	}
+	return st, nil
+}
+
+func (s *Server) finish(r *http.Request) (any, error) {
+	var req api.SignInFinish
+	if err := decode(r, &req); err != nil {
+		return nil, err
+	}
+	result, err := s.redeem(r.Context(), httpapi.CallerFrom(r.Context()), req)
+	reason := fault.ReasonOf(err)
+	switch {
+	case err == nil:
+		count(r.Context(), s.SignIns, outcomeOK)
+	case reason == fault.InternalFault, fault.Retryable(reason):
+		count(r.Context(), s.SignIns, outcomeFailed)
+	default:
+		count(r.Context(), s.SignIns, outcomeRefused)
+	}
+	return result, err
+}
+
+func (s *Server) redeem(ctx context.Context, caller httpapi.Caller, req api.SignInFinish) (*api.SignInFinished, error) {
+	c, err := s.clientOf(ctx, int64(caller.Community))
+	if err != nil {
+		return nil, err
+	}
+	st, err := s.openState(c, req.State, caller.PubKey)
+	if err != nil {
+		return nil, err
+	}
+	l, err := c.exchange(ctx, st, req.Code)
+	if err != nil {
+		return nil, s.providerFault(ctx, fault.Restricted, err)
+	}
+	admitted, err := s.People.SignIn(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	result := &api.SignInFinished{
+		PubKey: admitted.PubKey, Role: string(admitted.Role), Escrowed: admitted.Escrowed, Name: l.Claims.Name,
+	}
+	if admitted.First {
+		result.Picture = s.providers.fetchPicture(ctx, l.Claims.Picture)
+	}
+	if admitted.Key != nil {
+		// Gateways and proxies see only the ciphertext.
+		result.Key, err = nip44.Encrypt(admitted.Key, st.Key, admitted.Key.Hex())
+	}
+	return result, err
+}
+
+// exchange redeems a code and verifies the ID token.
+func (c *client) exchange(ctx context.Context, st state, code string) (l account.Login, err error) {
+	c.oauth.RedirectURL = st.Redirect
+	response, err := c.oauth.Exchange(c.context(ctx), code, oauth2.VerifierOption(st.Verifier))
+	if err != nil {
+		return l, err
+	}
+	token, err := c.verify(ctx, response)
+	switch {
+	case err != nil:
+		return l, err
+	case token == nil:
+		return l, fmt.Errorf("%w: it is missing", errBadToken)
+	case token["nonce"] != st.Nonce:
+		return l, fmt.Errorf("%w: it belongs to another sign-in", errBadToken)
+	}
+	l = account.Login{
+		Provider: c.Provider, Nonce: account.Once{ID: st.Nonce, Expiry: time.Unix(st.Expiry, 0)},
+		RefreshToken: response.RefreshToken,
+	}
+	if st.Link {
+		l.OwnKey = st.Key
+	}
+	l.Claims, err = c.claims(ctx, response, token, text(token["sub"], maxClaimBytes))
+	return l, err
+}
+
+// logOut implements OpenID Connect Back-Channel Logout 1.0.
+func (s *Server) logOut(r *http.Request) (any, error) {
+	r.Body = http.MaxBytesReader(nil, r.Body, maxBodyBytes)
+	raw := r.PostFormValue("logout_token")
+	if raw == "" {
+		return nil, errLogout
+	}
+	c, err := s.clientOf(r.Context(), communityOf(r))
+	if err != nil {
+		return nil, err
+	}
+	token, err := c.verifier.VerifyLogout(r.Context(), raw)
+	if err != nil || time.Since(token.IssuedAt).Abs() > maxLogoutAge {
+		return nil, errLogout
+	}
+	once := account.Once{ID: "logout " + token.TokenID, Expiry: token.IssuedAt.Add(maxLogoutAge)}
+	return struct{}{}, s.People.LogOut(r.Context(), c.Provider,
+		text(token.Subject, maxClaimBytes), text(token.SessionID, maxClaimBytes), once)
+}

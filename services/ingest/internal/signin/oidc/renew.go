@@ -1,0 +1,146 @@
+package oidc
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/oauth2"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+)
+
+// Each community has its own worker, so that a slow provider delays only its own people.
+const (
+	// maxWorkers limits the communities that a replica renews at once.
+	maxWorkers = 32
+	// workerTime is how long a worker runs before other communities get a turn.
+	workerTime = 30 * time.Second
+	// renewalBatch limits a worker's concurrent renewals.
+	renewalBatch = 16
+	// renewalTimeout limits one renewal.
+	renewalTimeout = 12 * time.Second
+	// expiryPage limits the leases that one transaction ends.
+	expiryPage = 100
+)
+
+// refusals are the error codes with which a provider rejects a person. Any other error, such as
+// invalid_client for a client secret that has expired, counts as an outage.
+var refusals = []string{"invalid_grant", "access_denied", "interaction_required", "login_required"}
+
+// Wake tells Run that a lease is due. It does not block.
+func (s *Server) Wake() {
+	select {
+	case s.due <- struct{}{}:
+	default:
+	}
+}
+
+// Run renews or ends the leases that are due whenever Wake is called, until ctx is done.
+func (s *Server) Run(ctx context.Context, ready func()) error {
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	defer s.providers.http.CloseIdleConnections()
+	running := map[int64]bool{}
+	finished := make(chan int64, maxWorkers)
+	ready()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case community := <-finished:
+			delete(running, community)
+		case <-s.due:
+			s.logFailure(ctx, s.People.Expire(ctx, expiryPage))
+			due, err := s.People.DueCommunities(ctx, 2*maxWorkers)
+			s.logFailure(ctx, err)
+			for _, community := range due {
+				if running[community] || len(running) == maxWorkers {
+					continue
+				}
+				running[community] = true
+				workers.Go(func() {
+					s.renewDue(ctx, community)
+					finished <- community
+				})
+			}
+		}
+	}
+}
+
+// renewDue renews a community's leases until none is due or its turn is over.
+func (s *Server) renewDue(ctx context.Context, community int64) {
+	ctx = tenant.With(ctx, tenant.ID(community))
+	for start := time.Now(); time.Since(start) < workerTime; {
+		due, err := s.People.ClaimDue(ctx, community, renewalBatch)
+		if err != nil || len(due) == 0 {
+			s.logFailure(ctx, err)
+			return
+		}
+		var batch sync.WaitGroup
+		for _, p := range due {
+			batch.Go(func() {
+				// The provider may replace the refresh token, so a shutdown must not lose its response.
+				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewalTimeout)
+				defer cancel()
+				outcome := outcomeFailed
+				s.logFailure(ctx, panics.Catch(ctx, s.Log, func() (err error) {
+					outcome, err = s.renew(ctx, community, p)
+					return err
+				}))
+				count(ctx, s.Renewals, outcome)
+			})
+		}
+		batch.Wait()
+	}
+}
+
+func (s *Server) logFailure(ctx context.Context, err error) {
+	if err != nil && !errors.Is(err, context.Canceled) {
+		s.Log.LogAttrs(ctx, slog.LevelWarn, "lease renewal failed, retrying", slog.Any("error", err))
+	}
+}
+
+// renew asks the provider about one person. A failure leaves the lease to run out.
+func (s *Server) renew(ctx context.Context, community int64, p account.Person) (outcome string, err error) {
+	c, err := s.clientOf(ctx, community)
+	if err != nil || c.Issuer != p.Issuer { // a new issuer must not see the old one's tokens
+		return outcomeFailed, err
+	}
+	refreshToken, err := s.People.RefreshToken(p)
+	if err != nil {
+		return outcomeFailed, err
+	}
+	response, err := c.oauth.TokenSource(c.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token()
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok &&
+		e.Response.StatusCode < http.StatusInternalServerError && slices.Contains(refusals, e.ErrorCode) {
+		return outcomeRefused, s.People.End(ctx, p, account.Refused)
+	}
+	if err != nil {
+		return outcomeFailed, fault.New(fault.Overloaded, describe(err))
+	}
+	if response.RefreshToken != refreshToken {
+		if err := s.People.SaveRefreshToken(ctx, p, response.RefreshToken); err != nil {
+			return outcomeFailed, err
+		}
+	}
+	claims := account.Claims{VerifiedEmail: p.VerifiedEmail, Groups: p.Groups}
+	token, err := c.verify(ctx, response)
+	if err == nil && (token != nil || c.remote.UserInfoEndpoint() != "") {
+		claims, err = c.claims(ctx, response, token, p.Subject)
+	}
+	if err != nil {
+		return outcomeFailed, fault.New(fault.Overloaded, describe(err))
+	}
+	if err := s.People.Renew(ctx, c.Provider, p, claims); err != nil {
+		return outcomeFailed, err
+	}
+	return outcomeOK, nil
+}

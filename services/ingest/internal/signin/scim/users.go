@@ -1,0 +1,254 @@
+package scim
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	scimerrors "github.com/elimity-com/scim/errors"
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// maxUsers is the number of people, including deleted ones, at which a community accepts no new user.
+	maxUsers = 50_000
+	// maxUserBytes is the maximum size of a user's stored attributes as JSON.
+	maxUserBytes = 8 << 10
+)
+
+const (
+	// The document of a row p of ingest.people. It has the active attribute if the provider has set it.
+	userDocument = `p.scim_attributes || jsonb_strip_nulls(jsonb_build_object('userName', p.user_name,
+    'externalId', p.external_id, 'active', CASE WHEN p.scim_attributes ? 'active' THEN p.active END))`
+
+	selectUsers = `SELECT p.scim_id::text, ` + userDocument + ` FROM ingest.people p
+WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
+
+	// Index: people_scim_id.
+	sqlUsers = selectUsers + ` ORDER BY p.scim_id OFFSET $2 LIMIT $3`
+	// Index: people_scim_id.
+	sqlUserByID = selectUsers + ` AND p.scim_id = $2`
+	// Index: people_user_name.
+	sqlUserByName = selectUsers + ` AND lower(p.user_name) = lower($2)`
+	// Index: people_external_id.
+	sqlUserByExternalID = selectUsers + ` AND p.external_id = $2`
+
+	// Index: people_scim_id.
+	sqlCountUsers = `SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`
+
+	// Index: people_scim_id.
+	sqlPersonOfUser = `
+SELECT id::text FROM ingest.people WHERE community_id = $1 AND scim_id = $2 AND user_name IS NOT NULL`
+
+	// Returns the person whose external ID is $3, whether that person is another user than $2, and
+	// whether another user has the name $4. Indexes: people_external_id, people_user_name.
+	sqlConflicts = `
+SELECT coalesce(holder.id::text, ''), coalesce(holder.user_name IS NOT NULL AND holder.scim_id <> $2, false),
+    EXISTS (SELECT FROM ingest.people WHERE lower(user_name) = lower($4) AND community_id = $1 AND scim_id <> $2)
+FROM (SELECT) AS one LEFT JOIN ingest.people holder ON holder.external_id = $3 AND holder.community_id = $1`
+
+	// Index: people_pkey.
+	sqlInsertPerson = `
+INSERT INTO ingest.people (community_id)
+SELECT $1 WHERE (SELECT count(*) FROM ingest.people WHERE community_id = $1) < $2
+RETURNING id::text`
+
+	// Gives person $3 the groups of person $2, and deletes the latter.
+	// Indexes: scim_members_person, scim_members_pkey, people_pkey.
+	sqlMergePerson = `
+WITH moved AS (
+    INSERT INTO ingest.scim_members (community_id, handle, person)
+    SELECT $1, handle, $3 FROM ingest.scim_members WHERE person = $2 AND community_id = $1
+    ON CONFLICT DO NOTHING
+)
+DELETE FROM ingest.people WHERE community_id = $1 AND id = $2`
+
+	// Index: people_pkey.
+	sqlSaveUser = `
+UPDATE ingest.people
+SET scim_id = $3, user_name = $4, external_id = nullif($5, ''), scim_attributes = $6, updated_at = now()
+WHERE community_id = $1 AND id = $2`
+
+	// Keeps the external ID, so that the account cannot sign in. Indexes: scim_members_person, people_pkey.
+	sqlDropUser = `
+WITH left_groups AS (DELETE FROM ingest.scim_members WHERE person = $2 AND community_id = $1)
+UPDATE ingest.people SET scim_id = NULL, user_name = NULL, scim_attributes = '{}', updated_at = now()
+WHERE community_id = $1 AND id = $2`
+
+	// Deletes a person whom no sign-in could match. Index: people_pkey.
+	sqlDropUnreachable = `
+DELETE FROM ingest.people WHERE community_id = $1 AND id = $2 AND subject IS NULL AND external_id IS NULL`
+)
+
+var (
+	errUserExists   = fault.New(fault.Exists, "another user has this userName or externalId")
+	errTooManyUsers = fault.New(fault.Restricted, fmt.Sprintf("too many users (maximum %d)", maxUsers))
+)
+
+// users stores SCIM users as rows of ingest.people.
+type users struct{ groups *groups.Store }
+
+func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, total int, err error) {
+	if q.attribute == "" {
+		if err := r.Conn.QueryRow(ctx, sqlCountUsers, r.Community).Scan(&total); err != nil {
+			return nil, 0, fmt.Errorf("count users: %w", err)
+		}
+		page, err = queryUsers(ctx, r, sqlUsers, r.Community, q.offset, q.limit)
+		return page, total, err
+	}
+	lookups := map[string]string{"id": sqlUserByID, "username": sqlUserByName, "externalid": sqlUserByExternalID}
+	if lookups[q.attribute] == "" {
+		return nil, 0, errFilter
+	}
+	found, err := queryUsers(ctx, r, lookups[q.attribute], r.Community, q.value)
+	if q.offset == 0 && q.limit > 0 {
+		page = found
+	}
+	return page, len(found), err
+}
+
+func queryUsers(ctx context.Context, r txn.Reader, statement string, args ...any) ([]resource, error) {
+	rows, _ := r.Conn.Query(ctx, statement, args...) // CollectRows returns the error
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[resource])
+	if err != nil {
+		return nil, fmt.Errorf("read users: %w", err)
+	}
+	return list, nil
+}
+
+func (users) load(ctx context.Context, r txn.Reader, id string) (document, error) {
+	found, err := queryUsers(ctx, r, sqlUserByID, r.Community, id)
+	if err != nil || len(found) == 0 {
+		return nil, cmp.Or[error](err, errNotFound)
+	}
+	return found[0].Doc, nil
+}
+
+// personOf returns the person who is user id, or errNotFound.
+func personOf(ctx context.Context, r txn.Reader, id string) (account.Person, error) {
+	var person string
+	switch err := r.Conn.QueryRow(ctx, sqlPersonOfUser, r.Community, id).Scan(&person); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return account.Person{}, errNotFound
+	case err != nil:
+		return account.Person{}, fmt.Errorf("read user: %w", err)
+	}
+	return account.ByID(ctx, r, person)
+}
+
+// takeNames removes a required name and externalId from doc, and returns them.
+func takeNames(doc document, attribute string) (name, externalID string, err error) {
+	name, _ = doc[attribute].(string)
+	externalID, _ = doc["externalId"].(string)
+	delete(doc, attribute)
+	delete(doc, "externalId")
+	if name == "" || max(len(name), len(externalID)) > api.MaxGroupNameBytes ||
+		strings.ContainsFunc(name+externalID, unicode.IsControl) {
+		return "", "", badRequest(scimerrors.ScimTypeInvalidValue, fmt.Sprintf(
+			"%s is required, and it and externalId must have at most %d bytes and no control characters",
+			attribute, api.MaxGroupNameBytes))
+	}
+	return name, externalID, nil
+}
+
+func (u users) save(ctx context.Context, tx *txn.Tx, id string, doc document) error {
+	name, externalID, err := takeNames(doc, "userName")
+	if err != nil {
+		return err
+	}
+	before, err := personOf(ctx, tx.Reader, id)
+	isNew := errors.Is(err, errNotFound)
+	if err != nil && !isNew {
+		return err
+	}
+	// Omitting the attribute does not reactivate anyone.
+	active, given := doc["active"].(bool)
+	if !given {
+		active = isNew || before.Active
+	}
+	if isNew {
+		doc["active"] = active
+	}
+	attributes, err := json.Marshal(doc)
+	if err != nil || len(attributes) > maxUserBytes || bytes.Contains(attributes, []byte(`\u0000`)) {
+		return badRequest(scimerrors.ScimTypeInvalidValue,
+			fmt.Sprintf("a user's attributes must have at most %d bytes and no NUL characters", maxUserBytes))
+	}
+	person, err := choosePerson(ctx, tx, before, id, name, externalID)
+	if err != nil {
+		return err
+	}
+	if err := tx.Exec(ctx, "store user", sqlSaveUser, tx.Community, person, id, name, externalID, attributes); err != nil {
+		return err
+	}
+	// A change of the external ID decides who can sign in as this user.
+	if isNew || externalID != before.ExternalID {
+		tx.Audit(audit.PersonProvisioned, audit.Object{Type: "person", ID: person})
+	}
+	return u.setActive(ctx, tx, person, active)
+}
+
+// choosePerson returns the ID of the row that will hold a user. before is zero for a new user. A
+// person who already has the external ID becomes the user, unless the user is someone else who has
+// signed in.
+func choosePerson(ctx context.Context, tx *txn.Tx, before account.Person, id, name, externalID string) (string, error) {
+	var holder string
+	var idTaken, nameTaken bool
+	err := tx.Conn.QueryRow(ctx, sqlConflicts, tx.Community, id, externalID, name).Scan(&holder, &idTaken, &nameTaken)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("check for other users: %w", err)
+	case idTaken, nameTaken, holder != "" && holder != before.ID && before.Subject != "":
+		return "", errUserExists
+	case holder != "" && before.ID != "" && holder != before.ID:
+		return holder, tx.Exec(ctx, "merge people", sqlMergePerson, tx.Community, before.ID, holder)
+	case holder != "" || before.ID != "":
+		return cmp.Or(holder, before.ID), nil
+	}
+	switch err := tx.Conn.QueryRow(ctx, sqlInsertPerson, tx.Community, maxUsers).Scan(&holder); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return "", errTooManyUsers
+	case err != nil:
+		return "", fmt.Errorf("create person: %w", err)
+	}
+	return holder, nil
+}
+
+// setActive applies a user's state and groups to the person's key.
+func (u users) setActive(ctx context.Context, tx *txn.Tx, person string, active bool) error {
+	p, err := account.ByID(ctx, tx.Reader, person)
+	if err != nil {
+		return err
+	}
+	if err := account.SetActive(ctx, tx, p, active); err != nil || p.PubKey.IsZero() {
+		return err
+	}
+	return u.groups.FollowProvider(ctx, tx, p.PubKey)
+}
+
+func (u users) drop(ctx context.Context, tx *txn.Tx, id string) error {
+	p, err := personOf(ctx, tx.Reader, id)
+	if err != nil {
+		return err
+	}
+	if err := tx.Exec(ctx, "delete user", sqlDropUser, tx.Community, p.ID); err != nil {
+		return err
+	}
+	if err := u.setActive(ctx, tx, p.ID, false); err != nil {
+		return err
+	}
+	tx.Audit(audit.PersonDeprovisioned, audit.Object{Type: "person", ID: p.ID})
+	return tx.Exec(ctx, "delete person", sqlDropUnreachable, tx.Community, p.ID)
+}
