@@ -2,164 +2,170 @@ package mrkdwn
 
 import (
 	"cmp"
-	"strconv"
-	"strings"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/jsonvalue"
 	"github.com/apiary-relay/apiary/pkg/markdown"
 )
 
-// maxIndent is the deepest level of a list that Slack's editor allows.
-const maxIndent = 8
+const (
+	// maxDepth limits the nesting of blocks and elements. Slack's own layouts need about five levels.
+	maxDepth = 16
+	// dot separates the elements that Slack shows side by side.
+	dot = " · "
+)
 
-// Message converts a message's text, blocks and attachments.
-func (c Converter) Message(m jsonvalue.Value) string {
-	text := c.blocks(m)
+// stateSigns stands for the colors and icons of alerts and tasks.
+var stateSigns = map[string]string{
+	"info": "🔵", "warning": "🟡", "error": "🔴", "success": "🟢",
+	"pending": "⚪", "in_progress": "🔵", "complete": "🟢",
+}
+
+// contentFields lists the fields in which blocks have their content, in the order of display.
+var contentFields = []string{
+	"subtitle", "label", "name", "text", "body", "description", "fields", "details", "output", "hero_image",
+	"element", "hint", "elements", "child_blocks", "tasks", "sources", "accessory", "actions", "fallback",
+}
+
+func (p *parser) blocks(list []jsonvalue.Value) tree {
+	objects := slices.DeleteFunc(list, func(v jsonvalue.Value) bool { return !v.IsObject() })
+	return slices.Concat(each(objects, p.block)...)
+}
+
+// block parses a Block Kit block, element or text object, or a list of them.
+func (p *parser) block(b jsonvalue.Value) tree {
+	if p.depth == maxDepth {
+		return nil
+	}
+	p.depth++
+	defer func() { p.depth-- }()
 	switch {
-	case text != "": // as in Slack, the text is only a fallback
-	case m.Text("mrkdwn") == "false":
-		text = markdown.Escape(entityDecoder.Replace(m.Text("text")))
-	default:
-		text = c.Text(m.Text("text"))
+	case b.IsList():
+		return join("\n", each(b.Items(), p.block)...)
+	case !b.IsObject():
+		return p.mrkdwn(b.Scalar())
 	}
-	return markdown.Join("\n\n", append([]string{text}, jsonvalue.Each(m.List("attachments"), c.attachment)...)...)
-}
-
-func (c Converter) attachment(a jsonvalue.Value) string {
-	body := markdown.Join("\n",
-		markdown.Link(a.Text("author_name"), a.Text("author_link")),
-		markdown.Bold(markdown.Link(Emoji(entityDecoder.Replace(a.Text("title"))), a.Text("title_link"))),
-		c.Text(a.Text("text")),
-		markdown.Join("\n", jsonvalue.Each(a.List("fields"), c.attachmentField)...),
-		c.blocks(a),
-		markdown.OptionalLink("Image", a.Text("image_url")),
-		markdown.Join(" · ", jsonvalue.Each(a.List("actions"), c.element)...),
-	)
-	pretext := c.Text(a.Text("pretext"))
-	if body == "" && pretext == "" {
-		body = c.Text(a.Text("fallback"))
-	}
-	return markdown.Join("\n", pretext, markdown.Quote(markdown.Join("\n", body, c.Text(a.Text("footer")))))
-}
-
-func (c Converter) attachmentField(f jsonvalue.Value) string {
-	return markdown.Join(": ", markdown.Bold(markdown.Escape(markdown.OneLine(f.Text("title")))), c.Text(f.Text("value")))
-}
-
-func (c Converter) blocks(parent jsonvalue.Value) string {
-	return markdown.Join("\n\n", jsonvalue.Each(parent.List("blocks"), c.block)...)
-}
-
-// block converts a Block Kit layout block. It skips the types that only collect input.
-func (c Converter) block(b jsonvalue.Value) string {
 	switch b.Text("type") {
-	case "header":
-		return markdown.Bold(markdown.OneLine(c.element(b.Get("text"))))
-	case "section":
-		fields := markdown.Join("\n", jsonvalue.Each(b.List("fields"), c.element)...)
-		return markdown.Join("\n", c.element(b.Get("text")), fields, c.element(b.Get("accessory")))
-	case "context", "actions":
-		return markdown.Join(" · ", jsonvalue.Each(b.List("elements"), c.element)...)
-	case "divider":
-		return "---"
-	case "image":
-		return markdown.Link(cmp.Or(b.Text("title.text"), b.Text("alt_text")), b.Text("image_url"))
-	case "video":
-		return markdown.Link(b.Text("title.text"), cmp.Or(b.Text("title_url"), b.Text("video_url")))
-	case "markdown":
-		return b.Text("text")
-	case "rich_text":
-		return c.richText(b)
-	case "table":
-		return c.table(b)
-	}
-	return ""
-}
-
-// element converts a text object or a block element. Of the interactive ones, it keeps link buttons.
-func (c Converter) element(e jsonvalue.Value) string {
-	switch e.Text("type") {
 	case "mrkdwn":
-		return c.Text(e.Text("text"))
-	case "plain_text", "raw_text":
-		return markdown.Escape(Emoji(entityDecoder.Replace(e.Text("text"))))
-	case "button":
-		return markdown.OptionalLink(Emoji(cmp.Or(e.Text("text.text"), e.Text("text"))), e.Text("url"))
-	case "image":
-		return markdown.OptionalLink(e.Text("alt_text"), e.Text("image_url"))
+		return p.mrkdwn(b.Text("text"))
+	case "plain_text":
+		text := entityDecoder.Replace(p.take(b.Text("text")))
+		if b.Text("emoji") != "false" {
+			text = replaceEmoji(text)
+		}
+		return literal(text)
+	case "raw_text", "raw_number":
+		return literal(p.take(cmp.Or(b.Text("text"), b.Text("value"))))
+	case "markdown":
+		return tree{markdown.Raw(p.take(b.Text("text")))}
 	case "rich_text":
-		return c.richText(e)
+		return p.richText(b)
+	case "header":
+		return styled(markdown.Strong, p.label(b.Get("text")))
+	case "divider":
+		return tree{markdown.Rule{}}
+	case "context", "actions":
+		return join(dot, each(b.List("elements"), p.block)...)
+	case "table", "data_table":
+		return append(p.label(b.Get("caption")), p.table(b))
+	case "data_visualization":
+		return append(styled(markdown.Strong, p.label(b.Get("title"))), p.chart(b.Get("chart")))
+	case "image":
+		label := join(": ", p.label(b.Get("title")), p.label(b.Get("alt_text")))
+		return linked(label, cmp.Or(b.Text("image_url"), b.Text("slack_file.url")))
+	case "video":
+		title := linked(p.label(b.Get("title")), cmp.Or(b.Text("title_url"), b.Text("video_url")))
+		source := join(dot, p.label(b.Get("provider_name")), p.label(b.Get("author_name")))
+		return join("\n", title, p.label(b.Get("description")), source)
+	case "button", "workflow_button", "url":
+		return p.button(b)
+	case "overflow":
+		return join(dot, each(b.List("options"), p.button)...)
+	case "checkboxes", "radio_buttons":
+		return p.choices(b)
 	}
-	return c.Text(e.Scalar())
+	return p.container(b)
 }
 
-func (c Converter) table(b jsonvalue.Value) string {
-	var lines []string
-	for i, row := range b.List("rows") {
-		cells := jsonvalue.Each(row.Items(), func(cell jsonvalue.Value) string {
-			return strings.ReplaceAll(markdown.OneLine(c.element(cell)), "|", `\|`)
-		})
-		lines = append(lines, "| "+strings.Join(cells, " | ")+" |")
-		if i == 0 {
-			lines = append(lines, strings.Repeat("| --- ", len(cells))+"|")
+// label parses a text object, or a string that Slack shows without formatting.
+func (p *parser) label(v jsonvalue.Value) tree {
+	switch {
+	case v.Has("type"):
+		return p.block(v)
+	case v.IsObject():
+		v = v.Get("text")
+	}
+	return p.unformatted(v.Scalar())
+}
+
+// container parses a section, a card, an input or a type that Slack adds later, by the usual names of
+// its fields.
+func (p *parser) container(b jsonvalue.Value) tree {
+	title := styled(markdown.Strong, join(" ", p.label(b.Get("title")), p.block(b.Get("rich_text_title"))))
+	parts := []tree{title}
+	for _, name := range contentFields {
+		if b.Has(name) {
+			parts = append(parts, p.block(b.Get(name)))
 		}
 	}
-	return strings.Join(lines, "\n")
+	// A menu or an input shows its current value.
+	date := cmp.Or(b.Text("initial_date"), b.Text("initial_time"), formatTime(b.Text("initial_date_time")))
+	options := join(", ", each(selectedOptions(b), p.option)...)
+	parts = append(parts, options, p.label(b.Get("initial_value")), literal(date))
+	return join(" ", literal(stateSigns[cmp.Or(b.Text("level"), b.Text("status"))]), join("\n", parts...))
 }
 
-func (c Converter) richText(b jsonvalue.Value) string {
-	return markdown.Join("\n\n", jsonvalue.Each(b.List("elements"), c.richParagraph)...)
-}
-
-func (c Converter) richParagraph(p jsonvalue.Value) string {
-	switch p.Text("type") {
-	case "rich_text_preformatted":
-		raw := jsonvalue.Each(p.List("elements"), func(e jsonvalue.Value) string {
-			return cmp.Or(e.Text("text"), e.Text("url"))
-		})
-		return markdown.CodeBlock(strings.Join(raw, ""))
-	case "rich_text_quote":
-		return markdown.Quote(c.richLine(p))
-	case "rich_text_list":
-		marker := "- "
-		if p.Text("style") == "ordered" {
-			marker = "1. "
-		}
-		indent, _ := strconv.Atoi(p.Text("indent"))
-		marker = strings.Repeat("   ", min(max(indent, 0), maxIndent)) + marker
-		items := jsonvalue.Each(p.List("elements"), func(item jsonvalue.Value) string { return marker + c.richLine(item) })
-		return markdown.Join("\n", items...)
+func selectedOptions(b jsonvalue.Value) []jsonvalue.Value {
+	if b.Has("initial_option") {
+		return []jsonvalue.Value{b.Get("initial_option")}
 	}
-	return c.richLine(p)
+	return b.List("initial_options")
 }
 
-func (c Converter) richLine(section jsonvalue.Value) string {
-	text := strings.Join(jsonvalue.Each(section.List("elements"), c.richSpan), "")
-	return headingLike.ReplaceAllString(strings.TrimSpace(text), `\$1`)
+func (p *parser) option(o jsonvalue.Value) tree {
+	return join(": ", p.label(o.Get("text")), p.label(o.Get("description")))
 }
 
-func (c Converter) richSpan(e jsonvalue.Value) string {
-	text := markdown.Escape(cmp.Or(e.Text("text"), e.Text("fallback")))
-	switch e.Text("type") {
-	case "link":
-		text = markdown.Link(e.Text("text"), e.Text("url"))
-	case "emoji":
-		text = Emoji(":" + e.Text("name") + ":")
-	case "user":
-		text = mention("@", e.Text("user_id"), "", c.User)
-	case "usergroup", "broadcast":
-		text = "@" + markdown.Escape(cmp.Or(e.Text("usergroup_id"), e.Text("range")))
-	case "channel":
-		text = mention("#", e.Text("channel_id"), "", c.Channel)
-	case "text":
-		if e.Is("style.code") {
-			text = markdown.Code(e.Text("text"))
-		}
+// button returns a link, or the label in brackets if the button only calls its app.
+func (p *parser) button(b jsonvalue.Value) tree {
+	label := p.label(b.Get("text"))
+	if label == nil || b.Text("url") != "" {
+		return linked(label, b.Text("url"))
 	}
-	for _, style := range [][2]string{{"italic", "*"}, {"bold", "**"}, {"strike", "~~"}} {
-		if e.Is("style." + style[0]) {
-			text = markdown.Wrap(style[1], text)
-		}
+	return join("", literal("["), label, literal("]"))
+}
+
+func (p *parser) choices(b jsonvalue.Value) tree {
+	selected := map[string]bool{}
+	for _, o := range selectedOptions(b) {
+		selected[o.Text("value")] = true
 	}
-	return text
+	return join("\n", each(b.List("options"), func(o jsonvalue.Value) tree {
+		if selected[o.Text("value")] {
+			return join(" ", literal("☑"), p.option(o))
+		}
+		return join(" ", literal("☐"), p.option(o))
+	})...)
+}
+
+func (p *parser) table(b jsonvalue.Value) (table markdown.Table) {
+	for _, row := range b.List("rows") {
+		var cells []markdown.Paragraph
+		for _, cell := range row.Items() {
+			cells = append(cells, spansOf(p.block(cell)))
+		}
+		table = append(table, cells)
+	}
+	return table
+}
+
+// chart lists the values of a chart, with one item for each series.
+func (p *parser) chart(c jsonvalue.Value) (list markdown.List) {
+	point := func(v jsonvalue.Value) tree { return join(": ", p.label(v.Get("label")), p.label(v.Get("value"))) }
+	list.Items = each(c.List("segments"), point)
+	for _, series := range c.List("series") {
+		name := styled(markdown.Strong, p.label(series.Get("name")))
+		list.Items = append(list.Items, join(" ", name, join(dot, each(series.List("data"), point)...)))
+	}
+	return list
 }

@@ -40,7 +40,7 @@ describe("Slack's webhook client", () => {
       blocks: [{ type: 'header', text: { type: 'plain_text', text: 'Release' } }],
       attachments: [{ color: 'good', fields: [{ title: 'Version', value: '2.4', short: true }] }],
     })
-    assert.equal((await live.next()).content, '**Release**\n\n> **Version**: 2.4')
+    assert.equal((await live.next()).content, '**Release**\n\n> 🟢 **Version**: 2.4')
   })
 
   it('reports an empty message and a revoked URL', async () => {

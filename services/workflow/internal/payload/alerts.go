@@ -40,15 +40,24 @@ func parseAlerts(root jsonvalue.Value) (Message, error) {
 		return cmp.Or(cmp.Compare(a.Text("status"), b.Text("status")),
 			cmp.Compare(a.Text("fingerprint"), b.Text("fingerprint")))
 	})
-	occurrences := jsonvalue.Each(alerts, func(a jsonvalue.Value) string {
-		return a.Text("fingerprint") + a.Text("startsAt")
-	})
-	m.Occurrence = strings.Join(occurrences, " ")
-	if m.Resolved {
-		m.Occurrence += alerts[0].Text("endsAt")
-	}
+	m.Occurrence = occurrence(alerts)
 	m.Text = describeGroup(root, alerts)
 	return m, nil
+}
+
+// occurrence returns Message.Occurrence. It covers every alert, although the text lists only some.
+func occurrence(alerts []jsonvalue.Value) string {
+	var id strings.Builder
+	for _, a := range alerts {
+		if a.Text("startsAt") == "" {
+			return ""
+		}
+		fmt.Fprintf(&id, "%q%q%q%q", a.Text("fingerprint"), a.Fields("labels"), a.Text("status"), a.Text("startsAt"))
+		if a.Text("status") == "resolved" {
+			fmt.Fprintf(&id, "%q", a.Text("endsAt"))
+		}
+	}
+	return id.String()
 }
 
 // describeGroup states once what the alerts have in common, and then lists their differences.
@@ -57,8 +66,7 @@ func describeGroup(root jsonvalue.Value, alerts []jsonvalue.Value) string {
 	annotations := shared(alerts, "annotations")
 	omitted, _ := strconv.Atoi(root.Text("truncatedAlerts"))
 	total := len(alerts) + max(omitted, 0)
-	name := markdown.Escape(markdown.OneLine(labels["alertname"]))
-	title := markdown.Bold(markdown.Join(": ", strings.ToUpper(root.Text("status")), name))
+	title := markdown.Bold(markdown.Join(": ", strings.ToUpper(root.Text("status")), labels["alertname"]))
 	if total > 1 {
 		title += fmt.Sprintf(" (%d alerts)", total)
 	}
@@ -72,7 +80,7 @@ func describeGroup(root jsonvalue.Value, alerts []jsonvalue.Value) string {
 	for _, alert := range listed {
 		state := ""
 		if alert.Text("status") != root.Text("status") {
-			state = markdown.Bold(markdown.Escape(markdown.OneLine(alert.Text("status"))))
+			state = markdown.Bold(alert.Text("status"))
 		}
 		lines = append(lines, "- "+markdown.Join(" ", state, labelList(without(alert.Fields("labels"), labels)),
 			markdown.OneLine(describeAnnotations(without(alert.Fields("annotations"), annotations), " · ")),
@@ -129,7 +137,7 @@ func describeAnnotations(annotations map[string]string, separator string) string
 		case markdown.IsLinkTarget(text):
 			parts = append(parts, markdown.Link(strings.TrimSuffix(name, "_url"), text))
 		default:
-			parts = append(parts, markdown.Escape(name)+": "+text)
+			parts = append(parts, markdown.Plain(name)+": "+text)
 		}
 	}
 	return markdown.Join(separator, parts...)

@@ -31,7 +31,7 @@ func parseGitHub(event string, root jsonvalue.Value) Message {
 	}
 	name := cmp.Or(root.Text("repository.full_name"), root.Text("organization.login"))
 	place := markdown.Link(name, root.Text("repository.html_url"))
-	actor := markdown.Escape(cmp.Or(root.Text("sender.login"), root.Text("pusher.name")))
+	actor := cmp.Or(root.Text("sender.login"), root.Text("pusher.name"))
 	m.Text = markdown.Join("\n", markdown.Join(": ", place, markdown.Join(" ", markdown.Bold(actor), action)), details)
 	return m
 }
@@ -95,7 +95,7 @@ func describeRepositoryEvent(event string, root jsonvalue.Value) (action, detail
 	case "push":
 		return describePush(root)
 	case "create", "delete":
-		return markdown.Join(" ", event+"d", markdown.Escape(root.Text("ref_type")), markdown.Code(root.Text("ref"))), ""
+		return markdown.Join(" ", event+"d", markdown.Plain(root.Text("ref_type")), markdown.Code(root.Text("ref"))), ""
 	case "fork":
 		return "forked it to " + markdown.Link(root.Text("forkee.full_name"), root.Text("forkee.html_url")), ""
 	case "release":
@@ -120,7 +120,7 @@ func describeRepositoryEvent(event string, root jsonvalue.Value) (action, detail
 		words(event),
 		markdown.Link(cmp.Or(root.Text("context"), title), cmp.Or(subject.Text("html_url"), subject.Text("target_url"))),
 		markdown.Code(subject.Text("head_branch")),
-		markdown.Bold(words(state)),
+		markdown.Bold(strings.ReplaceAll(state, "_", " ")),
 	), ""
 }
 
@@ -140,7 +140,7 @@ func describePush(root jsonvalue.Value) (action, details string) {
 	lines := jsonvalue.Each(commits[:min(len(commits), maxListedCommits)], func(commit jsonvalue.Value) string {
 		summary, _, _ := strings.Cut(commit.Text("message"), "\n")
 		id := markdown.Link(fmt.Sprintf("%.7s", commit.Text("id")), commit.Text("url"))
-		return "- " + id + " " + markdown.Escape(summary)
+		return "- " + id + " " + markdown.Plain(summary)
 	})
 	if len(commits) > maxListedCommits {
 		lines = append(lines, fmt.Sprintf("- and %d more", len(commits)-maxListedCommits))
@@ -154,8 +154,10 @@ func describePush(root jsonvalue.Value) (action, details string) {
 
 // words turns an identifier such as workflow_run into text.
 func words(identifier string) string {
-	return markdown.Escape(strings.ReplaceAll(identifier, "_", " "))
+	return markdown.Plain(strings.ReplaceAll(identifier, "_", " "))
 }
 
 // excerpt quotes text that any GitHub user can have written, so that it cannot pose as the summary.
-func excerpt(body string) string { return markdown.Quote(markdown.Truncate(body, maxExcerptSize)) }
+func excerpt(body string) string {
+	return markdown.Render(markdown.Quote{markdown.Raw(markdown.Truncate(body, maxExcerptSize))})
+}

@@ -96,7 +96,7 @@ func (im *Import) recordPath(f file) string {
 
 // attach returns the line that stands for f in a message, and its imeta tag (NIP-92) if it is stored.
 func (t *timeline) attach(f file) (line string, imeta nostr.Tag, err error) {
-	line = markdown.Wrap("*", markdown.Escape(f.name)+" (file not imported)")
+	line = markdown.Render(markdown.Paragraph{{Text: f.name + " (file not imported)", Style: markdown.Emphasis}})
 	if f.missing != "" {
 		t.Skip("files", f.id, f.missing)
 		if f.missing == reasonExternal && !isSlackURL(f.url) {

@@ -167,7 +167,9 @@ func (t *timeline) metadata() nostr.Tags {
 		return nostr.Tags{{"t", "dm"}, {"private"}}
 	}
 	convert := mrkdwn.Converter{User: t.Export.userName, Channel: t.Export.channelName}
-	text := func(markup string) string { return markdown.Truncate(sanitize(convert.Text(markup)), maxTopicBytes) }
+	text := func(markup string) string {
+		return markdown.Truncate(sanitize(convert.PlainText(markup)), maxTopicBytes)
+	}
 	tags := nostr.Tags{
 		{"name", t.name}, {"about", text(t.purpose)}, {"topic", text(t.topic)}, {"archived", strconv.FormatBool(t.archived)},
 	}

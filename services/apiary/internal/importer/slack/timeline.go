@@ -154,10 +154,7 @@ func (t *timeline) compose(m *message) (*nostr.Event, error) {
 			return t.Export.channelName(id, label)
 		}),
 	}
-	text := strings.TrimSpace(convert.Message(m.Value))
-	if m.Text("subtype") == "me_message" {
-		text = markdown.Wrap("*", text)
-	}
+	text := convert.Message(m.Value)
 	var lines []string
 	for _, f := range m.files() {
 		line, tag, err := t.attach(f)
@@ -215,7 +212,7 @@ func (t *timeline) rootOf(m *message) (nostr.ID, error) {
 // writeReactions dates reactions like their message, because the export has no time for them.
 func (t *timeline) writeReactions(m *message, target nostr.ID) error {
 	for _, r := range m.List("reactions") {
-		emoji := markdown.Truncate(sanitize(mrkdwn.Emoji(":"+r.Text("name")+":")), maxEmojiBytes)
+		emoji := markdown.Truncate(sanitize(mrkdwn.Emoji(r.Text("name"))), maxEmojiBytes)
 		for _, user := range jsonvalue.Each(r.List("users"), jsonvalue.Value.Scalar) {
 			if t.Export.authors[user] == nil {
 				continue
