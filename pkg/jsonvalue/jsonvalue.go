@@ -27,6 +27,13 @@ func (v Value) Get(path string) Value {
 	return v
 }
 
+// Set replaces a field of v, and so of every copy of v. It does nothing unless v is an object.
+func (v Value) Set(name string, field Value) {
+	if object, ok := v.v.(map[string]any); ok {
+		object[name] = field.v
+	}
+}
+
 // Has reports whether the value at path is present and not null.
 func (v Value) Has(path string) bool { return v.Get(path).v != nil }
 

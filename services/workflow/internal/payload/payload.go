@@ -4,10 +4,11 @@ package payload
 
 import (
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/jsonvalue"
@@ -37,8 +38,8 @@ type Message struct {
 	Thread string
 	// Resolved is set if the message ends its subject, so that the next one opens a new thread.
 	Resolved bool
-	// Occurrence distinguishes alert notifications that have the same text but are about different
-	// occurrences of their alerts.
+	// Occurrence identifies the alerts of a notification, with their states and start times. It is empty
+	// if the request does not identify them.
 	Occurrence string
 }
 
@@ -58,7 +59,7 @@ func Parse(body []byte, githubEvent string) (m Message, err error) {
 	default:
 		m, err = parseSlack(root)
 	}
-	m.Text = markdown.Truncate(strings.ToValidUTF8(strings.TrimSpace(m.Text), "\uFFFD"), MaxTextSize)
+	m.Text = markdown.Truncate(strings.ToValidUTF8(m.Text, "\uFFFD"), MaxTextSize)
 	return m, err
 }
 
@@ -74,26 +75,40 @@ func decode(body []byte) (jsonvalue.Value, error) {
 	if len(body) == 0 {
 		return jsonvalue.Value{}, errors.New(`the body must be JSON, or a form with JSON in the field "payload"`)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	root, err := jsonvalue.Decode(decoder)
+	root, err := decodeJSON(body)
+	if err == nil && !root.IsObject() {
+		return jsonvalue.Value{}, errors.New("the JSON must be an object")
+	}
+	return root, err
+}
+
+// decodeJSON decodes one value, and accepts the mistakes that repairJSON corrects.
+func decodeJSON(text []byte) (jsonvalue.Value, error) {
+	text = repairJSON(text)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	v, err := jsonvalue.Decode(decoder)
 	if err != nil {
 		return jsonvalue.Value{}, fmt.Errorf("the JSON is malformed: %w", err)
 	}
-	if len(bytes.TrimSpace(body[decoder.InputOffset():])) > 0 {
+	if len(bytes.TrimSpace(text[decoder.InputOffset():])) > 0 {
 		return jsonvalue.Value{}, errors.New("the JSON is followed by other data")
 	}
-	if !root.IsObject() {
-		return jsonvalue.Value{}, errors.New("the JSON must be an object")
-	}
-	return root, nil
+	return v, nil
 }
 
 // formPayload returns a form's field "payload". It also accepts JSON that was not URL-encoded, as
 // sent by curl -d 'payload={...}'.
 func formPayload(form string) []byte {
-	if raw, ok := strings.CutPrefix(form, "payload="); ok && json.Valid([]byte(raw)) && strings.Contains(raw, `"`) {
+	_, raw, _ := strings.Cut("&"+form, "&payload=")
+	if strings.ContainsAny(raw, `"'`) && json.Valid(repairJSON([]byte(raw))) {
 		return []byte(raw)
 	}
-	fields, _ := url.ParseQuery(form) // a malformed field is left out
-	return []byte(fields.Get("payload"))
+	// Unlike url.ParseQuery, this keeps a value that has a semicolon or a stray percent sign.
+	value, _, _ := strings.Cut(strings.ReplaceAll(raw, "+", " "), "&")
+	return percentEscape.ReplaceAllFunc([]byte(value), func(escape []byte) []byte {
+		decoded, _ := hex.DecodeString(string(escape[1:]))
+		return decoded
+	})
 }
+
+var percentEscape = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)

@@ -1,6 +1,7 @@
 package payload
 
 import (
+	"encoding/json"
 	"net/url"
 	"strings"
 	"testing"
@@ -12,6 +13,21 @@ import (
 var conversions = []struct{ name, event, body, want string }{
 	{name: "encoded form", body: "a=%zz&payload=" + url.QueryEscape(`{"text":"1+1 & 100%"}`), want: "1+1 & 100%"},
 	{name: "unencoded form", body: `payload={"text":"1+1 & 100%; ok"}`, want: "1+1 & 100%; ok"},
+	{
+		name: "line break in a form", body: "payload={\"text\": \"PROBLEM\ndisk is full & 100%\"}",
+		want: "PROBLEM\ndisk is full & 100%",
+	},
+	{name: "partly encoded form", body: `a=1&payload={"text":"a%26+b;+100%"}&c=2`, want: "a& b; 100%"},
+	{name: "control characters", body: "{\"text\":\"a\r\n`b\tc`\"}", want: "a\n`b\tc`"},
+	{name: "unknown escapes", body: `{"text":"it\'s in C:\Windows\users"}`, want: `it's in C:\Windows\users`},
+	{name: "single quotes", body: `{'text': 'say "a,]" or \'b:\''}`, want: `say "a,]" or 'b:'`},
+	{name: "bare keys and last commas", body: `{text: "a", blocks: [{},], mrkdwn: true, }`, want: "a"},
+	{name: "list in a string", body: `{"attachments":"[{\"text\":\"a\"}]"}`, want: "> a"},
+	{
+		name: "backticks in a label",
+		body: `{"status":"firing","alerts":[{"labels":{"command":"echo  ` + "`date`" + `"}}]}`,
+		want: "**FIRING** `` command=echo  `date` ``",
+	},
 	{name: "byte order mark", body: "\uFEFF{\"text\":12}\n", want: "12"},
 	{name: "mrkdwn off", body: `{"text":"*a* snake_case _b_","mrkdwn":false}`, want: `\*a\* snake_case \_b\_`},
 	{
@@ -100,7 +116,7 @@ func TestParse_ExplainsBadInput(t *testing.T) {
 		`[{"text":"a"}]`:                   "must be an object",
 		`{"text":" "}`:                     "nothing to post",
 		`{"text":{"a":1}}`:                 "nothing to post",
-		`{"text":"a","blocks":"[]"}`:       `"blocks" must be a list`,
+		`{"text":"a","blocks":"{}"}`:       `"blocks" must be a list`,
 		`{"status":"firing","alerts":[]}`:  "at least one alert",
 		`{"status":"fine","alerts":[{}]}`:  `"status" must be`,
 		`{"attachments":[{"color":"no"}]}`: "nothing to post",
@@ -120,6 +136,29 @@ func TestParse_KeepsIssueAndItsCommentsInOneThread(t *testing.T) {
 	require.Equal(t, opened, thread("issue_comment", `{"repository":{"id":1},"issue":{"number":7}}`))
 	require.NotEqual(t, opened, thread("issues", `{"repository":{"id":2},"issue":{"number":7}}`))
 	require.Empty(t, thread("push", `{"repository":{"id":1}}`))
+}
+
+func TestParse_IdentifiesAlertsOnlyByWhatTheRequestStates(t *testing.T) {
+	occurrence := func(last string) string {
+		listed := strings.Repeat(`{"status":"firing","startsAt":"1"},`, maxListedAlerts)
+		m, err := Parse([]byte(`{"status":"firing","alerts":[`+listed+last+`]}`), "")
+		require.NoError(t, err)
+		return m.Occurrence
+	}
+	require.Empty(t, occurrence(`{"status":"firing"}`))
+	require.NotEqual(t,
+		occurrence(`{"status":"firing","startsAt":"1"}`), occurrence(`{"status":"resolved","startsAt":"1"}`))
+}
+
+func FuzzRepairJSON(f *testing.F) {
+	for _, tt := range conversions {
+		f.Add([]byte(tt.body))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if repaired := repairJSON(text); json.Valid(text) {
+			require.Equal(t, string(text), string(repaired))
+		}
+	})
 }
 
 func FuzzParse(f *testing.F) {
