@@ -36,6 +36,7 @@ func webhookSuite(t *testing.T, c *e2e.Cluster) {
 		{"bot_marker", true, testWebhookBotMarker},
 		{"alert_threads", true, testWebhookAlertThreads},
 		{"retries", true, testWebhookRetries},
+		{"similar_messages", true, testWebhookSimilarMessages},
 		{"github_signature", true, testWebhookSignature},
 		{"errors", false, testWebhookErrors},
 		{"lost_record", false, testWebhookLostRecord},
@@ -86,6 +87,17 @@ func (f *webhookFixture) request(path, body string, header ...string) string {
 func (f *webhookFixture) deliver(body string, header ...string) {
 	f.Helper()
 	require.Equal(f, "200 ok", f.request(f.path(), body, header...))
+}
+
+func (f *webhookFixture) deliverConcurrently(n int, body string, header ...string) {
+	f.Helper()
+	var senders sync.WaitGroup
+	responses := make([]string, n)
+	for i := range responses {
+		senders.Go(func() { responses[i] = f.request(f.path(), body, header...) })
+	}
+	senders.Wait()
+	require.Equal(f, []string{"200 ok"}, slices.Compact(responses))
 }
 
 // post delivers a body and returns the channel's next message.
@@ -154,21 +166,26 @@ func testWebhookAlertThreads(f *webhookFixture) {
 }
 
 func testWebhookRetries(f *webhookFixture) {
-	var senders sync.WaitGroup
-	responses := make([]string, 6)
-	for i := range responses {
-		senders.Go(func() { responses[i] = f.request(f.path(), `{"text":"down"}`) })
-	}
-	senders.Wait()
-	require.Equal(f, []string{"200 ok"}, slices.Compact(responses))
+	f.deliverConcurrently(6, `{"text":"down"}`, "Idempotency-Key", "a")
 	f.requireMessages(1)
-	f.deliver(`{"text":"up"}`)
-	f.deliver(`{"text":"down"}`)
-	f.requireMessages(3)
-	for _, key := range []string{"a", "b", "a"} {
+	for _, key := range []string{"b", "a"} {
 		f.deliver(`{"text":"down"}`, "Idempotency-Key", key)
 	}
-	f.requireMessages(5)
+	f.requireMessages(2)
+}
+
+func testWebhookSimilarMessages(f *webhookFixture) {
+	require.Equal(f, "> 🔴 deploy shop", f.post(`{"attachments":[{"color":"danger","text":"deploy shop"}]}`).Content)
+	require.Equal(f, "> 🟢 deploy shop", f.post(`{"attachments":[{"color":"good","text":"deploy shop"}]}`).Content)
+	f.deliver(`{"text":"down","username":"a"}`)
+	f.deliver(`{"text":"down","username":"b"}`)
+	f.requireMessages(4)
+	f.deliverConcurrently(6, `{"text":"down"}`)
+	f.requireMessages(10)
+	for range 2 {
+		f.deliver(alertBody("No start time", "resolved", ""))
+	}
+	f.requireMessages(12)
 }
 
 func testWebhookSignature(f *webhookFixture) {
@@ -223,10 +240,14 @@ func testWebhookLostRecord(f *webhookFixture) {
 	f.sql(fmt.Sprintf(`ALTER TABLE workflow.webhook_threads ADD CONSTRAINT broken CHECK (webhook <> '%s')`, f.webhook.ID))
 	require.Regexp(f, "^503 ", f.request(f.path(), alertBody("Disk", "firing", "1")))
 	root := f.await(nostr.KindChat)
+	const unidentified = `{"text":"no ID","thread_ts":"1"}`
+	require.Regexp(f, "^503 ", f.request(f.path(), unidentified))
+	f.await(nostr.KindChat)
 	f.sql(`ALTER TABLE workflow.webhook_threads DROP CONSTRAINT broken`)
+	f.deliver(unidentified)
 	f.deliver(alertBody("Disk", "firing", "1"))
 	require.Equal(f, root.ID, sdk.Parent(f.post(alertBody("Disk", "resolved", "1"))))
-	f.requireMessages(2)
+	f.requireMessages(3)
 }
 
 func testWebhookLifecycle(f *webhookFixture) {

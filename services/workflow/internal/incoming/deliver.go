@@ -35,17 +35,16 @@ const (
 const (
 	sqlLockHook = `SELECT FROM workflow.webhooks WHERE id = $1 FOR NO KEY UPDATE`
 
-	// Keeps a delivery that is still remembered. With $5, a posted one must also be the latest.
+	// Keeps a delivery that is still remembered.
 	sqlReserve = `
 WITH reserved AS (
     INSERT INTO workflow.webhook_deliveries AS d (webhook, key, nonce, event_time, expires_at)
     SELECT id, $2, gen_random_uuid(), least(greatest(last_event_time + 1, $3::bigint), $3::bigint + $4::bigint),
-        now() + $6::interval
+        now() + $5::interval
     FROM workflow.webhooks WHERE id = $1
     ON CONFLICT (webhook, key) DO UPDATE
     SET nonce = excluded.nonce, event_time = excluded.event_time, posted = false, expires_at = excluded.expires_at
     WHERE d.expires_at < now()
-        OR $5 AND d.posted AND d.key <> (SELECT last_delivery FROM workflow.webhooks WHERE id = $1)
     RETURNING event_time
 )
 UPDATE workflow.webhooks SET last_event_time = event_time FROM reserved WHERE id = $1`
@@ -61,7 +60,7 @@ WITH finished AS (
     UPDATE workflow.webhook_deliveries SET posted = true, expires_at = now() + $3::interval
     WHERE webhook = $1 AND key = $2
 )
-UPDATE workflow.webhooks SET last_delivery = $2, last_posted_at = now() WHERE id = $1`
+UPDATE workflow.webhooks SET last_posted_at = now() WHERE id = $1`
 
 	sqlSaveThread = `
 INSERT INTO workflow.webhook_threads (webhook, key, root, resolved, expires_at)
@@ -76,11 +75,10 @@ type delivery struct {
 	message payload.Message
 	// chain holds the tags from chainTags.
 	chain nostr.Tags
-	// key is shared by the request's retries, which are recognized for window after it is posted.
+	// key is shared by the request's retries, which are recognized for window after it is posted. With
+	// a window of 0, every request that succeeds posts a message.
 	key    []byte
 	window time.Duration
-	// onlyLatest is set if the same text after another message is news, as in "down", "up", "down".
-	onlyLatest bool
 }
 
 // reservation is a row of sqlReadDelivery.
@@ -93,14 +91,24 @@ type reservation struct {
 }
 
 // deliver publishes a message once, and reports whether this call did so.
+func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err error) {
+	posted, err = s.attempt(ctx, d)
+	if posted || err != nil || d.window > 0 {
+		return posted, err
+	}
+	// A concurrent request with the same body has used the reservation for its own message.
+	d.key = hashOf("unique", uuid.NewString())
+	return s.attempt(ctx, d)
+}
+
+// attempt publishes a message unless its reservation is already used.
 //
 // Ingest commits the event separately from this service's record of it. The first transaction
 // therefore fixes everything that the event's ID depends on. If the second one fails after the event
 // is stored, the retry publishes the same event, and ingest discards it.
-func (s *Service) deliver(ctx context.Context, d delivery) (posted bool, err error) {
+func (s *Service) attempt(ctx context.Context, d delivery) (posted bool, err error) {
 	err = s.withLock(ctx, d.hook, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, sqlReserve,
-			d.hook.ID, d.key, time.Now().Unix(), maxLead, d.onlyLatest, max(d.window, reservationWindow))
+		_, err := tx.Exec(ctx, sqlReserve, d.hook.ID, d.key, time.Now().Unix(), maxLead, max(d.window, reservationWindow))
 		return err
 	})
 	if err != nil {

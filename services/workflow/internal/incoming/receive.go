@@ -29,8 +29,8 @@ import (
 const (
 	// keyedWindow is how long a request with an ID is remembered. GitHub can redeliver for three days.
 	keyedWindow = 72 * time.Hour
-	// contentWindow is how long an identical request without an ID counts as a retry.
-	contentWindow = time.Minute
+	// firingWindow is how long a notification about the same firing alerts counts as a retry.
+	firingWindow = time.Minute
 
 	signatureHeader = "X-Hub-Signature-256"
 )
@@ -118,7 +118,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	if d.message, err = payload.Parse(req.Body, req.Header.Get("X-GitHub-Event")); err != nil {
 		return d, fault.New(fault.Invalid, err.Error())
 	}
-	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")))
+	d.identify(cmp.Or(req.Header.Get("Idempotency-Key"), req.Header.Get("X-GitHub-Delivery")), req.Body)
 	if d.chain, err = chainTags(req.Header.Get(workflow.ChainHeader)); err != nil {
 		return d, err
 	}
@@ -169,18 +169,20 @@ func validSignature(secretHash, body []byte, signature string) bool {
 }
 
 // identify decides which requests count as retries of this one. id is the sender's, and may be empty.
-func (d *delivery) identify(id string) {
+func (d *delivery) identify(id string, body []byte) {
 	m := d.message
-	d.key = hashOf("content", m.Thread, m.Occurrence, m.Text)
-	d.window = contentWindow
 	switch {
 	case id != "":
 		d.key = hashOf("id", id)
 		d.window = keyedWindow
-	case m.Occurrence == "":
-		d.onlyLatest = true
-	case m.Resolved: // an occurrence is resolved only once
-		d.window = keyedWindow
+	case m.Occurrence == "": // only a request that failed can have a retry
+		d.key = hashOf("body", string(body))
+	default:
+		d.key = hashOf("content", m.Thread, m.Occurrence, m.Text)
+		d.window = firingWindow
+		if m.Resolved { // an occurrence is resolved only once
+			d.window = keyedWindow
+		}
 	}
 }
 
