@@ -42,8 +42,7 @@ var slackFiles = map[string]string{
 		"reactions":[{"name":"mine","users":["U2"]}]},
 		{"user":"U2","ts":"1600000011.000001","thread_ts":"1600000010.000001",
 		"files":[{"id":"F1","name":"plan.txt","url_private":"https://files.slack.com/plan.txt?t=xoxe-1234-5678"}]}]`,
-	"D1/2020-09-13.json":    `[{"user":"U3","ts":"1600000020.000001","text":"whisper"}]`,
-	"stray/2020-09-13.json": `[{"user":"U3","ts":"1600000030.000001","text":"unlisted"}]`,
+	`D1\2020-09-13.json`:    `[{"text":"no ts"},{"user":"U3","ts":"1600000020.000001","text":"whisper"}]`,
 	"__uploads/F1/plan.txt": "the plan",
 }
 
@@ -94,16 +93,16 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 		return append(h.rows(host, "ingest.events", "id"), h.rows(host, "ingest.archived_identities", "pubkey")...)
 	}
 	before := written()
-	writeSlackExport(h.T, h.dir, map[string]string{"D1/2020-09-14.json": `[{"ts":"`})
+	writeSlackExport(h.T, h.dir, map[string]string{"dms.json": `[{"id":"`})
 	h.fails("nothing was imported", "import", "slack", host, "slack.zip")
 	writeSlackExport(h.T, h.dir, nil)
 	h.fails("--widen-access", "import", "slack", "open-slack.test", "slack.zip")
-	require.Subset(h, h.importSlack(host, "--dry-run"), map[string]string{"messages": "8/0", "channels": "3/0"})
+	require.Subset(h, h.importSlack(host, "--dry-run"), map[string]string{"messages": "8/1", "channels": "3/0"})
 	require.Equal(h, before, written())
 	require.NoFileExists(h, filepath.Join(h.dir, host+".slack-seed"))
 
 	require.Equal(h, map[string]string{
-		"authors": "4/0", "channels": "3/0", "messages": "8/0", "files": "1/0", "folders": "0/1", "events": "13/0",
+		"authors": "4/0", "channels": "3/0", "messages": "8/1", "files": "1/0", "events": "13/0",
 	}, h.importSlack(host))
 	file := fmt.Sprintf("%x", sha256.Sum256([]byte("the plan")))
 	authors := map[string]string{}
@@ -150,8 +149,8 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 		"D1/2020-09-14.json":     `[{"user":"U2","ts":"1600100000.000001","text":"later"}]`,
 		"budget/2020-09-14.json": `[{"user":"U2","ts":"1600100000.000001","thread_ts":"1600000010.000001","text":"reply"}]`,
 	})
-	require.Subset(h, h.importSlack(host), map[string]string{"authors": "0/0", "messages": "2/0", "events": "2/0"})
-	require.Subset(h, h.importSlack(host), map[string]string{"messages": "0/0", "events": "0/0"})
+	require.Subset(h, h.importSlack(host), map[string]string{"authors": "0/0", "messages": "2/1", "events": "2/0"})
+	require.Subset(h, h.importSlack(host), map[string]string{"messages": "0/1", "events": "0/0"})
 	h.fails("another seed", "import", "slack", host, "slack.zip", "--work-dir", "elsewhere")
 	requireReads("bo", private+"whisper later reply")
 	requireReads("eve", "")
@@ -160,8 +159,16 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 	budget := h.rows(host, "ingest.channels", "name || ' ' || h")
 	budget = slices.DeleteFunc(budget, func(row string) bool { return !strings.HasPrefix(row, "budget ") })
 	require.NoError(h, h.publish(host, "ann", 9008, "", "h "+strings.TrimPrefix(budget[0], "budget ")))
-	require.Subset(h, h.importSlack(host), map[string]string{"channels": "0/0"})
+	require.Subset(h, h.importSlack(host), map[string]string{"channels": "0/1"})
 	require.NotContains(h, h.visible(host, "ann"), "secret")
+
+	// A folder that matches no channel fails the command, but only after the rest is imported.
+	writeSlackExport(h.T, h.dir, map[string]string{
+		"stray/2020-09-15.json":   `[{"user":"U3","ts":"1600200000.000001","text":"unlisted"}]`,
+		"general/2020-09-15.json": `[{"user":"U3","ts":"1600200000.000001","text":"six"}]`,
+	})
+	h.fails(`folder "stray"`, "import", "slack", host, "slack.zip")
+	requireReads("eve", "six")
 
 	out, code := h.clientAs(host, "eve", "channel", "join", "general")
 	require.Zero(h, code, out)

@@ -165,6 +165,9 @@ type Source struct {
 	// Complete states that the caller imports the channels, bans and workflows itself. See
 	// ImportEventsRequest.complete.
 	Complete bool
+	// ChannelRefused and EventRejected, if set, are called for what the relay does not accept.
+	ChannelRefused func(h, reason string)
+	EventRejected  func(raw []byte)
 }
 
 // Load imports JSON Lines like "apiary import events" and adds the result to the report. size is the
@@ -172,7 +175,7 @@ type Source struct {
 func (d *Destination) Load(ctx context.Context, source Source, input io.Reader, size int64) error {
 	flags := &importFlags{
 		Members: source.Members, WidenAccess: d.WidenAccess, WorkDir: d.WorkDir,
-		dryRun: d.DryRun, complete: source.Complete,
+		dryRun: d.DryRun, complete: source.Complete, channelRefused: source.ChannelRefused,
 	}
 	for _, key := range source.Keys {
 		flags.SourceKey = append(flags.SourceKey, key.String())
@@ -192,11 +195,11 @@ func (d *Destination) Load(ctx context.Context, source Source, input io.Reader, 
 	if result.Report == "" {
 		return nil
 	}
-	return errors.Join(d.reportRejections(result.Report), os.Remove(result.Report))
+	return errors.Join(d.reportRejections(result.Report, source), os.Remove(result.Report))
 }
 
 // reportRejections copies a file of rejected lines to the report.
-func (d *Destination) reportRejections(path string) error {
+func (d *Destination) reportRejections(path string, source Source) error {
 	f, err := os.Open(path) //nolint:gosec // the import wrote it
 	if err != nil {
 		return err
@@ -210,6 +213,9 @@ func (d *Destination) reportRejections(path string) error {
 		var ev struct{ ID string }
 		_ = json.Unmarshal([]byte(r.Text), &ev) // a malformed event has no ID
 		d.Report.skip(skippedItem{Type: "events", ID: ev.ID, Reason: r.Reason, Text: r.Text})
+		if source.EventRejected != nil {
+			source.EventRejected([]byte(r.Text))
+		}
 	}
 	return nil
 }

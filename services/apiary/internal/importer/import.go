@@ -37,6 +37,8 @@ type importFlags struct {
 	WorkDir      string   `help:"Directory for the report, the checkpoint and an uncompressed copy of the input." default:"." env:"-" placeholder:"DIR"`
 
 	dryRun, complete bool
+	// channelRefused is Source.ChannelRefused.
+	channelRefused func(h, reason string)
 	// fromFile is set if the input may be a dump of another relay's database.
 	fromFile bool
 }

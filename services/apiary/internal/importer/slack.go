@@ -45,30 +45,39 @@ func (c *Slack) Run(ctx context.Context, env command.Env) error {
 		return err
 	}
 	defer f.Close()
-	return c.Open(ctx, env, func(d *Destination) error {
+	r := &run{flags: c, env: env}
+	if err := c.Open(ctx, env, func(d *Destination) error {
 		if err := d.RequireClosed(); err != nil {
 			return err
 		}
-		export, err := check(ctx, env, f)
+		export, err := check(ctx, env, f, d.Report)
 		if err != nil {
 			return fmt.Errorf("read %s: %w; nothing was imported", c.File, err)
 		}
-		r := &run{flags: c, env: env, to: d, Import: slack.Import{
+		r.to = d
+		r.Import = slack.Import{
 			Export: export, Skip: d.Report.Skip,
 			Dir: filepath.Join(c.WorkDir, fmt.Sprintf("%s.slack-files-%d", c.Host, d.Community)),
-		}}
+		}
 		return r.run(ctx)
-	})
+	}); err != nil {
+		return err
+	}
+	// The report is printed by now, so that the operator also sees what did arrive.
+	if err := r.CheckComplete(); err != nil {
+		return fmt.Errorf("%w. %s lists what was skipped; correct the cause and repeat the command", err, r.to.Report.File)
+	}
+	return nil
 }
 
-func check(ctx context.Context, env command.Env, f *os.File) (*slack.Export, error) {
+func check(ctx context.Context, env command.Env, f *os.File, report *Report) (*slack.Export, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err
 	}
 	bar := progress.Count(env.Progress(), "checking", "messages", 0)
 	defer func() { _ = bar.Close() }()
-	return slack.Open(ctx, f, info.Size(), func() { _ = bar.Add(1) })
+	return slack.Open(ctx, f, info.Size(), func() { _ = bar.Add(1) }, report.Skip)
 }
 
 // run is one run of the command.
@@ -260,7 +269,12 @@ func (r *run) load(ctx context.Context) error {
 	messages := r.to.Report.Of("messages")
 	messages.Imported = counts.New
 	messages.Unchanged = counts.Known
-	source := Source{Keys: []nostr.PubKey{r.SourceKey()}}
+	if r.Export.Empty > 0 {
+		r.to.Report.Notef("Conversations that have no messages in this export: %d.", r.Export.Empty)
+	}
+	source := Source{
+		Keys: []nostr.PubKey{r.SourceKey()}, ChannelRefused: r.ChannelRefused, EventRejected: r.EventRejected,
+	}
 	err = r.to.Load(ctx, source, io.NewSectionReader(events, 0, size), size)
 	if rejected := r.to.Report.Of("events").Skipped; rejected > 0 {
 		r.to.Report.Notef("The relay rejected %d events. The row for messages counts them as imported.", rejected)

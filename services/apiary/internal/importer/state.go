@@ -173,10 +173,13 @@ func (im *importer) importChannels(ctx context.Context) (allowed []int64, err er
 		if err != nil {
 			return nil, err
 		}
-		if resp.GetRejection() != "" {
-			im.env.Notef("channel %s: %s", h, resp.GetRejection())
-		} else {
+		switch {
+		case resp.GetRejection() == "":
 			allowed = append(allowed, resp.GetChannel())
+		case im.channelRefused != nil:
+			im.channelRefused(h, resp.GetRejection())
+		default:
+			im.env.Notef("channel %s: %s", h, resp.GetRejection())
 		}
 		if resp.GetCreated() {
 			im.Result.Channels++

@@ -2,7 +2,6 @@ package slack
 
 import (
 	"archive/zip"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,23 +11,32 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
-
-	"github.com/apiary-relay/apiary/pkg/jsonvalue"
 )
 
+// The contents of an archive may be maxExpansion times its size, plus expansionAllowance bytes. Real
+// exports expand about tenfold.
 const (
-	// maxItemBytes limits one message, user or conversation, whose decoded form is held in memory.
-	maxItemBytes = 4 << 20
-	// The contents of an archive may be maxExpansion times its size, plus expansionAllowance bytes.
-	// Real exports expand about tenfold.
 	maxExpansion       = 100
 	expansionAllowance = 64 << 20
 )
 
-// dayName matches the file of one day's messages.
-var dayName = regexp.MustCompile(`^\d{4}-\d\d-\d\d\.json$`)
+var (
+	// dayName matches the file of one day's messages, and renamedDay such a file under another name.
+	dayName    = regexp.MustCompile(`(?i)^\d{4}-\d\d-\d\d\.json$`)
+	renamedDay = regexp.MustCompile(`(?i)^\d{4}.?\d\d?.?\d\d?.*\.json`)
+	// uploadFolder matches the folders of attachments, which can have any name. See embeddedFiles.
+	uploadFolder = regexp.MustCompile(`(?:^|/)__uploads/|./attachments/$`)
+)
+
+// mayHaveMessages reports whether a path names a day file, including a renamed one.
+func mayHaveMessages(name string) bool {
+	folder, base := path.Split(name)
+	return renamedDay.MatchString(base) && !uploadFolder.MatchString(folder)
+}
 
 // archive is the directory of an export's ZIP file. Nothing is ever extracted by name.
 type archive struct {
@@ -38,12 +46,13 @@ type archive struct {
 	days map[string][]*zip.File
 }
 
-func openArchive(r io.ReaderAt, size int64) (*archive, error) {
+// openArchive calls skip for each entry that it cannot use.
+func openArchive(r io.ReaderAt, size int64, skip func(name, reason string)) (*archive, error) {
 	z, err := zip.NewReader(r, size)
-	if err != nil {
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
 		return nil, fmt.Errorf("not a complete ZIP file: %w", err)
 	}
-	entries, err := checkEntries(z.File, size)
+	entries, err := checkEntries(z.File, size, skip)
 	if err != nil {
 		return nil, err
 	}
@@ -56,15 +65,20 @@ func openArchive(r io.ReaderAt, size int64) (*archive, error) {
 	for _, full := range names {
 		name, inside := strings.CutPrefix(full, root)
 		folder, base := path.Split(name)
-		if !inside {
-			continue
-		}
 		// One community would show each workspace's public channels to the members of all.
-		if strings.HasPrefix(folder, "teams/") && base == "channels.json" {
+		if inside && strings.HasPrefix(folder, "teams/") && base == "channels.json" {
 			return nil, errors.New("the export has several Enterprise Grid workspaces; export each on its own")
 		}
-		a.files[name] = entries[full]
-		if dayName.MatchString(base) {
+		if inside {
+			a.files[name] = entries[full]
+		}
+		switch {
+		case !mayHaveMessages(name):
+		case !inside:
+			skip(full, reasonOutside)
+		case !dayName.MatchString(base): // a copy could repeat messages with another text
+			skip(full, reasonRenamed)
+		default:
 			folder = strings.TrimSuffix(folder, "/")
 			a.days[folder] = append(a.days[folder], entries[full])
 		}
@@ -72,26 +86,37 @@ func openArchive(r io.ReaderAt, size int64) (*archive, error) {
 	return a, nil
 }
 
+// entryName returns the path of f. Windows tools write backslashes, and names in the ZIP format's
+// original encoding.
+func entryName(f *zip.File) string {
+	name := f.Name
+	if !utf8.ValidString(name) {
+		name, _ = charmap.CodePage437.NewDecoder().String(name) // every byte has a character
+	}
+	return norm.NFC.String(strings.ReplaceAll(name, `\`, "/"))
+}
+
 // checkEntries returns the regular files by name. Package zip enforces their declared sizes.
-func checkEntries(list []*zip.File, archiveBytes int64) (map[string]*zip.File, error) {
+func checkEntries(list []*zip.File, archiveBytes int64, skip func(name, reason string)) (map[string]*zip.File, error) {
 	entries := map[string]*zip.File{}
 	budget := uint64(maxExpansion*archiveBytes + expansionAllowance)
 	for _, f := range list {
-		name := norm.NFC.String(strings.TrimSuffix(f.Name, "/"))
+		given := entryName(f)
+		name := path.Clean(strings.TrimLeft(given, "/"))
+		first := entries[name]
 		switch {
-		case !fs.ValidPath(name) || strings.Contains(name, `\`):
-			return nil, fmt.Errorf("entry %.80q has an unsafe name", f.Name)
-		case f.Mode().IsDir():
-			continue
-		case !f.Mode().IsRegular():
-			return nil, fmt.Errorf("entry %.80q is not a regular file", f.Name)
-		case entries[name] != nil:
-			return nil, fmt.Errorf("entry %.80q occurs twice", f.Name)
+		case f.Mode().IsDir(), strings.HasSuffix(given, "/"):
+		case !fs.ValidPath(name) || strings.Contains(given, "../"), !f.Mode().IsRegular():
+			skip(given, reasonUnsafe)
+		case first != nil && (first.CRC32 != f.CRC32 || first.UncompressedSize64 != f.UncompressedSize64):
+			skip(given, reasonRepeatedName)
+		case first != nil: // an identical copy
 		case f.UncompressedSize64 > budget:
 			return nil, fmt.Errorf("the contents are more than %d times as large as the archive", maxExpansion)
+		default:
+			budget -= f.UncompressedSize64
+			entries[name] = f
 		}
-		budget -= f.UncompressedSize64
-		entries[name] = f
 	}
 	return entries, nil
 }
@@ -107,55 +132,4 @@ func findRoot(names []string) (root string, ok bool) {
 		}
 	}
 	return root, ok
-}
-
-// eachItem calls visit for each object of the JSON array in f. A nil f has no items.
-func eachItem(f *zip.File, visit func(jsonvalue.Value) error) error {
-	if f == nil {
-		return nil
-	}
-	r, err := f.Open()
-	if err == nil {
-		defer r.Close()
-		err = decodeItems(r, visit)
-	}
-	if err != nil {
-		return fmt.Errorf("%.120q: %w", f.Name, err)
-	}
-	return nil
-}
-
-func decodeItems(r io.Reader, visit func(jsonvalue.Value) error) error {
-	limited := &io.LimitedReader{R: r, N: maxItemBytes}
-	d := json.NewDecoder(limited)
-	first, err := d.Token()
-	if err == nil && first == nil {
-		return nil // slackdump writes null for an empty list
-	}
-	if first != json.Delim('[') {
-		return errors.New("not a JSON array")
-	}
-	for d.More() {
-		item, err := jsonvalue.Decode(d)
-		switch {
-		case err != nil && limited.N == 0:
-			return fmt.Errorf("an item exceeds %d bytes", maxItemBytes)
-		case err != nil:
-			return err
-		case !item.IsObject():
-			return errors.New("an item is not an object")
-		}
-		if err := visit(item); err != nil {
-			return err
-		}
-		limited.N = maxItemBytes
-	}
-	if _, err := d.Token(); err != nil {
-		return fmt.Errorf("the array is incomplete: %w", err)
-	}
-	// Reading to the end also verifies the checksum.
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("the file is damaged, or has data after the array")
-	}
-	return nil
 }

@@ -19,8 +19,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"github.com/apiary-relay/apiary/pkg/jsonvalue"
 	"github.com/apiary-relay/apiary/pkg/markdown"
 )
@@ -35,12 +33,7 @@ const (
 	// A day's timestamps and a conversation's threads are in memory while it is converted.
 	maxDayMessages = 1_000_000
 	maxThreads     = 1_000_000
-	// maxMembers keeps a member list within the import's limit for a line.
-	maxMembers = 40_000
-	// maxParticipants is the relay's limit for a direct conversation.
-	maxParticipants = 9
-	maxNameBytes    = 200
-	maxTopicBytes   = 4000
+	maxNameBytes   = 200
 	// slackbot is Slack's own user. It also writes the stand-ins for missing messages.
 	slackbot = "USLACKBOT"
 )
@@ -49,13 +42,18 @@ var validID = regexp.MustCompile(`^[A-Za-z0-9_]{1,40}$`)
 
 // Export is a validated export.
 type Export struct {
+	losses
+
 	// Team is the ID of the workspace.
 	Team string
 	// Messages is the number of entries in the conversations, including notices.
 	Messages int64
 	// Files is the number of attachments that may have a copy.
 	Files int64
+	// Empty is the number of conversations that have no folder, which is usual for a range of dates.
+	Empty int64
 
+	skip          func(what, id, reason string)
 	archive       *archive
 	room          int // bytes left of maxIndexBytes
 	authors       map[string]*Author
@@ -81,52 +79,42 @@ type Author struct {
 
 func (a *Author) displayName() string { return cmp.Or(a.name, "Slack user "+a.ID) }
 
-type visibility int
-
-const (
-	public visibility = iota
-	private
-	direct
-)
-
-type conversation struct {
-	id, folder, name string
-	topic, purpose   string // mrkdwn
-	visibility       visibility
-	archived         bool
-	created          int64
-	creator          string
-	members          []string // sorted
-	pins             []timestamp
-}
-
-// Open reads and validates a whole export, so that a damaged or hostile one fails before anything is
-// written. It calls progress after each message.
-func Open(ctx context.Context, r io.ReaderAt, size int64, progress func()) (*Export, error) {
-	return openWithin(ctx, r, size, progress, maxIndexBytes)
-}
-
-func openWithin(ctx context.Context, r io.ReaderAt, size int64, progress func(), room int) (*Export, error) {
-	a, err := openArchive(r, size)
-	if err != nil {
+// Open reads and validates a whole export before anything is written. It calls progress after each
+// message, and skip as for [Import.Skip]. It fails only if the archive or its lists of users and
+// conversations cannot be read, or exceed a limit.
+func Open(
+	ctx context.Context, r io.ReaderAt, size int64, progress func(), skip func(what, id, reason string),
+) (*Export, error) {
+	x := newExport(skip)
+	if err := x.read(ctx, r, size, progress); err != nil {
 		return nil, err
 	}
-	x := &Export{
-		archive: a, room: room, authors: map[string]*Author{}, botNames: map[string]string{},
+	return x, nil
+}
+
+func newExport(skip func(what, id, reason string)) *Export {
+	return &Export{
+		skip: skip, room: maxIndexBytes, authors: map[string]*Author{}, botNames: map[string]string{},
 		byID: map[string]*conversation{}, withFiles: map[*zip.File]bool{},
 	}
+}
+
+func (x *Export) read(ctx context.Context, r io.ReaderAt, size int64, progress func()) (err error) {
+	if x.archive, err = openArchive(r, size, x.skipEntry); err != nil {
+		return err
+	}
 	if err := x.readUsers(); err != nil {
-		return nil, err
+		return err
 	}
 	if err := x.readConversations(); err != nil {
-		return nil, err
+		return err
 	}
 	for _, c := range x.conversations {
 		if err := x.surveyConversation(ctx, c, progress); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return x, nil
+	return nil
 }
 
 // reserve accounts for something that stays in memory.
@@ -141,20 +129,42 @@ func (x *Export) reserve(overhead int, texts ...string) error {
 	return nil
 }
 
+// surveyConversation also removes the damaged files from c.days.
 func (x *Export) surveyConversation(ctx context.Context, c *conversation, progress func()) error {
 	threads := map[timestamp]bool{}
-	for _, day := range x.archive.days[c.folder] {
-		before := x.Messages
-		if err := x.eachMessage(ctx, day, func(m *message) error {
+	var intact []*zip.File
+	var hasValid, hasInvalid bool
+	for _, day := range c.days {
+		// A wrong checksum does not tell which message changed, and signing it would be permanent.
+		if err := verify(day); errors.Is(err, errDamagedList) {
+			x.skipEntry(day.Name, reasonChecksum)
+			continue
+		} else if err != nil {
+			return err
+		}
+		intact = append(intact, day)
+		err := x.readDay(ctx, day, func(m *message) error {
 			progress()
+			hasValid = hasValid || m.skipped == ""
+			hasInvalid = hasInvalid || m.ts == 0
 			threads[m.thread] = true
-			if len(threads) > maxThreads || x.Messages-before == maxDayMessages {
+			if len(threads) > maxThreads || m.number > maxDayMessages {
 				return fmt.Errorf("more than %d messages in a day or %d threads in a conversation", maxDayMessages, maxThreads)
 			}
 			return x.survey(day, m)
-		}); err != nil {
+		})
+		if errors.Is(err, errDamagedList) {
+			x.skipEntry(day.Name, reasonIncomplete)
+		} else if err != nil {
 			return err
 		}
+	}
+	if c.days == nil {
+		x.Empty++
+	}
+	c.days = intact
+	if hasInvalid && !hasValid {
+		x.lose("no message of channel %q is valid", c.name)
 	}
 	return x.addUsers(c.members)
 }
@@ -197,14 +207,15 @@ func cleanName(name string) string {
 func (x *Export) readUsers() error {
 	teams := map[string]int{}
 	for _, name := range []string{"users.json", "org_users.json"} {
-		if err := eachItem(x.archive.files[name], func(u jsonvalue.Value) error {
+		if err := eachItem(x.archive.files[name], func(u item) error {
 			if !validID.MatchString(u.Text("id")) {
-				return errors.New("a user has no valid ID")
+				x.skip("authors", u.position(), cmp.Or(u.skipped, reasonNoID))
+				return nil
 			}
 			if team := u.Text("team_id"); validID.MatchString(team) && x.authors[u.Text("id")] == nil {
 				teams[team]++
 			}
-			a := parseUser(u)
+			a := parseUser(u.Value)
 			return cmp.Or(x.nameBot(u.Text("profile.bot_id"), a.name), x.addAuthor(a))
 		}); err != nil {
 			return err
@@ -242,69 +253,6 @@ func parseUser(u jsonvalue.Value) Author {
 func seconds(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 32)
 	return max(n, 1)
-}
-
-func (x *Export) readConversations() error {
-	folders := map[string]bool{}
-	for _, list := range []struct {
-		name       string
-		visibility visibility
-	}{{"channels.json", public}, {"groups.json", private}, {"mpims.json", direct}, {"dms.json", direct}} {
-		if err := eachItem(x.archive.files[list.name], func(v jsonvalue.Value) error {
-			c, err := x.parseConversation(v, list.visibility)
-			switch {
-			case err != nil:
-				return err
-			case x.byID[c.id] != nil || folders[c.folder]: // the messages would have two audiences
-				return fmt.Errorf("conversation %s has the ID or the folder of another", c.id)
-			}
-			folders[c.folder] = true
-			x.byID[c.id] = c
-			x.conversations = append(x.conversations, c)
-			texts := append([]string{c.folder, c.name, c.topic, c.purpose, c.creator}, c.members...)
-			return x.reserve(recordBytes+entryBytes*(len(c.members)+len(c.pins)), texts...)
-		}); err != nil {
-			return err
-		}
-	}
-	if len(x.conversations) == 0 {
-		return errors.New("not a Slack export: it lists no conversations")
-	}
-	return nil
-}
-
-func (x *Export) parseConversation(v jsonvalue.Value, vis visibility) (*conversation, error) {
-	c := &conversation{
-		id: v.Text("id"), folder: norm.NFC.String(cmp.Or(v.Text("name"), v.Text("id"))), visibility: vis,
-		topic:    strings.Clone(markdown.Truncate(v.Text("topic.value"), maxTopicBytes)),
-		purpose:  strings.Clone(markdown.Truncate(v.Text("purpose.value"), maxTopicBytes)),
-		archived: v.Is("is_archived"), created: seconds(v.Text("created")), creator: cleanName(v.Text("creator")),
-	}
-	c.name = cmp.Or(strings.Trim(cleanName(c.folder), "# "), c.id)
-	members := slices.Sorted(slices.Values(jsonvalue.Each(v.List("members"), jsonvalue.Value.Scalar)))
-	c.members = slices.Clone(slices.Compact(members)) // frees the space of repeated IDs
-	switch {
-	case !validID.MatchString(c.id):
-		return nil, errors.New("a conversation has no valid ID")
-	case len(c.folder) > 1024:
-		return nil, fmt.Errorf("the name of conversation %s is too long", c.id)
-	case len(c.members) > maxMembers:
-		return nil, fmt.Errorf("conversation %s has more than %d members", c.id, maxMembers)
-	case vis == public && (v.Is("is_private") || v.Is("is_im") || v.Is("is_mpim")),
-		vis == direct && (len(c.members) == 0 || len(c.members) > maxParticipants):
-		c.visibility = private
-	}
-	for _, id := range c.members {
-		if !validID.MatchString(id) {
-			return nil, fmt.Errorf("conversation %s has a member without a valid ID", c.id)
-		}
-	}
-	for _, pin := range v.List("pins") {
-		if ts, ok := parseTimestamp(pin.Text("id")); ok && len(c.pins) < maxPins {
-			c.pins = append(c.pins, ts)
-		}
-	}
-	return c, nil
 }
 
 // survey records the authors and files of a message.

@@ -161,7 +161,7 @@ func (im *Import) CopyFiles(ctx context.Context, copier Copier) error {
 // eachUncopied calls visit for each file that Write needs and Dir lacks.
 func (im *Import) eachUncopied(ctx context.Context, progress func(), visit func(file, timestamp)) error {
 	for _, c := range im.Export.conversations {
-		for _, day := range im.Export.archive.days[c.folder] {
+		for _, day := range c.days {
 			if !im.Export.withFiles[day] {
 				continue
 			}

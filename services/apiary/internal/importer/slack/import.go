@@ -37,8 +37,9 @@ type Import struct {
 	// Skip reports something that is not imported: its type in the plural, its ID and a constant reason.
 	Skip func(what, id, reason string)
 
-	signers map[string]signer
-	ledger  ledger
+	signers  map[string]signer
+	ledger   ledger
+	outcomes map[string]*outcome // by channel ID
 }
 
 // Counts describes the converted messages.
@@ -92,16 +93,13 @@ func (im *Import) Write(ctx context.Context, w io.Writer, progress func()) (Coun
 			return out.counts, err
 		}
 	}
-	unlisted := maps.Clone(im.Export.archive.days)
+	im.outcomes = map[string]*outcome{}
 	for _, c := range im.Export.conversations {
-		delete(unlisted, c.folder)
 		t := &timeline{output: out, conversation: c, h: im.channelID(c), ids: map[timestamp]nostr.ID{}}
+		im.outcomes[t.h] = cmp.Or(im.outcomes[t.h], &outcome{name: c.name})
 		if err := t.write(ctx); err != nil {
 			return out.counts, err
 		}
-	}
-	for _, folder := range slices.Sorted(maps.Keys(unlisted)) {
-		im.Skip("folders", cleanName(folder), reasonUnlisted)
 	}
 	return out.counts, out.w.Flush()
 }
@@ -109,6 +107,10 @@ func (im *Import) Write(ctx context.Context, w io.Writer, progress func()) (Coun
 func (o *output) emit(by signer, ev *nostr.Event) error {
 	if err := by.sign(ev); err != nil {
 		return err
+	}
+	if ev.Kind == nostr.KindChat {
+		h, _ := ev.Tags.First("h")
+		o.outcomes[h].written++
 	}
 	o.line = append(ev.AppendJSON(o.line[:0]), '\n')
 	_, err := o.w.Write(o.line)

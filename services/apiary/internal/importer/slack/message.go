@@ -20,10 +20,11 @@ type timestamp int64
 
 const microsPerSecond = 1_000_000
 
-// parseTimestamp parses seconds and six decimals. A float would lose the last digits.
+// parseTimestamp parses seconds and up to six decimals. A float would lose the last digits.
 func parseTimestamp(text string) (timestamp, bool) {
 	whole, fraction, _ := strings.Cut(text, ".")
 	secs, err := strconv.ParseUint(whole, 10, 32)
+	fraction += "000000"[min(len(fraction), 6):] // tools that rewrite an export drop the final zeros
 	micros, fractionErr := strconv.ParseUint(fraction, 10, 32)
 	if err != nil || fractionErr != nil || len(fraction) != 6 || secs == 0 {
 		return 0, false
@@ -35,14 +36,6 @@ func (t timestamp) unix() int64 { return int64(t / microsPerSecond) }
 
 func (t timestamp) String() string { return fmt.Sprintf("%d.%06d", t.unix(), int64(t%microsPerSecond)) }
 
-// Reasons for the report.
-const (
-	reasonNotice   = "a notice from Slack, such as a join or a topic change"
-	reasonHidden   = "deleted in Slack, or an earlier version of an edited message"
-	reasonEmpty    = "it has no text and no files"
-	reasonUnlisted = "the export does not say who could read it"
-)
-
 // contentSubtypes are the subtypes of messages that people and bots write.
 var contentSubtypes = []string{
 	"", "bot_message", "thread_broadcast", "reply_broadcast", "me_message", "slackbot_response",
@@ -50,35 +43,50 @@ var contentSubtypes = []string{
 }
 
 type message struct {
-	jsonvalue.Value
+	item
 
+	// ts is 0 if the entry is not valid.
 	ts timestamp
 	// thread is the ts of the thread's first message, or 0 outside threads.
 	thread timestamp
 	author Author
-	// skipped, unless empty, is the reason not to import the message.
-	skipped string
 }
 
 func (m *message) isReply() bool { return m.thread != 0 && m.thread != m.ts }
 
-// eachMessage calls visit for each entry of a day file.
-func (x *Export) eachMessage(ctx context.Context, day *zip.File, visit func(*message) error) error {
-	return eachItem(day, func(v jsonvalue.Value) error {
-		m, err := x.parseMessage(v)
-		if err := cmp.Or(err, ctx.Err()); err != nil {
+// id names the message in the report.
+func (m *message) id(c *conversation) string {
+	if m.ts == 0 {
+		return m.position()
+	}
+	return c.id + "/" + m.ts.String()
+}
+
+// readDay calls visit for each entry of a day file. It returns errDamagedList like eachItem.
+func (x *Export) readDay(ctx context.Context, day *zip.File, visit func(*message) error) error {
+	return eachItem(day, func(v item) error {
+		if err := ctx.Err(); err != nil {
 			return err
 		}
-		return visit(m)
+		return visit(x.parseMessage(v))
 	})
 }
 
-func (x *Export) parseMessage(v jsonvalue.Value) (*message, error) {
+// eachMessage is like readDay, but ignores the damage that Open has reported.
+func (x *Export) eachMessage(ctx context.Context, day *zip.File, visit func(*message) error) error {
+	if err := x.readDay(ctx, day, visit); !errors.Is(err, errDamagedList) {
+		return err
+	}
+	return nil
+}
+
+func (x *Export) parseMessage(v item) *message {
 	ts, ok := parseTimestamp(v.Text("ts"))
 	if !ok {
-		return nil, errors.New("a message has no valid ts")
+		v.skipped = cmp.Or(v.skipped, reasonNoTimestamp)
+		return &message{item: v}
 	}
-	m := &message{Value: v, ts: ts, author: x.authorOf(v)}
+	m := &message{item: v, ts: ts, author: x.authorOf(v.Value)}
 	if thread, ok := parseTimestamp(v.Text("thread_ts")); ok && thread <= ts {
 		m.thread = thread
 	}
@@ -89,7 +97,7 @@ func (x *Export) parseMessage(v jsonvalue.Value) (*message, error) {
 	case !slices.Contains(contentSubtypes, subtype) && m.thread != ts: // people also reply to notices
 		m.skipped = reasonNotice
 	}
-	return m, nil
+	return m
 }
 
 func (x *Export) authorOf(v jsonvalue.Value) Author {

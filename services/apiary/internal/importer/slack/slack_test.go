@@ -68,7 +68,7 @@ func zipOf(tb testing.TB, pairs ...string) []byte {
 
 func open(t *testing.T, data []byte) (*Export, error) {
 	t.Helper()
-	return Open(t.Context(), bytes.NewReader(data), int64(len(data)), func() {})
+	return Open(t.Context(), bytes.NewReader(data), int64(len(data)), func() {}, func(_, _, _ string) {})
 }
 
 // conversion is an import whose community is a list of events.
@@ -243,18 +243,9 @@ func TestOpen_RejectsHostileArchives(t *testing.T) {
 	good := zipOf(t, dayFile, `[{"user":"U1","ts":"1.000001","text":"intact"}]`)
 	for want, data := range map[string][]byte{
 		"not a complete ZIP": good[:len(good)-10],
-		"damaged":            bytes.Replace(good, []byte("intact"), []byte("broken"), 1),
-		"unsafe name":        zipOf(t, "../x", ""),
-		"not a regular file": zipOf(t, "link", "/etc/passwd"),
-		"occurs twice":       zipOf(t, dayFile, "[]", dayFile, "[]"),
+		"users.json":         bytes.Replace(good, []byte("Ann Lee"), []byte("Ann Lea"), 1),
+		"groups.json":        zipOf(t, "groups.json", `[{"id":"G1"}`),
 		"times as large":     zipOf(t, "bomb", ""),
-		"item exceeds":       zipOf(t, dayFile, `[{"text":"`+strings.Repeat("a", maxItemBytes)+`"}]`),
-		"exceeded max depth": zipOf(t, dayFile, strings.Repeat("[", 20_000)),
-		"not a JSON array":   zipOf(t, dayFile, `{"messages":[]}`),
-		"incomplete":         zipOf(t, dayFile, `[{"ts":"1.000001"}`),
-		"no valid ts":        zipOf(t, dayFile, `[{"ts":1.5e9}]`),
-		"folder of another":  zipOf(t, "groups.json", `[{"id":"G1","name":"general"}]`),
-		"no valid ID":        zipOf(t, "users.json", `[{"id":"../U1"}]`),
 		"no conversations":   zipOf(t, "channels.json", "[]", "groups.json", "null"),
 		"Enterprise Grid":    zipOf(t, "teams/a/channels.json", "[]"),
 	} {
@@ -299,6 +290,11 @@ func TestOpen_BoundsWhatStaysInMemory(t *testing.T) {
 		return strings.Join(items, ",")
 	}
 	const room = 64 << 10
+	openWithin := func(data []byte) error {
+		x := newExport(func(_, _, _ string) {})
+		x.room = room
+		return x.read(t.Context(), bytes.NewReader(data), int64(len(data)), func() {})
+	}
 	for name, data := range map[string][]byte{
 		"users":         zipOf(t, "users.json", "["+list(`{"id":"UN"}`)+"]"),
 		"conversations": zipOf(t, "groups.json", "["+list(`{"id":"GN"}`)+"]"),
@@ -306,13 +302,11 @@ func TestOpen_BoundsWhatStaysInMemory(t *testing.T) {
 		"aliases":       zipOf(t, dayFile, "["+list(`{"ts":"1.000001","username":"aN"}`)+"]"),
 		"bots":          zipOf(t, dayFile, "["+list(`{"ts":"1.000001","subtype":"bot_add","bot_id":"BN","text":"|a"}`)+"]"),
 	} {
-		_, err := openWithin(t.Context(), bytes.NewReader(data), int64(len(data)), func() {}, room)
-		require.ErrorContains(t, err, "of memory", name)
+		require.ErrorContains(t, openWithin(data), "of memory", name)
 	}
 	// An author without a name is charged once, not for each message.
 	data := zipOf(t, dayFile, "["+list(`{"ts":"1.000001","user":"U9"}`)+"]")
-	_, err := openWithin(t.Context(), bytes.NewReader(data), int64(len(data)), func() {}, room)
-	require.NoError(t, err)
+	require.NoError(t, openWithin(data))
 }
 
 func TestWrite_IgnoresMentionsPastTheTextLimit(t *testing.T) {

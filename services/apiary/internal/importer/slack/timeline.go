@@ -3,6 +3,7 @@ package slack
 import (
 	"archive/zip"
 	"context"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -34,7 +35,7 @@ type timeline struct {
 }
 
 func (t *timeline) write(ctx context.Context) error {
-	for _, day := range t.Export.archive.days[t.folder] {
+	for _, day := range t.days {
 		if err := t.writeDay(ctx, day); err != nil {
 			return err
 		}
@@ -46,17 +47,21 @@ func (t *timeline) write(ctx context.Context) error {
 // message can take a hundred megabytes.
 func (t *timeline) writeDay(ctx context.Context, day *zip.File) error {
 	early := map[timestamp]bool{}
-	seen := map[timestamp]bool{}
+	seen := map[timestamp]uint32{} // checksums of the author and the text
 	if err := t.Export.eachMessage(ctx, day, func(m *message) error {
 		t.progress()
 		if m.skipped != "" {
-			t.Skip("messages", t.id+"/"+m.ts.String(), m.skipped)
+			t.Skip("messages", m.id(t.conversation), m.skipped)
 			return nil
 		}
-		if seen[m.ts] { // a reply that was also sent to the channel can be listed twice
+		sum := crc32.ChecksumIEEE([]byte(m.author.ID + m.Text("text")))
+		if first, ok := seen[m.ts]; ok { // a reply that was also sent to the channel can be listed twice
+			if sum != first {
+				t.Skip("messages", m.position(), reasonSameTimestamp)
+			}
 			return nil
 		}
-		seen[m.ts] = true
+		seen[m.ts] = sum
 		if _, ok := t.ids[m.thread]; m.isReply() && !ok {
 			early[m.ts] = true
 			return nil
@@ -89,8 +94,9 @@ func (t *timeline) writeMessage(m *message) error {
 	switch {
 	case !id.IsZero():
 		t.counts.Known++
+		t.outcomes[t.h].known++
 	case ev.Content == "" && m.thread != m.ts:
-		t.Skip("messages", t.id+"/"+m.ts.String(), reasonEmpty)
+		t.Skip("messages", m.id(t.conversation), reasonEmpty)
 		return nil
 	default:
 		if err := t.writeNew(m, ev); err != nil {
