@@ -25,6 +25,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -95,17 +96,20 @@ type Authenticator struct {
 	timeout time.Duration
 	// Keys are free, so these limits are shared by community and IP address. Clients control how long
 	// reads and writes take, so those can be preempted.
-	slots            *limit.FairSemaphore
+	slots            *limit.Shares
 	readers, writers *limit.Pool
 }
 
 // NewAuthenticator returns an Authenticator that processes up to maxRequests requests concurrently, each for up
 // to timeout. Further requests wait in a fair queue for up to half of their timeout. Neither limit
 // applies while a body is being read or written, so slow clients cannot block other requests.
-func NewAuthenticator(tokens TokenStore, maxRequests int, timeout time.Duration) *Authenticator {
+// meter may be nil.
+func NewAuthenticator(tokens TokenStore, maxRequests int, timeout time.Duration, meter metric.Meter) *Authenticator {
 	return &Authenticator{
-		tokens: tokens, timeout: timeout, slots: limit.NewFairSemaphore(maxRequests, nil),
-		readers: limit.NewPool(maxReaders), writers: limit.NewPool(maxRequests),
+		tokens: tokens, timeout: timeout,
+		slots:   limit.NewShares(meter, "gateway.http-requests", limit.Turns(maxRequests)),
+		readers: limit.NewPool(meter, "gateway.http-bodies", maxReaders),
+		writers: limit.NewPool(meter, "gateway.http-responses", maxRequests),
 	}
 }
 
@@ -167,10 +171,11 @@ func (a *Authenticator) Do(
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), a.timeout)
 	defer cancel()
-	if err := a.acquireSlot(ctx, req); err != nil {
+	slot, err := a.acquireSlot(ctx, req)
+	if err != nil {
 		return err
 	}
-	defer a.slots.Release(1)
+	defer slot.Release()
 	req.Consume = sync.OnceValue(func() error {
 		if !signed {
 			return nil
@@ -188,15 +193,20 @@ func (a *Authenticator) Do(
 	return fn(ctx, req)
 }
 
-func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) error {
+func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *limit.Grant, err error) {
 	// Under sustained overload, a request that started just before its deadline would be wasted work.
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout/2, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	wait := func() error { return a.slots.Acquire(ctx, 1, req.Community, req.Network(), req.PubKey) }
+	payer := req.Payer()
+	payer.FreeKeys = true // the key is not authorized yet
 	if len(req.Body) <= smallBody {
-		return wait()
+		return a.slots.Acquire(ctx, payer, 1)
 	}
-	return withSlot(a.readers, req.Caller, cancel, wait)
+	err = withSlot(a.readers, req.Caller, cancel, func() (err error) {
+		slot, err = a.slots.Acquire(ctx, payer, 1)
+		return err
+	})
+	return slot, err
 }
 
 // Respond sends result as JSON with status 200. It limits the large responses that slow clients can
@@ -223,10 +233,10 @@ func (a *Authenticator) Respond(w http.ResponseWriter, r *http.Request, result a
 // an error from fn becomes fault.Overloaded.
 func withSlot(pool *limit.Pool, c Caller, abort func(), fn func() error) error {
 	var preempted atomic.Bool
-	release, ok := pool.Acquire(func() {
+	release, ok := pool.Acquire(c.Payer(), func() {
 		preempted.Store(true)
 		abort()
-	}, c.Community, c.Network())
+	})
 	if !ok {
 		return fault.New(fault.Overloaded, "")
 	}

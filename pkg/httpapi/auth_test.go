@@ -58,7 +58,7 @@ func authenticate(a *Authenticator, r *http.Request, p Policy) fault.Reason {
 }
 
 func TestDo_ChecksTokenBeforeReadingBody(t *testing.T) {
-	a, body := NewAuthenticator(new(tokenCounter), 1, time.Minute), strings.NewReader(payload)
+	a, body := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil), strings.NewReader(payload)
 	malformed, wrongURL := signedPost(t, "::1", body), signedPost(t, "::1", body)
 	malformed.Header.Set("Authorization", "Nostr x")
 	wrongURL.URL.Path = "/y"
@@ -89,14 +89,14 @@ func TestDo_RequiresPayloadTagOnlyWithBody(t *testing.T) {
 			r := signedPost(t, "::1", tc.body)
 			r.Method = tc.method
 			r.Header.Set("Authorization", "Nostr "+base64.StdEncoding.EncodeToString(nostrtest.Raw(token)))
-			require.Equal(t, tc.want, authenticate(NewAuthenticator(new(tokenCounter), 1, time.Minute), r, Policy{}))
+			require.Equal(t, tc.want, authenticate(NewAuthenticator(new(tokenCounter), 1, time.Minute, nil), r, Policy{}))
 		})
 	}
 }
 
 func TestDo_DoesNotConsumeRejectedToken(t *testing.T) {
 	var consumed tokenCounter
-	a := NewAuthenticator(&consumed, 1, time.Minute)
+	a := NewAuthenticator(&consumed, 1, time.Minute, nil)
 	deny := Policy{Authorize: func(context.Context, *Request) error { return fault.New(fault.Restricted, "") }}
 	require.Equal(t, fault.Restricted, authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), deny))
 	require.Equal(t, fault.AuthRequired, authenticate(a, signedPost(t, "::1", strings.NewReader("other")), Policy{}))
@@ -105,7 +105,7 @@ func TestDo_DoesNotConsumeRejectedToken(t *testing.T) {
 
 func TestDo_LimitsStalledBodiesPerNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := NewAuthenticator(new(tokenCounter), 1, time.Minute)
+		a := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil)
 		stalled, w := io.Pipe()
 		for i := range maxReaders {
 			go authenticate(a, signedPost(t, fmt.Sprintf("2001:db8::%x", i), stalled), Policy{})
@@ -123,7 +123,7 @@ func TestDo_LimitsStalledBodiesPerNetwork(t *testing.T) {
 }
 
 func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
-	a := NewAuthenticator(new(tokenCounter), 1, time.Minute)
+	a := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil)
 	var concurrent fault.Reason
 	next := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		concurrent = authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), Policy{})
@@ -139,7 +139,7 @@ func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
 
 func TestDo_QueuesRequestsFairly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, served := NewAuthenticator(new(tokenCounter), 1, time.Minute), make(chan string)
+		a, served := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil), make(chan string)
 		report := Policy{Authorize: func(_ context.Context, req *Request) error {
 			served <- req.IP.String()
 			return nil
@@ -156,7 +156,7 @@ func TestDo_QueuesRequestsFairly(t *testing.T) {
 
 func TestDo_LimitsQueueTimeAndLargeBodies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, start := NewAuthenticator(new(tokenCounter), 1, time.Minute), time.Now()
+		a, start := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil), time.Now()
 		results := make(chan string)
 		post := func(size int) {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(strings.Repeat("x", size)))
@@ -195,7 +195,7 @@ func (w stalledWriter) SetWriteDeadline(t time.Time) error { return w.conn.SetWr
 
 func TestRespond_PreemptsStalledResponseOfBusiestNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, large := NewAuthenticator(new(tokenCounter), 2, time.Minute), strings.Repeat("x", smallBody)
+		a, large := NewAuthenticator(new(tokenCounter), 2, time.Minute, nil), strings.Repeat("x", smallBody)
 		busy, other := signedPost(t, "192.0.2.1", nil), signedPost(t, "192.0.2.2", nil)
 		ended := make(chan error, 2)
 		for range 2 {

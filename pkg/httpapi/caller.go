@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -46,6 +47,11 @@ func (c Caller) Network() netip.Prefix {
 
 // Person returns the key that the request's work is charged to: an agent's owner, or else PubKey.
 func (c Caller) Person() nostr.PubKey { return cmp.Or(c.Owner, c.PubKey) }
+
+// Payer returns who the request's work is charged to.
+func (c Caller) Payer() limit.Payer {
+	return limit.Payer{Community: c.Community, Person: c.Person(), Network: c.Network()}
+}
 
 // BaseURL returns the relay's public HTTP URL, without a trailing slash.
 func (c Caller) BaseURL() string { return c.Scheme + "://" + c.Host + c.PathPrefix }

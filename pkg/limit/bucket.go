@@ -79,3 +79,9 @@ func (r refillRate) spend(fullAt time.Time, n int, now time.Time) (next time.Tim
 	refill := min(max(fullAt.Sub(now), 0)+r.perToken*time.Duration(n), 2*r.perBurst)
 	return now.Add(refill), max(refill-r.perBurst, 0)
 }
+
+// borrow is like spend but does not cap the debt.
+func (r refillRate) borrow(fullAt time.Time, n int, now time.Time) (next time.Time, debt time.Duration) {
+	refill := max(fullAt.Sub(now), 0) + r.perToken*time.Duration(n)
+	return now.Add(refill), max(refill-r.perBurst, 0)
+}

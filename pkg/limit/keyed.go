@@ -50,22 +50,6 @@ func (k *Keyed[K]) Spend(key K, n int, now time.Time) (debt time.Duration) {
 	return debt
 }
 
-// Reserve is like Spend but does not cap the debt, so the caller can use it to schedule work. The
-// caller must bound the debt itself. With n = 0, Reserve only reports it.
-func (k *Keyed[K]) Reserve(key K, n int, now time.Time) (debt time.Duration) {
-	if k.rate.unlimited() {
-		return 0
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	fullAt, _ := k.fullAt.Get(key)
-	refill := max(fullAt.Sub(now), 0) + k.rate.perToken*time.Duration(n)
-	if n > 0 {
-		k.fullAt.Add(key, now.Add(refill))
-	}
-	return max(refill-k.rate.perBurst, 0)
-}
-
 // Len returns the number of cached buckets.
 func (k *Keyed[K]) Len() int {
 	k.mu.Lock()

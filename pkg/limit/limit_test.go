@@ -1,11 +1,9 @@
 package limit_test
 
 import (
-	"context"
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -42,15 +40,6 @@ func TestKeyed_LimitsEachKeySeparately(t *testing.T) {
 	require.Equal(t, 500*time.Millisecond, wait)
 	_, ok = k.Allow("c", 5, epoch)
 	require.True(t, ok, "a denied request takes no tokens")
-}
-
-func TestKeyed_ReserveKeepsWholeDebt(t *testing.T) {
-	k := limit.NewKeyed[string](10, 5, 100)
-	require.Zero(t, k.Reserve("a", 5, epoch))
-	require.Equal(t, time.Minute, k.Reserve("a", 600, epoch))
-	require.Equal(t, time.Second, k.Reserve("a", 0, epoch.Add(59*time.Second)))
-	require.Zero(t, k.Reserve("b", 0, epoch))
-	require.Equal(t, 1, k.Len())
 }
 
 func TestAllow_Unlimited(t *testing.T) {
@@ -132,38 +121,6 @@ func TestKeyed_ConcurrentUse(t *testing.T) {
 	}
 	running.Wait()
 	require.Equal(t, 100, granted)
-}
-
-func TestBudget_AcquireAndRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b := limit.NewBudget(10)
-		require.True(t, b.TryAcquire(8))
-		require.False(t, b.TryAcquire(3))
-		require.ErrorIs(t, b.Acquire(t.Context(), 11), limit.ErrTooLarge)
-		require.Equal(t, int64(8), b.Used())
-
-		short, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		require.ErrorIs(t, b.Acquire(short, 3), context.DeadlineExceeded)
-
-		large := make(chan error, 1)
-		go func() { large <- b.Acquire(t.Context(), 9) }()
-		synctest.Wait()
-		require.False(t, b.TryAcquire(1), "TryAcquire must not overtake a waiter")
-		b.Release(8)
-		require.NoError(t, <-large)
-		require.Equal(t, int64(9), b.Used())
-		b.Release(9)
-		require.Zero(t, b.Used())
-	})
-}
-
-func TestBudget_Unlimited(t *testing.T) {
-	b := limit.NewBudget(0)
-	require.True(t, b.TryAcquire(1<<40))
-	require.NoError(t, b.Acquire(t.Context(), 1<<40))
-	b.Release(1 << 40)
-	require.Equal(t, int64(1<<40), b.Used())
 }
 
 func BenchmarkKeyed(b *testing.B) {

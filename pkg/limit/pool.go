@@ -3,16 +3,19 @@ package limit
 import (
 	"slices"
 	"sync"
+
+	"go.opentelemetry.io/otel/metric"
 )
 
 // Pool is a non-blocking semaphore for slots that clients can hold for a long time. One client may
 // use all slots, but when none is free, a lighter user preempts the heaviest one. Locking everyone
 // out therefore takes as many identities as there are slots.
 //
-// A holder has keys, such as its community and IP address. Its load is the number of slots held
-// under each of them, summed. Operations take time linear in the size, so keep pools small.
+// A holder's load is the number of slots that its community holds, plus the number that its address
+// holds. Operations take time linear in the size, so keep pools small.
 type Pool struct {
-	size int
+	size    int
+	metrics *metrics
 
 	mu      sync.Mutex
 	holders []*holder   // oldest first
@@ -20,27 +23,31 @@ type Pool struct {
 }
 
 type holder struct {
-	keys    []any
+	keys    [2]any
 	preempt func()
 }
 
-// NewPool returns a pool of size slots.
-func NewPool(size int) *Pool { return &Pool{size: size, held: make(map[any]int)} }
+// NewPool returns a pool of size slots. meter and name are as for NewShares. A preemption counts as a
+// refusal.
+func NewPool(meter metric.Meter, name string, size int) *Pool {
+	return &Pool{size: size, metrics: newMetrics(meter, name, Total.Name), held: make(map[any]int)}
+}
 
 // Acquire takes a slot. It fails if the pool is full and no holder has a higher load than the
-// caller would. The keys must be comparable.
+// payer would.
 //
 // preempt is called if the slot is given to another caller, and never after release has returned.
 // It must abort the holder's work without blocking or using the pool.
-func (p *Pool) Acquire(preempt func(), keys ...any) (release func(), ok bool) {
+func (p *Pool) Acquire(payer Payer, preempt func()) (release func(), ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	h := &holder{keys, preempt}
+	h := &holder{[2]any{payer.Community, payer.Network}, preempt}
 	p.holders = append(p.holders, h)
-	for _, key := range keys {
+	for _, key := range h.keys {
 		p.held[key]++
 	}
 	if len(p.holders) > p.size {
+		p.metrics.refused(Total.Name)
 		heaviest := slices.MaxFunc(p.holders, p.compareLoad)
 		if p.compareLoad(heaviest, h) == 0 {
 			p.remove(h)

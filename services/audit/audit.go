@@ -59,7 +59,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, metrics: m}
 	s.store = store.New(deps.DB, secret)
 	s.store.OnAppend = s.observeAppend
-	s.Handler = routes.New(s.store, deps.Search, deps.Log)
+	s.Handler = routes.New(s.store, deps.Search, deps.Log, deps.Meter)
 	return s, nil
 }
 

@@ -100,7 +100,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s := &Service{cfg: cfg, log: deps.Log, bus: deps.Bus, draining: deps.Draining, links: newLinkSet()}
 	s.feeds = feed.NewSet(cfg.feed(), feed.Deps{
-		Log: telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Search: deps.Search, Metrics: m,
+		Meter: deps.Meter,
+		Log:   telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Search: deps.Search, Metrics: m,
 		BusUnavailable: s.links.isBusUnavailable,
 	})
 	if err := s.registerGauges(deps.Meter); err != nil {

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
@@ -293,7 +295,7 @@ func (c *Config) quotas() map[string]int64 {
 	}
 }
 
-func (c *Config) rateLimits(u *usage.Tracker) ratelimit.Config {
+func (c *Config) rateLimits(u *usage.Tracker, meter metric.Meter) ratelimit.Config {
 	return ratelimit.Config{
 		Events:      ratelimit.Rate{PerSecond: c.EventRate, Burst: c.EventBurst},
 		Requests:    ratelimit.Rate{PerSecond: c.ReqRate, Burst: c.ReqBurst},
@@ -304,6 +306,7 @@ func (c *Config) rateLimits(u *usage.Tracker) ratelimit.Config {
 
 		AgentEvents: c.AgentEventsPerMinute, OwnerEvents: c.OwnerEventsPerMinute, AgentRequests: c.AgentRequestsPerMinute,
 		Unauthenticated: c.MaxUnauthenticatedPerIP, Connections: c.MaxConnectionsPerIP, Usage: u,
+		Meter: meter,
 	}
 }
 
@@ -330,8 +333,9 @@ func (c *Config) operators() (keys map[nostr.PubKey]bool, hosts []string) {
 	return keys, hosts
 }
 
-func (c *Config) directory(u *usage.Tracker) edge.DirectoryConfig {
+func (c *Config) directory(u *usage.Tracker, meter metric.Meter) edge.DirectoryConfig {
 	return edge.DirectoryConfig{
 		TTL: c.HostCacheTTL, Hosts: hostCacheSize, CallTimeout: c.RPCTimeout, OnQuotas: u.Configure,
+		Meter: meter,
 	}
 }

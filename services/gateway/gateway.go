@@ -156,7 +156,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := s.usage.RegisterMetrics(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
-	s.directory = edge.NewDirectory(cfg.directory(s.usage), s.search, s.revocations)
+	s.directory = edge.NewDirectory(cfg.directory(s.usage, deps.Meter), s.search, s.revocations)
 	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
 	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
 		Log: deps.Log, Bus: deps.Control, Search: s.search, Directory: s.directory, Conns: s.conns,
@@ -164,6 +164,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	authorizer := authz.New(cfg.RPCTimeout, authz.Deps{
 		Search: s.search, Agents: ingestv1.NewAgentServiceClient(deps.Ingest), Revocations: s.revocations,
+		Meter: deps.Meter,
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
@@ -180,7 +181,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
-	limiter := ratelimit.New(cfg.rateLimits(s.usage))
+	limiter := ratelimit.New(cfg.rateLimits(s.usage, deps.Meter))
 	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
 	api := clientapi.New(clientapi.Config{
 		Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
@@ -239,7 +240,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func (s *Service) newAuthenticator(tokens httpapi.TokenStore) *httpapi.Authenticator {
-	a := httpapi.NewAuthenticator(tokens, s.cfg.MaxHTTPRequests, apiTimeout)
+	a := httpapi.NewAuthenticator(tokens, s.cfg.MaxHTTPRequests, apiTimeout, s.metrics.Meter())
 	a.Observe = s.accessLog.HTTP
 	return a
 }

@@ -166,7 +166,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("configure ingest: %w", err)
 	}
 	s.publisher = commit.NewPublisher(deps.Bus, func(ctx context.Context) { x.unpublished.Add(ctx, 1) })
-	commands := s.buildStores(deps.DB, key)
+	commands := s.buildStores(deps.DB, key, deps.Meter)
 	s.login, err = oidc.New(oidc.Deps{
 		People: s.people, Keyring: s.keyring, Allow: cfg.SignInAllow, Log: s.sampledLog,
 		SignIns: x.signIns, Renewals: x.renewals,

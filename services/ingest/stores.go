@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -26,7 +27,7 @@ import (
 )
 
 // buildStores creates the feature stores and returns the registry of their commands.
-func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.Registry {
+func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metric.Meter) *command.Registry {
 	commands := &command.Registry{}
 	s.store = events.New(db, events.Config{
 		Commands: commands,
@@ -34,6 +35,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey) *command.R
 		Publish:  s.publisher.Publish,
 		OnRevoke: func(ctx context.Context, r txn.Revocation) { _ = s.announce(ctx, r) }, // announce logs failures
 		OnRoster: s.announceRoster,
+		Meter:    meter,
 	})
 	s.channels = channel.New(s.store,
 		channel.Quota{Member: s.cfg.ChannelsPerMember, Community: s.cfg.ChannelsPerCommunity})

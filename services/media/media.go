@@ -83,7 +83,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
 	}}
-	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog, deps.Log)
+	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog,
+		deps.Log, deps.Meter)
 	if err != nil {
 		return nil, fmt.Errorf("create git cache: %w; set --data to a writable directory", err)
 	}

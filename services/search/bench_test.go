@@ -48,23 +48,23 @@ func BenchmarkQuery(b *testing.B) {
 		name    string
 		filters []nostr.Filter
 	}{
-		{"channel/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(50)}}},
+		{"channel/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limitOf(50)}}},
 		{"channel/500", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1")}}},
 		{"thread", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('e', hex.EncodeToString(root[:]))}}},
-		{"mentions/50", []nostr.Filter{{Tags: tag('p', hex.EncodeToString(me[:])), Limit: limit(50)}}},
+		{"mentions/50", []nostr.Filter{{Tags: tag('p', hex.EncodeToString(me[:])), Limit: limitOf(50)}}},
 		{"id", []nostr.Filter{{IDs: []nostr.ID{root}}}},
-		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: authors, Limit: limit(50)}}},
-		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: authors, Limit: limit(50)}}},
+		{"articles by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{30023}, Authors: authors, Limit: limitOf(50)}}},
+		{"messages by 50 authors/50", []nostr.Filter{{Kinds: []nostr.Kind{9}, Authors: authors, Limit: limitOf(50)}}},
 		{"all channels/500", []nostr.Filter{
 			{Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: channels}}},
 		}},
 		{"kinds/500", []nostr.Filter{{Kinds: []nostr.Kind{7, 9}}}},
 		{"three filters", []nostr.Filter{
-			{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(50)},
-			{Kinds: []nostr.Kind{7}, Tags: tag('h', "c1"), Limit: limit(50)},
+			{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limitOf(50)},
+			{Kinds: []nostr.Kind{7}, Tags: tag('h', "c1"), Limit: limitOf(50)},
 			{Kinds: []nostr.Kind{30023}, Authors: authors[:1]},
 		}},
-		{"live only", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limit(0)}}},
+		{"live only", []nostr.Filter{{Kinds: []nostr.Kind{9}, Tags: tag('h', "c1"), Limit: limitOf(0)}}},
 	} {
 		b.Run(bm.name, func(b *testing.B) {
 			req := queryFor(fixture.Seeded, reader, bm.filters...)
@@ -93,7 +93,7 @@ SELECT sha256(('hot' || n)::bytea), sha256('hot'), 9, $2::bigint - n, 2, '{}'::b
 FROM generate_series(1, 10000) n`, fixture.End)
 	db.Exec(b, `UPDATE ingest.events SET in_thread = true WHERE pubkey = sha256('hot')`)
 	req := queryFor(fixture.Seeded, principal(fixture.Author(1)), nostr.Filter{
-		Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c2"}}}, Limit: limit(50),
+		Kinds: []nostr.Kind{9}, Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"c2"}}}, Limit: limitOf(50),
 	})
 	req.Paging = []*searchv1.Paging{{TopLevel: true}}
 	for b.Loop() {

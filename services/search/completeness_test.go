@@ -35,9 +35,9 @@ func TestQuery_ReportsCompletenessOfVisibleEvents(t *testing.T) {
 		return nostr.Filter{Authors: []nostr.PubKey{nostrtest.PubKey(author)}, Limit: &n}
 	}
 	in := func(h string) nostr.Filter {
-		return nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{h}}}, Limit: limit(2)}
+		return nostr.Filter{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{h}}}, Limit: limitOf(2)}
 	}
-	byID := nostr.Filter{IDs: []nostr.ID{notes[0].ID}, Limit: limit(1)}
+	byID := nostr.Filter{IDs: []nostr.ID{notes[0].ID}, Limit: limitOf(1)}
 	for name, tt := range map[string]struct {
 		reader  string
 		filters []nostr.Filter

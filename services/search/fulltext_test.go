@@ -178,7 +178,7 @@ func TestFullText_CombinedWithOtherFilters(t *testing.T) {
 	require.Equal(t, rawJSON(best, good, plain),
 		queryEvents(t, c, queryFor(community, principal(), nostr.Filter{}, nostr.Filter{Search: "bees"})))
 	require.Equal(t, rawJSON(best), queryEvents(t, c,
-		queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limit(1)})))
+		queryFor(community, principal(), nostr.Filter{Search: "bees", Limit: limitOf(1)})))
 	require.Equal(t, rawJSON(plain, good),
 		queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Search: "wax"}, nostr.Filter{Search: "wax bees"})))
 	for _, query := range []string{" ", "language:en", "--", `""`, "!", "'!t2'", "honey"} {

@@ -123,4 +123,4 @@ func rawJSON(events ...*nostr.Event) []string {
 	return list
 }
 
-func limit(n int) *int { return &n }
+func limitOf(n int) *int { return &n }

@@ -43,6 +43,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	require.Equal(t, map[string]uint64{
+		"apiary_pool_wait_seconds pool=search.connections":             4,
 		"apiary_search_query_duration driver=time":                     2,
 		"apiary_search_query_duration driver=kinds":                    1,
 		"apiary_search_rows driver=time":                               2,

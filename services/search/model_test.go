@@ -251,7 +251,7 @@ func drawFilter(t *rapid.T, m *model) *nostr.Filter {
 		f.Authors = users[:3]
 	case 6: // enough authors to trigger a stepped query
 		f.Authors = append(slices.Clone(users[:3]), unusedKeys...)
-		f.Limit = limit(rapid.IntRange(len(f.Authors)/200, 5).Draw(t, "small limit"))
+		f.Limit = limitOf(rapid.IntRange(len(f.Authors)/200, 5).Draw(t, "small limit"))
 		f.Tags = nil
 	case 5:
 		f.Tags = addCondition(f.Tags, 'p', []string{rapid.SampledFrom(users).Draw(t, "p tag").String()})

@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
@@ -178,14 +178,15 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 	db.Host(t, db.Community(t, "open"), "relay.example")
 	c := serve(t, s)
 	for _, tt := range []struct {
-		slots    *semaphore.Weighted
+		slots    *limit.Shares
 		rejected []string
 	}{
 		{s.querySlots, []string{callQuery, callCount}},
 		{s.accessSlots, []string{callAccess}},
 		{s.resolveSlots, []string{callResolve}},
 	} {
-		require.True(t, tt.slots.TryAcquire(2))
+		all, refusal := tt.slots.TryAcquire(limit.Payer{}, 2)
+		require.Nil(t, refusal)
 		for call, err := range callEach(t, c) {
 			want := fault.Accepted
 			if slices.Contains(tt.rejected, call) {
@@ -196,7 +197,7 @@ func TestService_LimitsConcurrencyPerClass(t *testing.T) {
 		_, err := c.ResolveName(t.Context(), &searchv1.ResolveNameRequest{Community: 1, Name: "a", Host: "relay.example"})
 		require.Equal(t, tt.slots == s.querySlots, fault.ReasonOf(err) == fault.Overloaded,
 			"NIP-05 lookups must not compete with host lookups")
-		tt.slots.Release(2)
+		all.Release()
 	}
 }
 

@@ -43,7 +43,7 @@ func TestQuery_ReturnsPositionWithoutMatches(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	community := db.Community(t, "open")
 	db.Insert(t, community, nostrtest.Filler(t, "alice", 2)...)
-	for _, f := range []*nostr.Filter{{Kinds: []nostr.Kind{7}}, {Limit: limit(0)}, {Search: "absent"}} {
+	for _, f := range []*nostr.Filter{{Kinds: []nostr.Kind{7}}, {Limit: limitOf(0)}, {Search: "absent"}} {
 		position, _, _, err := s.query(t.Context(), access.Reader{Community: community, Now: testNow},
 			[]*nostr.Filter{f}, nil)
 		require.NoError(t, err)
@@ -107,7 +107,7 @@ func TestQuery_SettlesCollidingKeys(t *testing.T) {
 		{Tags: []nostr.TagCondition{{Name: 'h', Values: []string{"lobby"}}}},
 		{Tags: []nostr.TagCondition{{Name: 't', Values: []string{"x"}}}},
 	} {
-		f.Limit = limit(2)
+		f.Limit = limitOf(2)
 		f.Until = new(int64(9))
 		require.Equal(t, []byte{1, 2}, ids(f, plan.Page{}))
 		after := nostr.ID{31: 2}

@@ -97,9 +97,9 @@ func TestQuery_EventLimit(t *testing.T) {
 		want  int
 	}{
 		{"default", nil, 5},
-		{"smaller", limit(2), 2},
-		{"larger", limit(100), 5},
-		{"none", limit(0), 0},
+		{"smaller", limitOf(2), 2},
+		{"larger", limitOf(100), 5},
+		{"none", limitOf(0), 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := queryEvents(t, c, queryFor(community, principal(), nostr.Filter{Limit: tt.limit}))
@@ -108,8 +108,8 @@ func TestQuery_EventLimit(t *testing.T) {
 	}
 	t.Run("per filter", func(t *testing.T) {
 		got := queryEvents(t, c, queryFor(community, principal(),
-			nostr.Filter{Limit: limit(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}},
-			nostr.Filter{Limit: limit(0)}))
+			nostr.Filter{Limit: limitOf(3)}, nostr.Filter{IDs: []nostr.ID{events[7].ID, events[0].ID}},
+			nostr.Filter{Limit: limitOf(0)}))
 		require.Equal(t, rawJSON(events[0], events[1], events[2], events[7]), got)
 	})
 }
@@ -123,7 +123,7 @@ func TestQuery_DeduplicatesTagMatches(t *testing.T) {
 		nostrtest.Tag("t", "a", "again"))
 	db.Insert(t, community, both...)
 	slices.SortFunc(both, newestFirst)
-	f := nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{"b", "a", "a", "c"}}}, Limit: limit(3)}
+	f := nostr.Filter{Tags: []nostr.TagCondition{{Name: 't', Values: []string{"b", "a", "a", "c"}}}, Limit: limitOf(3)}
 	require.Equal(t, rawJSON(both...), queryEvents(t, c, queryFor(community, principal(), f)))
 	n, err := c.Count(t.Context(), countFor(community, principal(), f))
 	require.NoError(t, err)

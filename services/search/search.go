@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -15,13 +16,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/search/internal/directory"
 	"github.com/apiary-relay/apiary/services/search/internal/index"
-	"github.com/apiary-relay/apiary/services/search/internal/reserve"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
@@ -65,8 +67,8 @@ type Service struct {
 	queries   *querymux.Server
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
 	// can starve the access checks that live delivery depends on.
-	querySlots, accessSlots, resolveSlots *semaphore.Weighted
-	reserve                               *reserve.Slots
+	querySlots, accessSlots, resolveSlots *limit.Shares
+	requests                              *semaphore.Weighted // counts the requests in flight, for Drain
 	metrics                               *metrics
 	index                                 *index.Index // nil without a bus
 }
@@ -92,7 +94,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	st := store.New(deps.DB, cfg.AcquireTimeout, cfg.QueryTimeout)
+	st := store.New(deps.DB, cfg.AcquireTimeout, cfg.QueryTimeout, deps.Meter)
 	if err := useReplica(st, cfg, deps); err != nil {
 		return nil, fmt.Errorf("configure read replica: %w", err)
 	}
@@ -105,14 +107,24 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{
 		cfg: cfg, db: deps.DB, log: deps.Log, now: deps.Now, store: st,
 		directory:    directory.New(st, cfg.ReplicaLagTimeout),
-		querySlots:   semaphore.NewWeighted(cfg.MaxRequests),
-		accessSlots:  semaphore.NewWeighted(cfg.MaxRequests),
-		resolveSlots: semaphore.NewWeighted(cfg.MaxRequests),
-		reserve:      reserve.New(cfg.MaxRequests / 4),
+		querySlots:   limit.NewShares(deps.Meter, "search.queries", queryPolicy(cfg.MaxRequests)),
+		accessSlots:  limit.NewShares(deps.Meter, "search.access-checks", limit.Turns(int(cfg.MaxRequests))),
+		resolveSlots: limit.NewShares(deps.Meter, "search.host-lookups", limit.Turns(int(cfg.MaxRequests))),
+		requests:     semaphore.NewWeighted(math.MaxInt64),
 		metrics:      m, index: ix,
 	}
 	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log)
 	return s, nil
+}
+
+// queryPolicy adds a reserve to the query slots, so that a busy community cannot get the queries of the
+// others rejected. A community may use the reserve while it has few queries.
+func queryPolicy(slots int64) limit.Policy {
+	reserve := slots / 4
+	return limit.Capped(
+		limit.Cap{Per: limit.PerCommunity, Light: max(reserve/4, 1)},
+		limit.Cap{Per: limit.Total, Max: slots + reserve, Reserve: reserve},
+	)
 }
 
 // Register registers all of the search services with r.
@@ -164,14 +176,11 @@ func (s *Service) checkSchema(ctx context.Context) error {
 
 // Drain rejects new requests and blocks until in-flight requests finish or ctx is done.
 func (s *Service) Drain(ctx context.Context) error {
-	s.reserve.Close()
-	for _, slots := range []*semaphore.Weighted{s.querySlots, s.accessSlots, s.resolveSlots} {
-		// Take every slot. TryAcquire already fails while this call is waiting.
-		if err := slots.Acquire(ctx, s.cfg.MaxRequests); err != nil {
-			return fmt.Errorf("wait for in-flight requests: %w", err)
-		}
+	// TryAcquire already fails while this call is waiting.
+	if err := s.requests.Acquire(ctx, math.MaxInt64); err != nil {
+		return fmt.Errorf("wait for in-flight requests: %w", err)
 	}
-	return s.reserve.Wait(ctx)
+	return nil
 }
 
 // beginRequest takes a request slot or fails immediately with Overloaded. The caller must call end
@@ -185,18 +194,17 @@ func (s *Service) beginRequest(ctx context.Context, call string) (end func(error
 	case callResolve:
 		slots = s.resolveSlots
 	}
-	release := func() { slots.Release(1) }
-	ok := slots.TryAcquire(1)
-	if !ok && slots == s.querySlots {
-		release, ok = s.reserve.TryAcquire(ctx)
-	}
-	if !ok {
+	community, _ := tenant.From(ctx)
+	slot, refusal := slots.TryAcquire(limit.Payer{Community: community}, 1)
+	if refusal != nil || !s.requests.TryAcquire(1) {
+		slot.Release()
 		err := fault.New(fault.Overloaded, "")
 		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 		return nil, err
 	}
 	return func(err error) {
-		release()
+		slot.Release()
+		s.requests.Release(1)
 		s.metrics.recordRequest(ctx, call, err, time.Since(start))
 	}, nil
 }

@@ -73,7 +73,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	events := budget.New()
+	events := budget.New(env.Meter)
 	eng, err := engine.New(engine.Config{
 		MaxConcurrentRuns: cfg.MaxConcurrentRuns, RunRetention: cfg.RunRetention, WebhookAllow: cfg.WebhookAllow,
 	}, engine.Deps{DB: db, Relay: relay, Budget: events, Notify: notifier, Log: env.Log, Meter: env.Meter})
@@ -96,7 +96,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
 	})
-	return service{group, httpapi.Receive(routes.New(eng, webhooks, notifier, env.Log))}, nil
+	return service{group, httpapi.Receive(routes.New(eng, webhooks, notifier, env.Log, env.Meter))}, nil
 }
 
 func probeSMTP(m *mailer.Mailer) clusterstatus.Probe {

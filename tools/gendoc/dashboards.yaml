@@ -74,6 +74,11 @@ delivery:
       help: Rises while messages from NATS are lost or late.
       expr: "sum(rate(apiary_fanout_repair_reads_total{}[])) or vector(0)"
       unit: ops
+    - title: Refusals by shared pools
+      help: The scope "total" means that a replica is full. Other scopes are one user's or community's share.
+      expr: "sum by (pool, scope) (rate(apiary_pool_refusals_total{}[])) > 0"
+      by: pool, scope
+      unit: ops
     - {title: Subscriptions catching up, expr: "apiary_fanout_catching_up{}", by: instance}
     - {title: Subscriptions closed as lagged, rate: apiary_gateway_lagged_subscriptions_total, by: outcome}
 reads:
@@ -82,7 +87,7 @@ reads:
     - {title: Client messages, rate: apiary_gateway_received_frames_total, by: label}
     - {title: HTTP API requests, rate: apiary_gateway_http_requests_total, by: outcome}
     - {title: REQ to EOSE, quantiles: apiary_gateway_req_duration_seconds}
-    - {title: Wait for a query slot, quantiles: apiary_gateway_query_wait_seconds}
+    - {title: Wait for a shared pool (p99), quantiles: apiary_pool_wait_seconds, by: pool}
     - {title: Search service calls, rate: apiary_search_request_duration_seconds_count, by: call}
     - {title: Search service results, rate: apiary_search_request_duration_seconds_count, by: reason}
     - {title: Filters by plan, rate: apiary_search_query_duration_seconds_count, by: driver}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/mod/sumdb/tlog"
 
 	"github.com/apiary-relay/apiary/pkg/auditlog"
@@ -39,16 +40,16 @@ type server struct {
 	store     *store.Store
 	search    searchv1.SearchServiceClient
 	log       *slog.Logger
-	slots     *limit.FairSemaphore
-	responses *limit.Budget
+	slots     *limit.Shares
+	responses *limit.Shares
 }
 
 // New returns the handler for the /audit routes.
-func New(logs *store.Store, search searchv1.SearchServiceClient, log *slog.Logger) http.Handler {
+func New(logs *store.Store, search searchv1.SearchServiceClient, log *slog.Logger, meter metric.Meter) http.Handler {
 	a := &server{
 		store: logs, search: search, log: telemetry.Sampled(log, time.Second),
-		slots:     limit.NewFairSemaphore(maxQueries, func(context.Context, time.Duration) {}),
-		responses: limit.NewBudget(maxResponseBytes),
+		slots:     limit.NewShares(meter, "audit.requests", limit.Turns(maxQueries)),
+		responses: limit.NewShares(meter, "audit.responses", limit.Turns(maxResponseBytes)),
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /audit/entries", a.handle(a.entries))
@@ -64,10 +65,12 @@ func (a *server) handle(serve endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := a.call(r, serve)
 		page, _ := result.(json.RawMessage)
-		if err == nil && a.responses.TryAcquire(int64(len(page))) {
-			defer a.responses.Release(int64(len(page)))
-			httpapi.WriteJSON(w, http.StatusOK, result)
-			return
+		if err == nil {
+			if memory, refusal := a.responses.TryAcquire(limit.Payer{}, int64(len(page))); refusal == nil {
+				defer memory.Release()
+				httpapi.WriteJSON(w, http.StatusOK, result)
+				return
+			}
 		}
 		if err == nil || postgres.IsUnavailable(err) || postgres.IsTimeout(err) {
 			err = fault.New(fault.Overloaded, "")
@@ -85,10 +88,11 @@ func (a *server) call(r *http.Request, serve endpoint) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	caller := httpapi.CallerFrom(ctx)
-	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.Person()); err != nil {
+	slot, err := a.slots.Acquire(ctx, caller.Payer(), 1)
+	if err != nil {
 		return nil, fault.Wrap(fault.Overloaded, "", err)
 	}
-	defer a.slots.Release(1)
+	defer slot.Release()
 	log, err := a.store.Open(ctx, caller.Community)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -83,10 +85,11 @@ func (f *feed) wants(s *subscription, r *span, seq int64) bool {
 func (f *feed) read(ctx context.Context, p position) (*searchv1.ReadLogResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.set.cfg.SearchTimeout)
 	defer cancel()
-	if err := f.set.reads.Acquire(ctx, 1, f.community); err != nil {
+	slot, err := f.set.reads.Acquire(ctx, limit.Payer{Community: tenant.ID(f.community)}, 1)
+	if err != nil {
 		return nil, err
 	}
-	defer f.set.reads.Release(1)
+	defer slot.Release()
 	return f.set.Search.ReadLog(ctx, &searchv1.ReadLogRequest{Community: f.community, After: p.proto()})
 }
 

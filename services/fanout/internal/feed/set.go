@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
@@ -52,6 +53,7 @@ type Deps struct {
 	Tracer  trace.Tracer
 	Search  Search
 	Metrics *Metrics
+	Meter   metric.Meter
 	// BusUnavailable reports whether the node has lost NATS.
 	BusUnavailable func() bool
 }
@@ -61,7 +63,7 @@ type Set struct {
 	cfg Config
 	Deps
 
-	reads   *limit.FairSemaphore
+	reads   *limit.Shares
 	created chan *feed // feeds for Run to start
 	done    chan struct{}
 	// isolated is true while neither NATS nor search can tell the node about new events.
@@ -76,7 +78,7 @@ type Set struct {
 // NewSet returns an empty Set. Call Run once.
 func NewSet(cfg Config, deps Deps) *Set {
 	return &Set{
-		cfg: cfg, Deps: deps, reads: limit.NewFairSemaphore(maxReads, nil),
+		cfg: cfg, Deps: deps, reads: limit.NewShares(deps.Meter, "fanout.log-reads", limit.Turns(maxReads)),
 		created: make(chan *feed), done: make(chan struct{}), feeds: make(map[int64]*feed),
 	}
 }

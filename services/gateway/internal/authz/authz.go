@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
@@ -14,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
@@ -65,6 +67,7 @@ type Deps struct {
 	Search      searchv1.SearchServiceClient
 	Agents      ingestv1.AgentServiceClient
 	Revocations *RevocationLog
+	Meter       metric.Meter
 }
 
 // Authorizer checks community access. It caches nothing and is safe for concurrent use.
@@ -72,12 +75,13 @@ type Authorizer struct {
 	Deps
 
 	timeout time.Duration
-	checks  *limit.FairSemaphore
+	checks  *limit.Shares
 }
 
 // New returns an Authorizer that limits each RPC to timeout.
 func New(timeout time.Duration, deps Deps) *Authorizer {
-	return &Authorizer{Deps: deps, timeout: timeout, checks: limit.NewFairSemaphore(maxConcurrentChecks, nil)}
+	checks := limit.NewShares(deps.Meter, "gateway.access-checks", limit.Turns(maxConcurrentChecks))
+	return &Authorizer{Deps: deps, timeout: timeout, checks: checks}
 }
 
 // Authorize checks that key is not banned and, in a closed community, that it is a member or a
@@ -151,10 +155,11 @@ func (a *Authorizer) checkAccess(
 ) (agent *searchv1.Agent, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := a.checks.Acquire(ctx, 1, c.ID, key); err != nil {
-		return agent, context.Cause(ctx)
+	slot, err := a.checks.Acquire(ctx, limit.Payer{Community: tenant.ID(c.ID), Person: key}, 1)
+	if err != nil {
+		return agent, err
 	}
-	defer a.checks.Release(1)
+	defer slot.Release()
 	resp, err := a.Search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
 		Community: c.ID, Pubkeys: [][]byte{key[:]}, MinCommunityAclVersion: minVersion,
 	})

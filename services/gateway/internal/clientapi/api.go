@@ -67,7 +67,7 @@ type API struct {
 	Deps
 	cfg         Config
 	policies    policyCache
-	tokenChecks *limit.FairSemaphore
+	tokenChecks *limit.Shares
 }
 
 // New returns an API.
@@ -75,7 +75,7 @@ func New(cfg Config, deps Deps) *API {
 	cfg.Wire.Filters = nostrpb.MaxFilters // Buzz's apps send one filter per channel
 	return &API{
 		Deps: deps, cfg: cfg, policies: policyCache{loading: make(chan struct{}, 1)},
-		tokenChecks: limit.NewFairSemaphore(maxTokenChecks, func(context.Context, time.Duration) {}),
+		tokenChecks: limit.NewShares(deps.Metrics.Meter(), "gateway.token-checks", limit.Turns(maxTokenChecks)),
 	}
 }
 

@@ -54,10 +54,11 @@ func (a *API) AllowToken(next http.HandlerFunc, scopes ...string) http.HandlerFu
 func (a *API) verifyToken(ctx context.Context, caller *httpapi.Caller, secret string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, a.cfg.Timeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := a.tokenChecks.Acquire(ctx, 1, caller.Community, caller.Network()); err != nil {
+	slot, err := a.tokenChecks.Acquire(ctx, caller.Payer(), 1)
+	if err != nil {
 		return err
 	}
-	defer a.tokenChecks.Release(1)
+	defer slot.Release()
 	resp, err := a.Tokens.VerifyToken(ctx,
 		&ingestv1.VerifyTokenRequest{Community: int64(caller.Community), Secret: []byte(secret)})
 	if err != nil {

@@ -73,16 +73,17 @@ func ParseNetworks(texts []string) ([]netip.Prefix, error) {
 // address, or any number if n is 0. It covers clients that never send a request. Trusted proxies
 // are exempt.
 func (rt *Router) LimitPeers(ctx context.Context, n int) func(netip.Addr) func() {
-	open := limit.NewKeyedSemaphore[netip.Prefix](int64(n))
+	open := limit.NewShares(rt.Metrics.Meter(), "gateway.tcp-connections",
+		limit.Capped(limit.Cap{Per: limit.PerAddress, Max: int64(n)}))
 	return func(peer netip.Addr) func() {
 		if peer = canonicalAddr(peer); within(peer, rt.TrustedProxies) {
 			return func() {}
 		}
-		network := httpapi.Caller{IP: peer}.Network()
-		if !open.TryAcquire(network, 1) {
+		slot, refusal := open.TryAcquire(httpapi.Caller{IP: peer}.Payer(), 1)
+		if refusal != nil {
 			rt.Metrics.IPRejected(ctx)
 			return nil
 		}
-		return func() { open.Release(network, 1) }
+		return slot.Release
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 
@@ -60,6 +61,8 @@ type DirectoryConfig struct {
 	CallTimeout time.Duration
 	// OnQuotas, if set, receives a community's primary host and quota overrides after each lookup.
 	OnQuotas func(community int64, host string, quotas map[string]int64)
+	// Meter may be nil.
+	Meter metric.Meter
 }
 
 // maxUnknownLookups limits concurrent lookups of hosts that are not known to have a community. Any
@@ -72,8 +75,8 @@ type Directory struct {
 	resolver     Resolver
 	revocations  *authz.RevocationLog
 	lookups      singleflight.Group
-	unknownSlots *limit.FairSemaphore
-	nameSlots    *limit.FairSemaphore
+	unknownSlots *limit.Shares
+	nameSlots    *limit.Shares
 
 	mu sync.Mutex
 	// The caches are separate so that invented hosts cannot evict real ones. Expired entries stay in
@@ -93,8 +96,8 @@ type entry struct {
 func NewDirectory(cfg DirectoryConfig, r Resolver, revocations *authz.RevocationLog) *Directory {
 	d := &Directory{
 		cfg: cfg, resolver: r, revocations: revocations,
-		unknownSlots: limit.NewFairSemaphore(maxUnknownLookups, nil),
-		nameSlots:    limit.NewFairSemaphore(maxNameLookups, nil),
+		unknownSlots: limit.NewShares(cfg.Meter, "gateway.host-lookups", limit.Turns(maxUnknownLookups)),
+		nameSlots:    limit.NewShares(cfg.Meter, "gateway.name-lookups", limit.Turns(maxNameLookups)),
 	}
 	// NewLRU fails only for a size below 1.
 	d.known, _ = simplelru.NewLRU[string, *entry](max(cfg.Hosts, 1), nil)
@@ -114,10 +117,11 @@ func (d *Directory) Resolve(ctx context.Context, host string) (*Community, error
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.CallTimeout)
 		defer cancel()
 		if e.community == nil {
-			if err := d.unknownSlots.Acquire(ctx, 1, httpapi.CallerFrom(ctx).Network()); err != nil {
+			slot, err := d.unknownSlots.Acquire(ctx, limit.Payer{Network: httpapi.CallerFrom(ctx).Network()}, 1)
+			if err != nil {
 				return nil, fault.Wrap(fault.Overloaded, "", err)
 			}
-			defer d.unknownSlots.Release(1)
+			defer slot.Release()
 		}
 		c, err := d.load(ctx, host, e.community)
 		if err != nil {

@@ -9,8 +9,10 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
@@ -46,10 +48,12 @@ func (d *Directory) resolveName(ctx context.Context, c *Community, name string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, d.cfg.CallTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if err := d.nameSlots.Acquire(ctx, 1, c.ID, httpapi.CallerFrom(ctx).Network()); err != nil {
-		return "", context.Cause(ctx)
+	payer := limit.Payer{Community: tenant.ID(c.ID), Network: httpapi.CallerFrom(ctx).Network()}
+	slot, err := d.nameSlots.Acquire(ctx, payer, 1)
+	if err != nil {
+		return "", err
 	}
-	defer d.nameSlots.Release(1)
+	defer slot.Release()
 	resp, err := d.resolver.ResolveName(ctx, &searchv1.ResolveNameRequest{Community: c.ID, Name: name, Host: c.Host})
 	switch {
 	case fault.ReasonOf(err) == fault.NotFound:

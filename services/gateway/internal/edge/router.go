@@ -127,12 +127,13 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		caller.Scheme = "https"
 	}
 	network := caller.Network()
-	if err := rt.Limiter.BeginRequest(network, time.Now()); err != nil {
+	slot, err := rt.Limiter.BeginRequest(network, time.Now())
+	if err != nil {
 		rt.Metrics.IPRejected(ctx)
 		rateLimited(w, err)
 		return
 	}
-	defer rt.Limiter.EndRequest(network)
+	defer slot.Release()
 	if rt.Operator.OwnsHost(host) {
 		rt.Operator.ServeHTTP(w, r.WithContext(httpapi.WithCaller(ctx, caller)))
 		return

@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -45,7 +46,7 @@ type peer struct {
 
 	// The read loop sets these. The room reads them only after add.
 	answered bool
-	person   joiner
+	person   limit.Payer
 	protocol int
 	joinedAt uint64 // the roster revision of the admission
 	room     *room
@@ -178,10 +179,7 @@ func (p *peer) forward(frame []byte) {
 func (p *peer) allowFrame(size int, now time.Time) bool {
 	tokens := (size + frameUnit - 1) / frameUnit
 	_, ok := p.frames.Allow(tokens, now)
-	if ok {
-		_, ok = p.srv.frames.Allow(p.person, tokens, now)
-	}
-	return ok
+	return ok && p.srv.frames.Charge(p.person, tokens, now) == nil
 }
 
 // admit processes the answer to the challenge. It returns nil once the client has its joined message.
@@ -198,8 +196,8 @@ func (p *peer) admit(req *request) *refusal {
 	case req.Protocol < 1 || req.Protocol > currentProtocol:
 		return unsupportedProtocol(req.Protocol)
 	}
-	p.person = joiner{p.community.ID, cmp.Or(owner, key)}
-	if _, ok := p.srv.joins.Allow(p.person, 1, time.Now()); !ok {
+	p.person = limit.Payer{Community: tenant.ID(p.community.ID), Person: cmp.Or(owner, key)}
+	if p.srv.joins.Charge(p.person, 1, time.Now()) != nil {
 		return tooFrequent
 	}
 	resp, err := p.srv.Ingest.JoinHuddle(ctx, &ingestv1.JoinHuddleRequest{

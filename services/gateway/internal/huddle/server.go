@@ -18,7 +18,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -53,7 +52,6 @@ const (
 	// Every join stores two events, so the joins of a user and their agents are limited.
 	joinsPerSecond = 0.5
 	joinBurst      = 40
-	maxJoiners     = 1 << 16
 
 	// authTimeout is the time to answer the challenge. Buzz allows 5 s, which is too short for a signer
 	// that asks its user.
@@ -92,20 +90,14 @@ type Deps struct {
 	Revalidator *revalidate.Revalidator
 }
 
-// joiner is a user or the owner of an agent.
-type joiner struct {
-	community int64
-	key       nostr.PubKey
-}
-
 // Server serves audio sockets. It is safe for concurrent use. Its goroutines end with its last socket.
 type Server struct {
 	cfg Config
 	Deps
 
 	metrics *instruments
-	joins   *limit.Keyed[joiner]
-	frames  *limit.Keyed[joiner]
+	joins   *limit.Shares
+	frames  *limit.Shares
 
 	mu    sync.Mutex
 	rooms map[string]*room
@@ -119,8 +111,11 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	return &Server{
 		cfg: cfg, Deps: deps, metrics: m, rooms: make(map[string]*room),
-		joins:  limit.NewKeyed[joiner](joinsPerSecond, joinBurst, maxJoiners),
-		frames: limit.NewKeyed[joiner](personSockets*frameRate, personSockets*frameBurst, maxJoiners),
+		joins: limit.NewShares(deps.Meter, "gateway.huddle-joins",
+			limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: joinsPerSecond, Burst: joinBurst})),
+		frames: limit.NewShares(deps.Meter, "gateway.huddle-frames", limit.Rated(limit.Rate{
+			Per: limit.PerPerson, PerSecond: personSockets * frameRate, Burst: personSockets * frameBurst,
+		})),
 	}, nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -19,6 +18,8 @@ import (
 
 // Metrics records the metrics of one gateway. It is safe for concurrent use.
 type Metrics struct {
+	meter metric.Meter
+
 	connections    metric.Int64UpDownCounter
 	upgrades       metric.Int64Counter
 	closes         metric.Int64Counter
@@ -31,8 +32,6 @@ type Metrics struct {
 	eventTime      metric.Float64Histogram
 	reqTime        metric.Float64Histogram
 	countTime      metric.Float64Histogram
-	queryWait      metric.Float64Histogram
-	attachWait     metric.Float64Histogram
 	subs           metric.Int64UpDownCounter
 	lagged         metric.Int64Counter
 	liveDeliveries *atomicCounter
@@ -92,6 +91,8 @@ var outcomes = []string{
 func New(m metric.Meter) (*Metrics, error) {
 	b := builder{meter: m}
 	x := &Metrics{
+		meter: m,
+
 		connections:  b.gauge("apiary_gateway_connections", "Open WebSocket connections."),
 		upgrades:     b.counter("apiary_gateway_upgrades_total", "WebSocket upgrade requests, by outcome."),
 		closes:       b.counter("apiary_gateway_closed_connections_total", "Closed WebSocket connections, by cause."),
@@ -104,8 +105,6 @@ func New(m metric.Meter) (*Metrics, error) {
 		eventTime:    b.seconds("apiary_gateway_event_duration_seconds", "Time from an EVENT to its OK."),
 		reqTime:      b.seconds("apiary_gateway_req_duration_seconds", "Time from a REQ to its EOSE or CLOSED."),
 		countTime:    b.seconds("apiary_gateway_count_duration_seconds", "Time from a COUNT to its reply."),
-		queryWait:    b.seconds("apiary_gateway_query_wait_seconds", "Time spent waiting for a query slot."),
-		attachWait:   b.seconds("apiary_gateway_attach_wait_seconds", "Time large subscriptions wait for an attach slot."),
 		subs:         b.gauge("apiary_gateway_subscriptions", "Open subscriptions."),
 		lagged:       b.counter("apiary_gateway_lagged_subscriptions_total", "Subscriptions closed as lagged, by cause."),
 		fanoutEvents: b.atomicCounter("apiary_gateway_fanout_events_total", "Events received from fan-out nodes."),
@@ -147,6 +146,9 @@ func labelsFor[K comparable](labels map[K]metric.AddOption, k K) metric.AddOptio
 func set(kv ...attribute.KeyValue) metric.AddOption {
 	return metric.WithAttributeSet(attribute.NewSet(kv...))
 }
+
+// Meter returns the meter that was given to New, for the pools of package limit.
+func (x *Metrics) Meter() metric.Meter { return x.meter }
 
 // Init exports the series that autoscalers and dashboards need before the first client connects.
 func (x *Metrics) Init(ctx context.Context) {
@@ -203,16 +205,6 @@ func (x *Metrics) Req(ctx context.Context, seconds float64) { x.reqTime.Record(c
 
 // Count records the time from a COUNT to its reply.
 func (x *Metrics) Count(ctx context.Context, seconds float64) { x.countTime.Record(ctx, seconds) }
-
-// QueryWait records the time that a query waited for a slot.
-func (x *Metrics) QueryWait(ctx context.Context, d time.Duration) {
-	x.queryWait.Record(ctx, d.Seconds())
-}
-
-// AttachWait records the time that a large subscription waited for an attach slot.
-func (x *Metrics) AttachWait(ctx context.Context, d time.Duration) {
-	x.attachWait.Record(ctx, d.Seconds())
-}
 
 // Subscribed adjusts the number of open subscriptions by n.
 func (x *Metrics) Subscribed(ctx context.Context, n int64) { x.subs.Add(ctx, n) }

@@ -10,7 +10,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -46,7 +45,7 @@ type Server struct {
 	upgrader conn.Upgrader
 	limiter  *ratelimit.Limiter
 	slots    *limit.Pool
-	perIP    *limit.KeyedSemaphore[netip.Prefix]
+	perIP    *limit.Shares
 	stop     chan struct{}
 	open     sync.WaitGroup
 
@@ -57,9 +56,12 @@ type Server struct {
 // New returns a Server to mount on an edge.Router.
 func New(b Bus, upgrader conn.Upgrader, limiter *ratelimit.Limiter) *Server {
 	upgrader.Config.FrameLimit = maxMessageBytes
+	meter := upgrader.Metrics.Meter()
 	return &Server{
 		bus: b, upgrader: upgrader, limiter: limiter, stop: make(chan struct{}),
-		slots: limit.NewPool(maxConns), perIP: limit.NewKeyedSemaphore[netip.Prefix](maxConnsPerIP),
+		slots: limit.NewPool(meter, "gateway.pairing-slots", maxConns),
+		perIP: limit.NewShares(meter, "gateway.pairing-connections",
+			limit.Capped(limit.Cap{Per: limit.PerAddress, Max: maxConnsPerIP})),
 	}
 }
 
@@ -71,13 +73,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		httpapi.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
 		return
 	}
-	if err := s.acquire(client.Network()); err != nil {
+	connection, err := s.acquire(caller.Payer())
+	if err != nil {
 		httpapi.Fail(w, err)
 		return
 	}
-	defer s.release(client.Network())
+	defer s.open.Done()
+	defer connection.Release()
 	preempted := make(chan struct{})
-	releaseSlot, ok := s.slots.Acquire(func() { close(preempted) }, caller.Community, client.Network())
+	releaseSlot, ok := s.slots.Acquire(caller.Payer(), func() { close(preempted) })
 	if !ok {
 		httpapi.Fail(w, fault.New(fault.Overloaded, ""))
 		return
@@ -114,21 +118,18 @@ func (s *Server) Close() {
 	s.open.Wait()
 }
 
-func (s *Server) acquire(network netip.Prefix) error {
+// acquire admits a connection and adds it to s.open.
+func (s *Server) acquire(payer limit.Payer) (*limit.Grant, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return fault.New(fault.Overloaded, "")
-	case !s.perIP.TryAcquire(network, 1):
-		return fault.New(fault.RateLimited,
+	if s.closed {
+		return nil, fault.New(fault.Overloaded, "")
+	}
+	connection, refusal := s.perIP.TryAcquire(payer, 1)
+	if refusal != nil {
+		return nil, fault.New(fault.RateLimited,
 			fmt.Sprintf("too many pairing connections from this IP address (maximum %d)", maxConnsPerIP))
 	}
 	s.open.Add(1)
-	return nil
-}
-
-func (s *Server) release(network netip.Prefix) {
-	s.perIP.Release(network, 1)
-	s.open.Done()
+	return connection, nil
 }

@@ -3,7 +3,7 @@
 // and feeds.
 //
 // All reads share one pool of query slots, of which one person may hold a part. When the pool is
-// exhausted, waiting reads are served round-robin along [Caller.Path].
+// exhausted, waiting reads take turns as [Caller.Payer].
 package query
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/querymux"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
@@ -63,22 +64,13 @@ type Caller struct {
 	Person nostr.PubKey
 }
 
-// Path returns the caller's path in a limit.FairSemaphore. Where anyone can use new keys, the IP
-// prefix comes before the person, so that generating keys does not increase a host's share.
-func (c Caller) Path() []any {
-	if c.Closed {
-		return []any{c.Community, c.Person, c.Network}
-	}
-	return []any{c.Community, c.Network, c.Person}
+// Payer returns who the caller's work is charged to.
+func (c Caller) Payer() limit.Payer {
+	return limit.Payer{Community: tenant.ID(c.Community), Person: c.Person, Network: c.Network, FreeKeys: !c.Closed}
 }
 
 // minPersonSlots is the least that a person's quarter of the slots amounts to.
 const minPersonSlots = 4
-
-type person struct {
-	community int64
-	key       nostr.PubKey
-}
 
 // EmitFunc receives the JSON of one event and may retain it. An error stops the query and is
 // returned to the caller.
@@ -89,42 +81,16 @@ type Executor struct {
 	cfg Config
 	Deps
 
-	slots *limit.FairSemaphore
-	// byPerson keeps one person's slow queries from holding every slot.
-	byPerson *limit.KeyedSemaphore[person]
+	slots *limit.Shares
 }
 
 // New returns an Executor.
 func New(cfg Config, deps Deps) *Executor {
-	return &Executor{
-		cfg: cfg, Deps: deps, slots: limit.NewFairSemaphore(cfg.MaxQueries, deps.Metrics.QueryWait),
-		byPerson: limit.NewKeyedSemaphore[person](int64(max(cfg.MaxQueries/4, minPersonSlots))),
-	}
-}
-
-// acquire blocks until c has a query slot or ctx is done. If it succeeds, call release.
-func (e *Executor) acquire(ctx context.Context, c Caller) error {
-	if err := e.byPerson.Acquire(ctx, person{c.Community, c.Person}, c.personSlots()); err != nil {
-		return err
-	}
-	err := e.slots.Acquire(ctx, 1, c.Path()...)
-	if err != nil {
-		e.byPerson.Release(person{c.Community, c.Person}, c.personSlots())
-	}
-	return err
-}
-
-func (e *Executor) release(c Caller) {
-	e.slots.Release(1)
-	e.byPerson.Release(person{c.Community, c.Person}, c.personSlots())
-}
-
-// personSlots is 0 for anonymous clients, which are not one person.
-func (c Caller) personSlots() int64 {
-	if c.Person.IsZero() {
-		return 0
-	}
-	return 1
+	slots := limit.NewShares(deps.Metrics.Meter(), "gateway.queries", limit.Capped(
+		limit.Cap{Per: limit.PerKnownPerson, Max: int64(max(cfg.MaxQueries/4, minPersonSlots))},
+		limit.Cap{Per: limit.Total, Max: int64(cfg.MaxQueries)},
+	))
+	return &Executor{cfg: cfg, Deps: deps, slots: slots}
 }
 
 // Validate returns the error that Plan would return for filters.
@@ -222,10 +188,11 @@ func (e *Executor) stream(
 ) (first *searchv1.QueryResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	if err := e.acquire(ctx, c); err != nil {
+	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	if err != nil {
 		return nil, err
 	}
-	defer e.release(c)
+	defer slot.Release()
 	// The watchdog runs only while waiting for search, not while emit waits for the client.
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
@@ -280,10 +247,11 @@ func (e *Executor) RunCount(ctx context.Context, c Caller, plan *Plan) (n uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.QueryTimeout)
 	defer cancel()
-	if err := e.acquire(ctx, c); err != nil {
+	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	if err != nil {
 		return 0, nil, err
 	}
-	defer e.release(c)
+	defer slot.Release()
 	ctx, cancelRPC := context.WithTimeout(ctx, e.cfg.RPCTimeout)
 	defer cancelRPC()
 	resp, err := e.Search.Count(ctx, &searchv1.CountRequest{

@@ -70,7 +70,7 @@ func TestExecutor_SharesSlotsFairly(t *testing.T) {
 		require.NoError(t, reader.Collect(t.Context(), &data))
 		var totalWait float64
 		for _, series := range data.ScopeMetrics[0].Metrics {
-			if series.Name == "apiary_gateway_query_wait_seconds" {
+			if series.Name == "apiary_pool_wait_seconds" {
 				totalWait = series.Data.(metricdata.Histogram[float64]).DataPoints[0].Sum
 			}
 		}

@@ -86,10 +86,11 @@ func (e *Executor) emitPresence(ctx context.Context, c Caller, p *Plan, emit Emi
 
 // fetchPresence returns the status of keys. It omits those that the caller cannot see.
 func (e *Executor) fetchPresence(ctx context.Context, c Caller, keys [][]byte) ([]*ingestv1.PresenceStatus, error) {
-	if err := e.acquire(ctx, c); err != nil {
+	slot, err := e.slots.Acquire(ctx, c.Payer(), 1)
+	if err != nil {
 		return nil, err
 	}
-	defer e.release(c)
+	defer slot.Release()
 	ctx, cancel := context.WithTimeoutCause(ctx, e.cfg.RPCTimeout, fault.New(fault.Timeout, ""))
 	defer cancel()
 	checked, err := e.Search.CheckAccess(ctx,

@@ -79,10 +79,11 @@ func (r *pageReader) recheckAccess(ctx context.Context, before accessState, noun
 
 // withSlot runs a unary search RPC while holding a query slot.
 func (r *pageReader) withSlot(ctx context.Context, call func(context.Context) error) error {
-	if err := r.exec.acquire(ctx, r.caller); err != nil {
+	slot, err := r.exec.slots.Acquire(ctx, r.caller.Payer(), 1)
+	if err != nil {
 		return err
 	}
-	defer r.exec.release(r.caller)
+	defer slot.Release()
 	ctx, cancel := context.WithTimeoutCause(ctx, r.exec.cfg.RPCTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
 	if err := call(ctx); err != nil {

@@ -54,8 +54,9 @@ func TestThreadWindow_BindingCoversAllParameters(t *testing.T) {
 
 func TestPageReader_ThreadQueriesWaitForSlot(t *testing.T) {
 	// There is no search client, so an RPC made without a slot panics.
-	e := &Executor{slots: limit.NewFairSemaphore(1, nil), byPerson: limit.NewKeyedSemaphore[person](1)}
-	require.NoError(t, e.slots.Acquire(t.Context(), 1))
+	e := &Executor{slots: limit.NewShares(nil, "", limit.Turns(1))}
+	_, refusal := e.slots.TryAcquire(limit.Payer{}, 1)
+	require.Nil(t, refusal)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	page := e.newPageReader(Caller{Community: 1}, func([]byte) error { return nil })

@@ -6,6 +6,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // A person may use the rates of personConnections connections. Their agents may use only
@@ -25,52 +26,58 @@ type Sender struct {
 // Person returns the key that the sender's work is charged to.
 func (s Sender) Person() nostr.PubKey { return cmp.Or(s.Owner, s.Key) }
 
-// personRate limits one type of message per person.
-type personRate struct {
-	perConnection Rate
-	noun          string
-	all, agents   *limit.Keyed[Caller]
-}
-
-func newPersonRate(r Rate, noun string) personRate {
-	times := func(n int) *limit.Keyed[Caller] {
-		return perSecond[Caller](Rate{PerSecond: n * r.PerSecond, Burst: n * r.Burst}, maxTrackedKeys)
+func (s Sender) payer() limit.Payer {
+	p := limit.Payer{Community: tenant.ID(s.Community), Person: s.Person()}
+	if !s.Owner.IsZero() {
+		p.Via = string(s.Key[:])
 	}
-	return personRate{perConnection: r, noun: noun, all: times(personConnections), agents: times(agentConnections)}
+	return p
 }
 
-func (c *Client) chargePerson(r personRate, s Sender, tokens int, now time.Time) error {
-	if s.Key.IsZero() {
+var (
+	perAgent = limit.Scope{Name: "agent", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Community: p.Community, Via: p.Via}, true
+	}}
+	// perOwner is all agents of one person.
+	perOwner = limit.Scope{Name: "owner", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Community: p.Community, Person: p.Person}, p.Via != ""
+	}}
+)
+
+// personPolicy limits one type of message per person. r is the rate of one connection.
+func personPolicy(r Rate) limit.Policy {
+	times := func(n int, scope limit.Scope) limit.Rate {
+		return limit.Rate{Per: scope, PerSecond: float64(n * r.PerSecond), Burst: n * r.Burst}
+	}
+	return limit.Rated(times(agentConnections, perOwner), times(personConnections, limit.PerKnownPerson))
+}
+
+func (c *Client) chargePerson(rates *limit.Shares, noun string, s Sender, tokens int, now time.Time) error {
+	refusal := rates.Charge(s.payer(), tokens, now)
+	if refusal == nil {
 		return nil
 	}
-	person := Caller{s.Community, s.Person()}
-	if !s.Owner.IsZero() {
-		if wait, ok := r.agents.Allow(person, tokens, now); !ok {
-			c.penalize(wait)
-			return quotaExceeded(wait, agentConnections*r.perConnection.PerSecond, "agent "+r.noun+" per second per owner")
-		}
+	c.penalize(refusal.Wait)
+	if refusal.Scope == perOwner.Name {
+		noun = "agent " + noun
 	}
-	if wait, ok := r.all.Allow(person, tokens, now); !ok {
-		c.penalize(wait)
-		return quotaExceeded(wait, personConnections*r.perConnection.PerSecond, r.noun+" per second per person")
-	}
-	return nil
+	return quotaExceeded(refusal.Wait, int(refusal.Max), noun+" per second per "+refusal.Scope)
 }
 
 // CheckPersonEvent returns an error unless an event of size bytes is within the rate of the sender's
 // person. A denial also delays the next read.
 func (c *Client) CheckPersonEvent(s Sender, size int, now time.Time) error {
-	return c.chargePerson(c.limiter.personEvents, s, c.limiter.eventCost(size), now)
+	return c.chargePerson(c.limiter.personEvents, "events", s, c.limiter.eventCost(size), now)
 }
 
 // CheckPersonRequest is like CheckPersonEvent for a query.
 func (c *Client) CheckPersonRequest(s Sender, now time.Time) error {
-	return c.chargePerson(c.limiter.personRequests, s, 1, now)
+	return c.chargePerson(c.limiter.personRequests, "requests", s, 1, now)
 }
 
 // ChargeResumePage counts a further page of a resume, and returns how long to wait before reading it.
 // A person's pages have the rate of one connection's queries. A community's anonymous clients count as
 // one person.
 func (c *Client) ChargeResumePage(s Sender, now time.Time) time.Duration {
-	return c.limiter.resumePages.Spend(Caller{s.Community, s.Person()}, 1, now)
+	return c.limiter.resumePages.Spend(s.payer(), 1, now)
 }

@@ -21,6 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -51,6 +53,8 @@ type Config struct {
 	IPRequests Rate
 	// Usage enforces community quotas.
 	Usage *usage.Tracker
+	// Meter may be nil.
+	Meter metric.Meter
 }
 
 // committedRate is the byte rate that a connection may use without drawing on Config.ExcessBytes.
@@ -107,13 +111,14 @@ type Limiter struct {
 	events, requests   *limit.Keyed[Caller]
 	inviteAttempts     *limit.Keyed[nostr.PubKey]
 
-	personEvents, personRequests personRate
-	resumePages                  *limit.Keyed[Caller]
+	personEvents, personRequests *limit.Shares
+	resumePages                  *limit.Shares
 
-	agentEvents, agentRequests, ownerEvents *limit.Keyed[Caller]
+	agentEvents   *limit.Shares
+	agentRequests *limit.Keyed[Caller]
 
 	ipRequests                             *limit.Keyed[netip.Prefix]
-	connections, unauthenticated, inFlight *limit.KeyedSemaphore[netip.Prefix]
+	connections, unauthenticated, inFlight *limit.Shares
 }
 
 // Agent identifies a NIP-OA agent and its owner within a community.
@@ -130,6 +135,9 @@ type Caller struct {
 
 // New returns a Limiter with full buckets.
 func New(cfg Config) *Limiter {
+	perAddress := func(name string, n int) *limit.Shares {
+		return limit.NewShares(cfg.Meter, name, limit.Capped(limit.Cap{Per: limit.PerAddress, Max: int64(n)}))
+	}
 	return &Limiter{
 		cfg:            cfg,
 		violations:     perSecond[netip.Prefix](cfg.Violations, maxTrackedIPs),
@@ -139,18 +147,22 @@ func New(cfg Config) *Limiter {
 		attestations:   perMinute[netip.Prefix](attestationsPerMinute, maxTrackedIPs),
 		events:         perSecond[Caller](cfg.Events, maxTrackedKeys),
 		requests:       perSecond[Caller](cfg.Requests, maxTrackedKeys),
-		personEvents:   newPersonRate(cfg.Events, "events"),
-		personRequests: newPersonRate(cfg.Requests, "requests"),
-		resumePages:    perSecond[Caller](cfg.Requests, maxTrackedKeys),
+		personEvents:   limit.NewShares(cfg.Meter, "gateway.event-rate", personPolicy(cfg.Events)),
+		personRequests: limit.NewShares(cfg.Meter, "gateway.request-rate", personPolicy(cfg.Requests)),
+		resumePages: limit.NewShares(cfg.Meter, "gateway.resume-pages", limit.Rated(
+			limit.Rate{Per: limit.PerPerson, PerSecond: float64(cfg.Requests.PerSecond), Burst: cfg.Requests.Burst},
+		)),
 		inviteAttempts: perMinute[nostr.PubKey](inviteAttemptsPerMinute, maxTrackedKeys),
-		agentEvents:    perMinute[Caller](cfg.AgentEvents, maxTrackedKeys),
 		agentRequests:  perMinute[Caller](cfg.AgentRequests, maxTrackedKeys),
-		ownerEvents:    perMinute[Caller](cfg.OwnerEvents, maxTrackedKeys),
+		agentEvents: limit.NewShares(cfg.Meter, "gateway.agent-event-rate", limit.Rated(
+			limit.Rate{Per: perAgent, PerSecond: float64(cfg.AgentEvents) / time.Minute.Seconds(), Burst: cfg.AgentEvents},
+			limit.Rate{Per: perOwner, PerSecond: float64(cfg.OwnerEvents) / time.Minute.Seconds(), Burst: cfg.OwnerEvents},
+		)),
 
 		ipRequests:      perSecond[netip.Prefix](cfg.IPRequests, maxTrackedIPs),
-		connections:     limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Connections)),
-		unauthenticated: limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Unauthenticated)),
-		inFlight:        limit.NewKeyedSemaphore[netip.Prefix](int64(cfg.Connections)),
+		connections:     perAddress("gateway.connections", cfg.Connections),
+		unauthenticated: perAddress("gateway.unauthenticated-connections", cfg.Unauthenticated),
+		inFlight:        perAddress("gateway.http-in-flight", cfg.Connections),
 	}
 }
 
@@ -162,19 +174,17 @@ func perMinute[K comparable](n, maxKeys int) *limit.Keyed[K] {
 	return limit.NewKeyed[K](float64(n)/time.Minute.Seconds(), n, maxKeys)
 }
 
-// BeginRequest applies the per-IP limits to an HTTP request. If it succeeds, call EndRequest.
-func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) error {
+// BeginRequest applies the per-IP limits to an HTTP request. Release the result when the request ends.
+func (l *Limiter) BeginRequest(network netip.Prefix, now time.Time) (*limit.Grant, error) {
 	if wait, ok := l.ipRequests.Allow(network, 1, now); !ok {
-		return quotaExceeded(wait, l.cfg.IPRequests.PerSecond, "HTTP requests per second per IP address")
+		return nil, quotaExceeded(wait, l.cfg.IPRequests.PerSecond, "HTTP requests per second per IP address")
 	}
-	if !l.inFlight.TryAcquire(network, 1) {
-		return tooMany("concurrent requests", l.cfg.Connections)
+	slot, refusal := l.inFlight.TryAcquire(limit.Payer{Network: network}, 1)
+	if refusal != nil {
+		return nil, tooMany("concurrent requests", l.cfg.Connections)
 	}
-	return nil
+	return slot, nil
 }
-
-// EndRequest ends a request that BeginRequest admitted.
-func (l *Limiter) EndRequest(network netip.Prefix) { l.inFlight.Release(network, 1) }
 
 func tooMany(noun string, n int) error {
 	return fault.New(fault.RateLimited, fmt.Sprintf("too many %s from this IP address (max %d)", noun, n)).
@@ -212,14 +222,14 @@ func charge(buckets *limit.Keyed[Caller], c Caller, now time.Time, n int, unit s
 
 // Client is the rate-limit state of one WebSocket connection or HTTP request.
 type Client struct {
-	limiter                 *Limiter
-	addr                    netip.Addr
-	network                 netip.Prefix
-	events, requests, bytes *limit.Bucket
-	committed               *limit.Bucket
-	penalty                 atomic.Int64 // time.Duration to add to the next read
-	unauthenticated         atomic.Bool  // counted in limiter.unauthenticated
-	community               int64        // set by Admit
+	limiter                     *Limiter
+	addr                        netip.Addr
+	network                     netip.Prefix
+	events, requests, bytes     *limit.Bucket
+	committed                   *limit.Bucket
+	penalty                     atomic.Int64 // time.Duration to add to the next read
+	connection, unauthenticated *limit.Grant // set by Connect
+	community                   int64        // set by Admit
 }
 
 // Client returns the state for a new connection from addr. All connections with an unknown (zero)
@@ -246,23 +256,20 @@ func (l *Limiter) Client(addr netip.Addr, now time.Time) *Client {
 // call Disconnect.
 func (c *Client) Connect() error {
 	l := c.limiter
-	if !l.connections.TryAcquire(c.network, 1) {
+	payer := limit.Payer{Network: c.network}
+	var refusal *limit.Refusal
+	if c.connection, refusal = l.connections.TryAcquire(payer, 1); refusal != nil {
 		return tooMany("connections", l.cfg.Connections)
 	}
-	if !l.unauthenticated.TryAcquire(c.network, 1) {
-		l.connections.Release(c.network, 1)
+	if c.unauthenticated, refusal = l.unauthenticated.TryAcquire(payer, 1); refusal != nil {
+		c.connection.Release()
 		return tooMany("unauthenticated connections", l.cfg.Unauthenticated)
 	}
-	c.unauthenticated.Store(true)
 	return nil
 }
 
 // ReleaseUnauthenticated stops counting the connection as unauthenticated. It is idempotent.
-func (c *Client) ReleaseUnauthenticated() {
-	if c.unauthenticated.Swap(false) {
-		c.limiter.unauthenticated.Release(c.network, 1)
-	}
-}
+func (c *Client) ReleaseUnauthenticated() { c.unauthenticated.Release() }
 
 // Admit counts the connection against its community's quota. It is idempotent. Only the
 // connection's read loop may call it.
@@ -295,7 +302,7 @@ func (c *Client) CheckQuota(community int64, name string, now time.Time) error {
 // Disconnect undoes Connect and Admit. The read loop must have ended.
 func (c *Client) Disconnect() {
 	c.ReleaseUnauthenticated()
-	c.limiter.connections.Release(c.network, 1)
+	c.connection.Release()
 	if c.community != 0 {
 		c.limiter.cfg.Usage.Disconnect(c.community)
 	}
@@ -329,11 +336,14 @@ func (c *Client) CheckAgentEvent(a Agent, k nostr.Kind, now time.Time) error {
 		return nil
 	}
 	l := c.limiter
-	err := charge(l.agentEvents, Caller{a.Community, a.Key}, now, l.cfg.AgentEvents, "events per minute per agent")
-	if err != nil {
-		return err
+	switch refusal := l.agentEvents.Charge(Sender(a).payer(), 1, now); {
+	case refusal == nil:
+		return nil
+	case refusal.Scope == perAgent.Name:
+		return quotaExceeded(refusal.Wait, l.cfg.AgentEvents, "events per minute per agent")
+	default:
+		return quotaExceeded(refusal.Wait, l.cfg.OwnerEvents, "agent events per minute per owner")
 	}
-	return charge(l.ownerEvents, Caller{a.Community, a.Owner}, now, l.cfg.OwnerEvents, "agent events per minute per owner")
 }
 
 // CheckRequest returns an error unless the connection may send a REQ or COUNT. A denial also delays

@@ -168,11 +168,12 @@ func (s *Session) attach(
 ) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.srv.cfg.AttachTimeout, fault.New(fault.Overloaded, ""))
 	defer cancel()
-	if n := int(sub.cost / costPerAttachSlot); n > 0 {
-		if err := s.srv.attaching.Acquire(ctx, n, s.caller(p).Path()...); err != nil {
+	if n := sub.cost / costPerAttachSlot; n > 0 {
+		slots, err := s.srv.attaching.Acquire(ctx, s.caller(p).Payer(), n)
+		if err != nil {
 			return err
 		}
-		defer s.srv.attaching.Release(n)
+		defer slots.Release()
 	}
 	s.srv.Live.Register(registration)
 	select {

@@ -79,21 +79,22 @@ type Server struct {
 	Deps
 
 	lastID    atomic.Uint64
-	attaching *limit.FairSemaphore // see attachSlots
-	overflow  *semaphore.Weighted  // bytes; see historySender
-	negCache  *semaphore.Weighted  // see negCacheItems
-	decoding  *limit.FairSemaphore // see acquireDecodeSlot
+	attaching *limit.Shares       // see attachSlots
+	overflow  *semaphore.Weighted // bytes; see historySender
+	negCache  *semaphore.Weighted // see negCacheItems
+	decoding  *limit.Shares       // see acquireDecodeSlot
 }
 
 // NewServer returns a Server. It starts no goroutines.
 func NewServer(cfg Config, deps Deps) *Server {
+	meter := deps.Metrics.Meter()
 	return &Server{
 		cfg:       cfg,
 		Deps:      deps,
-		attaching: limit.NewFairSemaphore(attachSlots, deps.Metrics.AttachWait),
+		attaching: limit.NewShares(meter, "gateway.large-filters", limit.Turns(attachSlots)),
 		overflow:  semaphore.NewWeighted(cfg.HistoryBytes),
 		negCache:  semaphore.NewWeighted(negCacheItems),
-		decoding:  limit.NewFairSemaphore(max(runtime.GOMAXPROCS(0)/2, 1), nil),
+		decoding:  limit.NewShares(meter, "gateway.large-frames", limit.Turns(max(runtime.GOMAXPROCS(0)/2, 1))),
 	}
 }
 
@@ -106,8 +107,9 @@ func (s *Session) acquireDecodeSlot(size int) (release func(), err error) {
 	if size <= largeFrameBytes {
 		return func() {}, nil
 	}
-	if err := s.srv.decoding.Acquire(s.ctx, 1, s.caller(s.Principal()).Path()...); err != nil {
+	slot, err := s.srv.decoding.Acquire(s.ctx, s.caller(s.Principal()).Payer(), 1)
+	if err != nil {
 		return nil, err
 	}
-	return func() { s.srv.decoding.Release(1) }, nil
+	return slot.Release, nil
 }

@@ -9,12 +9,12 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -35,32 +35,25 @@ type Event struct {
 // Publisher wraps a Submitter with tracing and a process-wide limit on in-flight bytes. It is safe
 // for concurrent use.
 type Publisher struct {
-	submitter   *Submitter
-	tracer      trace.Tracer
-	metrics     *metrics.Metrics
-	maxBytes    int64
-	inFlight    *semaphore.Weighted
-	byCommunity *limit.KeyedSemaphore[int64]
-	byPerson    *limit.KeyedSemaphore[person]
+	submitter *Submitter
+	tracer    trace.Tracer
+	metrics   *metrics.Metrics
+	inFlight  *limit.Shares // bytes
 }
 
 // personWindow is the number of slots that one person's unfinished events may use, as counted by
-// slotsFor. It keeps the connections of one person from filling their community's window.
+// job.slots. It keeps the connections of one person from filling their community's window.
 const personWindow = 256
-
-type person struct {
-	community int64
-	key       nostr.PubKey
-}
 
 // NewPublisher returns a Publisher that allows up to maxBytes of events to await a verdict. One
 // community may use a quarter of that.
 func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.Metrics) *Publisher {
-	return &Publisher{
-		submitter: s, tracer: tracer, metrics: m, maxBytes: maxBytes, inFlight: semaphore.NewWeighted(maxBytes),
-		byCommunity: limit.NewKeyedSemaphore[int64](maxBytes / 4),
-		byPerson:    limit.NewKeyedSemaphore[person](personWindow),
-	}
+	inFlight := limit.NewShares(m.Meter(), "gateway.pending-events", limit.Capped(
+		limit.Cap{Per: limit.PerKnownPerson, Max: personWindow, Unit: bytesPerSlot},
+		limit.Cap{Per: limit.PerCommunity, Max: maxBytes / 4},
+		limit.Cap{Per: limit.Total, Max: maxBytes},
+	))
+	return &Publisher{submitter: s, tracer: tracer, metrics: m, inFlight: inFlight}
 }
 
 // PublishAsync blocks until ev fits within the byte limit and then submits it. It returns an error
@@ -69,24 +62,10 @@ func NewPublisher(s *Submitter, maxBytes int64, tracer trace.Tracer, m *metrics.
 //
 //nolint:spancheck // the Done callback ends the span
 func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event, done func(Verdict)) error {
-	size := min(int64(len(ev.Raw)), p.maxBytes)
-	community := ev.Community // the callback must not retain ev.Raw
-	sender := person{community, ev.Person}
-	var slots int64
-	if !ev.Person.IsZero() {
-		slots = int64(slotsFor(ev.Raw))
-	}
-	if err := p.byPerson.Acquire(ctx, sender, slots); err != nil {
+	payer := limit.Payer{Community: tenant.ID(ev.Community), Person: ev.Person}
+	share, err := p.inFlight.Acquire(ctx, payer, int64(len(ev.Raw)))
+	if err != nil {
 		return err
-	}
-	if err := p.byCommunity.Acquire(ctx, community, size); err != nil {
-		p.byPerson.Release(sender, slots)
-		return err
-	}
-	if err := p.inFlight.Acquire(ctx, size); err != nil {
-		p.byCommunity.Release(community, size)
-		p.byPerson.Release(sender, slots)
-		return context.Cause(ctx)
 	}
 	ctx, span := p.tracer.Start(ctx, "gateway.event", trace.WithNewRoot(),
 		trace.WithSpanKind(trace.SpanKindServer),
@@ -105,9 +84,7 @@ func (p *Publisher) PublishAsync(ctx context.Context, affinity uint64, ev Event,
 		},
 		Done: func(v Verdict) {
 			done(v)
-			p.inFlight.Release(size)
-			p.byCommunity.Release(community, size)
-			p.byPerson.Release(sender, slots)
+			share.Release()
 			if span.IsRecording() && !fault.Succeeded(v.Reason) {
 				span.SetAttributes(attribute.String(telemetry.KeyReason, v.Reason.String()))
 				span.SetStatus(codes.Error, v.Reason.String())

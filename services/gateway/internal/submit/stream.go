@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -25,11 +26,18 @@ type stream struct {
 	name string
 	rpc  grpc.BidiStreamingClient[ingestv1.PublishRequest, ingestv1.PublishResponse]
 
-	mu      sync.Mutex
-	lastRef uint64
-	queue   queue           // unsent
-	pending map[uint64]*job // sent, by ref
-	wake    chan struct{}   // wakes the sender
+	mu       sync.Mutex
+	lastRef  uint64
+	queue    limit.Queue[*job] // unsent, by community and affinity
+	pending  map[uint64]*job   // sent, by ref
+	inFlight map[int64]int     // the slots of pending, by community; has no zero entries
+	wake     chan struct{}     // wakes the sender
+}
+
+func newStream(name string) *stream {
+	return &stream{
+		name: name, pending: make(map[uint64]*job), inFlight: make(map[int64]int), wake: make(chan struct{}, 1),
+	}
 }
 
 var errDrained = errors.New("replica drained")
@@ -38,7 +46,7 @@ var errDrained = errors.New("replica drained")
 func (st *stream) enqueue(j *job) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	st.queue.push(j)
+	st.queue.Push(j, j.Event.GetCommunity(), j.Affinity)
 	st.notify()
 }
 
@@ -50,23 +58,27 @@ func (st *stream) notify() {
 }
 
 // nextBatch moves the next batch from queue to pending. It returns nil if the queue is empty or the
-// window is full.
+// window is full. It passes over a community whose own window is full, so one whose commits are stalled
+// cannot fill the stream.
 func (st *stream) nextBatch(cfg Config) *ingestv1.PublishRequest {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	var batch []*job
-	limit := min(cfg.BatchEvents, cfg.Window-len(st.pending))
+	hasRoom := func(j *job) bool { return st.inFlight[j.Event.GetCommunity()] < cfg.CommunityWindow }
+	size := min(cfg.BatchEvents, cfg.Window-len(st.pending))
 	bytes := 0
-	for len(batch) < limit {
-		next := st.queue.peek(cfg.CommunityWindow)
+	for len(batch) < size {
+		next := st.queue.Peek(hasRoom)
 		if next == nil {
 			break
 		}
-		bytes += proto.Size(next.Event)
+		bytes += proto.Size(next.Value.Event)
 		if len(batch) > 0 && bytes > cfg.BatchBytes {
 			break
 		}
-		batch = append(batch, st.queue.pop())
+		j := st.queue.Pop(next)
+		st.inFlight[j.Event.GetCommunity()] += j.slots()
+		batch = append(batch, j)
 	}
 	n := len(batch)
 	if n == 0 {
@@ -89,7 +101,7 @@ func (st *stream) complete(ref uint64) (*job, bool) {
 	defer st.mu.Unlock()
 	j, ok := st.pending[ref]
 	if ok {
-		st.queue.release(j)
+		st.releaseLocked(j)
 	}
 	delete(st.pending, ref)
 	if len(st.pending) == 0 {
@@ -98,11 +110,19 @@ func (st *stream) complete(ref uint64) (*job, bool) {
 	return j, ok
 }
 
+func (st *stream) releaseLocked(j *job) {
+	community := j.Event.GetCommunity()
+	st.inFlight[community] -= j.slots()
+	if st.inFlight[community] == 0 {
+		delete(st.inFlight, community)
+	}
+}
+
 // refill wakes the sender after verdicts have freed space in the window.
 func (st *stream) refill() {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	if !st.queue.empty() {
+	if !st.queue.Empty() {
 		st.notify()
 	}
 }
@@ -115,11 +135,11 @@ func (st *stream) expired(now time.Time) []*job {
 	for ref, j := range st.pending {
 		if now.After(j.deadline) {
 			late = append(late, j)
-			st.queue.release(j)
+			st.releaseLocked(j)
 			delete(st.pending, ref)
 		}
 	}
-	late = append(late, st.queue.remove(func(j *job) bool { return now.After(j.deadline) })...)
+	late = append(late, st.queue.RemoveFunc(func(j *job) bool { return now.After(j.deadline) })...)
 	if len(late) > 0 {
 		st.notify() // a leaving stream may now be idle
 	}
@@ -133,7 +153,7 @@ func (st *stream) end() (sent, unsent []*job) {
 	for _, ref := range slices.Sorted(maps.Keys(st.pending)) {
 		sent = append(sent, st.pending[ref])
 	}
-	unsent = st.queue.remove(func(*job) bool { return true })
+	unsent = st.queue.RemoveFunc(func(*job) bool { return true })
 	st.pending = nil
 	return sent, unsent
 }
@@ -141,7 +161,7 @@ func (st *stream) end() (sent, unsent []*job) {
 func (st *stream) idle() bool {
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return len(st.pending) == 0 && st.queue.empty()
+	return len(st.pending) == 0 && st.queue.Empty()
 }
 
 // serve keeps a stream to n open until n leaves or ctx is done.
@@ -163,7 +183,8 @@ func (s *Submitter) runStream(ctx context.Context, n rpc.Peer, left <-chan struc
 	if err != nil {
 		return err
 	}
-	st := &stream{name: n.Name, rpc: rpcStream, pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
+	st := newStream(n.Name)
+	st.rpc = rpcStream
 	var wg sync.WaitGroup
 	wg.Go(func() { cancel(s.send(ctx, st, left)) })
 	s.add(st)

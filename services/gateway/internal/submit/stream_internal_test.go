@@ -22,7 +22,7 @@ func newJob(affinity, ref uint64) *job {
 }
 
 func TestStream_LimitsInFlightEvents(t *testing.T) {
-	st := &stream{pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
+	st := newStream("")
 	cfg := Config{BatchEvents: 3, BatchBytes: 1 << 20, Window: 4, CommunityWindow: 4}
 	for range 10 {
 		st.enqueue(newJob(1, 0))
@@ -59,7 +59,7 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 		return string(got)
 	}
 	open := func(name string) *stream {
-		st := &stream{name: name, pending: make(map[uint64]*job), wake: make(chan struct{}, 1)}
+		st := newStream(name)
 		s.add(st)
 		return st
 	}
@@ -83,7 +83,7 @@ func TestSubmitter_KeepsOrderAcrossStreamFailures(t *testing.T) {
 
 func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
 	cfg := Config{BatchEvents: 10, BatchBytes: 1 << 20, Window: 10, CommunityWindow: 2}
-	st := &stream{pending: map[uint64]*job{}}
+	st := newStream("")
 	for i, community := range []int64{1, 1, 1, 1, 2} {
 		st.enqueue(&job{Submission: Submission{Affinity: uint64(i), Event: &ingestv1.Submission{Community: community}}})
 	}
@@ -98,8 +98,8 @@ func TestStream_StalledCommunityLeavesWindowForOthers(t *testing.T) {
 	st.complete(1)
 	require.Equal(t, []int64{1}, next())
 	require.Len(t, st.expired(time.Now()), 4)
-	require.Empty(t, st.queue.inFlight)
-	require.Empty(t, st.queue.jobs)
+	require.Empty(t, st.inFlight)
+	require.True(t, st.queue.Empty())
 }
 
 func TestPublisher_LimitsUnfinishedEventsPerPerson(t *testing.T) {

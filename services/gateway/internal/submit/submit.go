@@ -59,6 +59,12 @@ type job struct {
 	connectDeadline time.Time
 }
 
+// bytesPerSlot makes large events use more of a community's window, which therefore also limits the
+// community's share of ingest's memory.
+const bytesPerSlot = 8 << 10
+
+func (j *job) slots() int { return 1 + len(j.Event.GetRaw())/bytesPerSlot }
+
 func (j *job) fail(r fault.Reason) { j.Done(Verdict{Reason: r}) }
 
 // Submitter distributes submissions over the ingest replicas. It is safe for concurrent use.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -46,6 +47,8 @@ type Config struct {
 	OnRevoke func(context.Context, txn.Revocation)
 	// OnRoster is called for each changed huddle roster after its commit. Later commits wait for it.
 	OnRoster func(context.Context, *busv1.HuddleRoster)
+	// Meter may be nil.
+	Meter metric.Meter
 }
 
 // Store writes events. It is safe for concurrent use and starts no goroutines.
@@ -54,10 +57,10 @@ type Store struct {
 	cfg   Config
 	cache *authstate.Cache
 	clock atomic.Pointer[clockReading] // nil until the first call to Now
-	slots *limit.FairSemaphore         // connections available to non-batch work
+	slots *limit.Shares                // connections available to non-batch work
 	// modifying queues a community's calls to Modify, so that they do not each hold a slot while they
 	// wait for its lock.
-	modifying *limit.KeyedSemaphore[int64]
+	modifying *limit.Shares
 }
 
 // New returns a Store that uses pool.
@@ -65,8 +68,10 @@ func New(pool *pgxpool.Pool, cfg Config) *Store {
 	cfg.MaxEraseBytes = cmp.Or(cfg.MaxEraseBytes, defaultMaxEraseBytes)
 	slots := max(int(pool.Config().MaxConns)/nonBatchPoolDivisor, 1)
 	return &Store{
-		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(), slots: limit.NewFairSemaphore(slots, nil),
-		modifying: limit.NewKeyedSemaphore[int64](1),
+		DB: txn.DB{Pool: pool}, cfg: cfg, cache: authstate.NewCache(),
+		slots: limit.NewShares(cfg.Meter, "ingest.connections", limit.Turns(slots)),
+		modifying: limit.NewShares(cfg.Meter, "ingest.community-locks",
+			limit.Capped(limit.Cap{Per: limit.PerCommunity, Max: 1})),
 	}
 }
 

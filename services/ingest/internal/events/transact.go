@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -56,12 +57,13 @@ func (s *Store) transact(ctx context.Context, fn func(*transaction, *txn.Tx) err
 func (s *Store) Modify(
 	ctx context.Context, community int64, actor nostr.PubKey, fn func(*txn.Tx) error,
 ) (uint64, error) {
-	if err := s.modifying.Acquire(ctx, community, 1); err != nil {
+	turn, err := s.modifying.Acquire(ctx, limit.Payer{Community: tenant.ID(community)}, 1)
+	if err != nil {
 		return 0, fmt.Errorf("modify community: %w", err)
 	}
-	defer s.modifying.Release(community, 1)
+	defer turn.Release()
 	var version uint64
-	err := s.Transact(ctx, func(tx *txn.Tx) error {
+	err = s.Transact(ctx, func(tx *txn.Tx) error {
 		tx.Actor = actor
 		if err := tx.Enter(ctx, community); err != nil {
 			return err
@@ -101,10 +103,11 @@ func (s *Store) Precheck(ctx context.Context, community int64, actor nostr.PubKe
 // other and with the background jobs, which have no community in ctx.
 func (s *Store) withSlot(ctx context.Context, fn func(*pgx.Conn) error) error {
 	community, _ := tenant.From(ctx)
-	if err := s.slots.Acquire(ctx, 1, community); err != nil {
+	slot, err := s.slots.Acquire(ctx, limit.Payer{Community: community}, 1)
+	if err != nil {
 		return fmt.Errorf("wait for a connection slot: %w", err)
 	}
-	defer s.slots.Release(1)
+	defer slot.Release()
 	return s.Retry(ctx, fn)
 }
 

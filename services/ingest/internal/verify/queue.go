@@ -4,8 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/apiary-relay/apiary/pkg/fairqueue"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/pkg/limit"
 )
 
 // queue is a bounded job queue that is round-robin across clients.
@@ -14,7 +13,7 @@ type queue struct {
 	queued chan struct{} // one token per available job; sends never block
 
 	mu   sync.Mutex
-	jobs fairqueue.Queue[policy.Client, *Job] // guarded by mu
+	jobs limit.Queue[*Job] // guarded by mu
 }
 
 func newQueue(size int) *queue {
@@ -29,7 +28,7 @@ func (q *queue) add(ctx context.Context, j *Job) error {
 		return context.Cause(ctx)
 	}
 	q.mu.Lock()
-	q.jobs.Push(j.Submission.Client(), j)
+	q.jobs.Push(j, j.Submission.Client())
 	q.mu.Unlock()
 	q.queued <- struct{}{}
 	return nil
@@ -38,7 +37,7 @@ func (q *queue) add(ctx context.Context, j *Job) error {
 // take returns the next job. The caller must first receive a token from queued.
 func (q *queue) take() *Job {
 	q.mu.Lock()
-	j := q.jobs.Pop()
+	j := q.jobs.Pop(q.jobs.Peek(nil))
 	q.mu.Unlock()
 	<-q.slots
 	return j

@@ -83,7 +83,7 @@ type replica struct {
 
 func (f *fixture) start() replica {
 	log := slog.New(slog.NewTextHandler(f.Output(), nil))
-	cache, err := gitdir.NewCache(f.dir+"/cache", f.cfg.Limits(), f.catalog, log)
+	cache, err := gitdir.NewCache(f.dir+"/cache", f.cfg.Limits(), f.catalog, log, nil)
 	require.NoError(f, err)
 	f.Cleanup(func() { require.NoError(f, cache.Close()) })
 	server, err := git.New(f.cfg, git.Deps{

@@ -132,7 +132,7 @@ func TestCache_IsBoundedAndVerifiesDownloads(t *testing.T) {
 	snapshot, err := f.catalog.Snapshot(t.Context(), catalog.RepositoryID{Community: 1, Name: "site"})
 	require.NoError(t, err)
 	root := t.TempDir()
-	cache, err := gitdir.NewCache(root, gitdir.Limits{Disk: 100 << 10}, f.catalog, r.Log) // half of it fits one pack
+	cache, err := gitdir.NewCache(root, gitdir.Limits{Disk: 100 << 10}, f.catalog, r.Log, nil) // half of it fits one pack
 	require.NoError(t, err)
 	defer cache.Close()
 	open := func(i int) (*gitdir.Dir, error) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -34,7 +35,7 @@ type Config struct {
 	MaxRepoSize   int64         `help:"Maximum stored size of a Git repository, up to 4GiB." default:"1GiB" type:"size" advanced:""`
 	CacheSize     int64         `help:"Maximum disk space for cached Git packs and pushes in progress, in the data directory of each replica. A community may use half." default:"10GiB" type:"size" advanced:""`
 	MaxMemory     int64         `help:"Maximum combined memory of a replica's git processes on Linux. Each of --media.git.max-operations reserves 32MiB, and larger operations take turns with the rest." default:"3GiB" type:"size" advanced:""`
-	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half of what the others leave, and a person an eighth. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
+	MaxOperations int           `help:"Maximum number of concurrent Git requests per replica. A community may use half, and a person an eighth. A quarter is reserved for communities that use few. Other requests wait for up to 30 seconds." default:"32" min:"8" advanced:""`
 	Timeout       time.Duration `help:"Maximum duration of a Git request or a repack, up to 1h." default:"10m" advanced:""`
 }
 
@@ -79,7 +80,7 @@ type Server struct {
 
 	cfg       Config
 	installed bool
-	slots     *slots
+	slots     *limit.Shares
 	durations metric.Float64Histogram
 }
 
@@ -89,7 +90,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if err != nil {
 		deps.Log.Warn("git hosting is disabled; install git and restart to enable it", slog.Any(telemetry.KeyError, err))
 	}
-	s := &Server{Deps: deps, cfg: cfg, installed: err == nil, slots: newSlots(cfg.MaxOperations)}
+	s := &Server{Deps: deps, cfg: cfg, installed: err == nil, slots: newSlots(deps.Meter, int64(cfg.MaxOperations))}
 	mux := http.NewServeMux()
 	mux.Handle("GET /git/{owner}/{repo}/info/refs", s.serve("advertise", s.advertise))
 	mux.Handle("POST /git/{owner}/{repo}/git-upload-pack", s.serve("fetch", s.fetch))
@@ -148,12 +149,11 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	ctx := httpapi.WithCaller(r.Context(), caller)
 	r = r.WithContext(ctx)
 	// A snapshot can take megabytes, so waiting requests must not hold one.
-	person := catalog.User{Community: caller.Community, PubKey: caller.Person()}
-	release, err := s.slots.acquire(ctx, person, caller.Network())
+	slot, err := acquireSlot(ctx, s.slots, caller.Payer())
 	if err != nil {
 		return err
 	}
-	defer release()
+	defer slot.Release()
 	repo, err := s.authorize(r, caller, catalog.User{Community: caller.Community, PubKey: caller.PubKey})
 	if err != nil {
 		return err

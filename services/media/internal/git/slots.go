@@ -2,98 +2,39 @@ package git
 
 import (
 	"context"
-	"net/netip"
-	"sync"
 	"time"
+
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
 // slotTimeout is how long a request waits for a slot. Git does not retry rejected requests.
 const slotTimeout = 30 * time.Second
 
-// slots is a semaphore of which a community may hold half of what the other communities leave. Within a
-// community, a person may hold an eighth of all slots, and an IP address three eighths.
-type slots struct {
-	size int
-	// Requests wait for these first, so only a few of each person compete for a free slot.
-	people    *limit.KeyedSemaphore[catalog.User]
-	addresses *limit.KeyedSemaphore[address]
+// perLocalAddress is an address within one community, so that requests that wait for their community's
+// slots do not block that address's requests to another.
+var perLocalAddress = limit.Scope{Name: limit.PerAddress.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
+	return limit.Payer{Community: p.Community, Network: p.Network}, true
+}}
 
-	mu    sync.Mutex
-	total int
-	held  map[tenant.ID]int
-	freed chan struct{} // closed and replaced on every release
+// newSlots returns a pool of size concurrent requests, which must be at least 8.
+func newSlots(meter metric.Meter, size int64) *limit.Shares {
+	return limit.NewShares(meter, "media.git-requests", limit.Capped(
+		limit.Cap{Per: limit.PerPerson, Max: size / 8},
+		limit.Cap{Per: perLocalAddress, Max: size * 3 / 8},
+		limit.Cap{Per: limit.PerCommunity, Max: size / 2, Light: max(size/16, 1)},
+		limit.Cap{Per: limit.Total, Max: size, Reserve: size / 4},
+	))
 }
 
-type address struct {
-	community tenant.ID
-	network   netip.Prefix
-}
-
-func newSlots(size int) *slots {
-	return &slots{
-		size: size, held: map[tenant.ID]int{}, freed: make(chan struct{}),
-		people:    limit.NewKeyedSemaphore[catalog.User](int64(size / 8)),
-		addresses: limit.NewKeyedSemaphore[address](int64(size * 3 / 8)),
-	}
-}
-
-func (s *slots) acquire(ctx context.Context, person catalog.User, network netip.Prefix) (release func(), err error) {
-	busy := fault.New(fault.RateLimited, "too many concurrent git operations, try again").After(5 * time.Second)
+func acquireSlot(ctx context.Context, slots *limit.Shares, payer limit.Payer) (*limit.Grant, error) {
 	ctx, cancel := context.WithTimeout(ctx, slotTimeout)
 	defer cancel()
-	if s.people.Acquire(ctx, person, 1) != nil {
-		return nil, busy
+	slot, err := slots.Acquire(ctx, payer, 1)
+	if err != nil {
+		return nil, fault.New(fault.RateLimited, "too many concurrent git operations, try again").After(5 * time.Second)
 	}
-	from := address{person.Community, network}
-	if s.addresses.Acquire(ctx, from, 1) != nil {
-		s.people.Release(person, 1)
-		return nil, busy
-	}
-	releaseShares := func() {
-		s.addresses.Release(from, 1)
-		s.people.Release(person, 1)
-	}
-	for {
-		freed, ok := s.tryAcquire(person.Community)
-		if ok {
-			return func() {
-				s.release(person.Community)
-				releaseShares()
-			}, nil
-		}
-		select {
-		case <-freed:
-		case <-ctx.Done():
-			releaseShares()
-			return nil, busy
-		}
-	}
-}
-
-func (s *slots) tryAcquire(community tenant.ID) (freed <-chan struct{}, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.held[community] >= s.size-s.total {
-		return s.freed, false
-	}
-	s.total++
-	s.held[community]++
-	return nil, true
-}
-
-func (s *slots) release(community tenant.ID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.total--
-	s.held[community]--
-	if s.held[community] == 0 {
-		delete(s.held, community)
-	}
-	close(s.freed)
-	s.freed = make(chan struct{})
+	return slot, nil
 }

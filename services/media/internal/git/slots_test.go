@@ -11,21 +11,24 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 )
 
 func TestSlots_LimitPeopleAndCommunities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSlots(8)
+		s := newSlots(nil, 8)
+		var held []*limit.Grant
 		acquire := func(community tenant.ID, key byte) error {
 			network := netip.PrefixFrom(netip.AddrFrom4([4]byte{key}), 32)
-			_, err := s.acquire(t.Context(), catalog.User{Community: community, PubKey: nostr.PubKey{key}}, network)
+			payer := limit.Payer{Community: community, Person: nostr.PubKey{key}, Network: network}
+			slot, err := acquireSlot(t.Context(), s, payer)
+			held = append(held, slot)
 			return err
 		}
-		// Each community gets half of what the others leave.
+		// A community gets at most half, and the last quarter goes to those that have none.
 		for community, share := range []byte{4, 2, 1, 1, 0} {
 			for key := range share {
 				require.NoError(t, acquire(tenant.ID(community), key))
@@ -33,16 +36,17 @@ func TestSlots_LimitPeopleAndCommunities(t *testing.T) {
 			}
 			require.Error(t, acquire(tenant.ID(community), share))
 		}
-		time.AfterFunc(time.Second, func() { s.release(0) })
+		time.AfterFunc(time.Second, held[0].Release)
 		require.NoError(t, acquire(4, 0))
 	})
 }
 
 func TestSlots_LeaveRoomForOtherAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSlots(8)
+		s := newSlots(nil, 8)
 		acquire := func(key byte, network string) error {
-			_, err := s.acquire(t.Context(), catalog.User{PubKey: nostr.PubKey{key}}, netip.MustParsePrefix(network))
+			payer := limit.Payer{Person: nostr.PubKey{key}, Network: netip.MustParsePrefix(network)}
+			_, err := acquireSlot(t.Context(), s, payer)
 			return err
 		}
 		for key := range byte(3) {
@@ -54,7 +58,7 @@ func TestSlots_LeaveRoomForOtherAddresses(t *testing.T) {
 }
 
 func TestFetchResponse_KeepsClientWaitingAcrossAttempts(t *testing.T) {
-	cache, err := gitdir.NewCache(t.TempDir(), gitdir.Limits{Disk: 1 << 20}, nil, slog.New(slog.DiscardHandler))
+	cache, err := gitdir.NewCache(t.TempDir(), gitdir.Limits{Disk: 1 << 20}, nil, slog.New(slog.DiscardHandler), nil)
 	require.NoError(t, err)
 	defer cache.Close()
 	var out bytes.Buffer

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/panics"
@@ -76,8 +78,10 @@ type entry struct {
 }
 
 // NewCache returns an empty cache. Processes may share root: each locks the first free subdirectory
-// and removes what a previous process left there.
-func NewCache(root string, limits Limits, source *catalog.Catalog, log *slog.Logger) (*Cache, error) {
+// and removes what a previous process left there. meter may be nil.
+func NewCache(
+	root string, limits Limits, source *catalog.Catalog, log *slog.Logger, meter metric.Meter,
+) (*Cache, error) {
 	for i := 0; ; i++ {
 		lock, err := datadir.Open(filepath.Join(root, strconv.Itoa(i)))
 		if errors.As(err, new(*datadir.LockedError)) {
@@ -87,7 +91,7 @@ func NewCache(root string, limits Limits, source *catalog.Catalog, log *slog.Log
 		}
 		c := &Cache{
 			catalog: source, lock: lock, path: lock.Path("files"), size: limits.Disk, log: log,
-			memory: newTiers(limits.Memory), usedBy: map[tenant.ID]int64{}, entries: map[string]*entry{},
+			memory: newTiers(meter, limits.Memory), usedBy: map[tenant.ID]int64{}, entries: map[string]*entry{},
 		}
 		_ = os.RemoveAll(c.path) // the git processes of a killed replica may still be writing
 		if err := os.MkdirAll(c.path, 0o700); err != nil {

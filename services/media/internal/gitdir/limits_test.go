@@ -18,7 +18,7 @@ import (
 
 func newCache(t *testing.T, limits Limits) *Cache {
 	t.Helper()
-	c, err := NewCache(t.TempDir(), limits, nil, slog.New(slog.DiscardHandler))
+	c, err := NewCache(t.TempDir(), limits, nil, slog.New(slog.DiscardHandler), nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
@@ -51,7 +51,7 @@ func TestCache_LimitsCommunityToHalf(t *testing.T) {
 func TestTiers_FitTheLimitAndLeaveSlotsForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const shared = 2 << 30
-		tiers := newTiers(shared)
+		tiers := newTiers(nil, shared)
 		var running sync.WaitGroup
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -7,10 +7,11 @@ import (
 	"io"
 	"slices"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
-	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
@@ -37,29 +38,25 @@ var errOutOfMemory = fault.Wrap(fault.Invalid, "git ran out of memory; try fewer
 // tier is a memory limit and the commands that have it. It is safe for concurrent use.
 type tier struct {
 	heap int64 // per process, in bytes
-
-	// These are nil if any number of commands may run.
-	slots       *limit.FairSemaphore
-	communities *limit.KeyedSemaphore[tenant.ID]
-	people      *limit.KeyedSemaphore[person]
-}
-
-type person struct {
-	community tenant.ID
-	key       nostr.PubKey
+	// slots is nil if any number of commands may run.
+	slots *limit.Shares
 }
 
 // newTiers returns the limits in ascending order. Three eighths of shared go to the medium slots, and
 // the rest to one large slot.
-func newTiers(shared int64) []*tier {
-	newTier := func(total int64, slots int) *tier {
-		return &tier{
-			heap: total / int64(slots*commandProcesses), slots: limit.NewFairSemaphore(slots, nil),
-			communities: limit.NewKeyedSemaphore[tenant.ID](int64(slots - 1)),
-			people:      limit.NewKeyedSemaphore[person](int64(slots / 2)),
-		}
+func newTiers(meter metric.Meter, shared int64) []*tier {
+	newTier := func(name string, total, slots int64) *tier {
+		return &tier{heap: total / (slots * commandProcesses), slots: limit.NewShares(meter, name, limit.Capped(
+			limit.Cap{Per: limit.PerPerson, Max: slots / 2},
+			limit.Cap{Per: limit.PerCommunity, Max: slots - 1},
+			limit.Cap{Per: limit.Total, Max: slots},
+		))}
 	}
-	return []*tier{{heap: OperationMemory / commandProcesses}, newTier(shared/8*3, mediumSlots), newTier(shared/8*5, 1)}
+	return []*tier{
+		{heap: OperationMemory / commandProcesses},
+		newTier("media.git-medium-memory", shared/8*3, mediumSlots),
+		newTier("media.git-large-memory", shared/8*5, 1),
+	}
 }
 
 // withSlot calls fn once the caller in ctx has a slot. Communities take turns, and so do their people.
@@ -67,19 +64,11 @@ func (t *tier) withSlot(ctx context.Context, community tenant.ID, fn func() erro
 	if t.slots == nil {
 		return fn()
 	}
-	caller := person{community, httpapi.CallerFrom(ctx).Person()}
-	if err := t.people.Acquire(ctx, caller, 1); err != nil {
+	slot, err := t.slots.Acquire(ctx, limit.Payer{Community: community, Person: httpapi.CallerFrom(ctx).Person()}, 1)
+	if err != nil {
 		return err
 	}
-	defer t.people.Release(caller, 1)
-	if err := t.communities.Acquire(ctx, community, 1); err != nil {
-		return err
-	}
-	defer t.communities.Release(community, 1)
-	if err := t.slots.Acquire(ctx, 1, community, caller); err != nil {
-		return err
-	}
-	defer t.slots.Release(1)
+	defer slot.Release()
 	return fn()
 }
 

@@ -46,9 +46,6 @@ type Deps struct {
 	Meter   metric.Meter
 }
 
-// maxRateLimitKeys is the number of clients that the rate limiter tracks.
-const maxRateLimitKeys = 1 << 16
-
 type server struct {
 	Deps
 	cfg Config
@@ -56,7 +53,7 @@ type server struct {
 	inspector    *inspect.Inspector
 	mirrorClient *http.Client
 	slots        *uploadSlots
-	uploadRate   *limit.Keyed[catalog.User]
+	uploadRate   *limit.Shares
 
 	requests       metric.Float64Histogram
 	sent, received metric.Int64Counter
@@ -81,11 +78,10 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	s := &server{
 		Deps: deps, cfg: cfg, mirrorClient: mirrorClient,
 		inspector: inspect.New(),
-		slots: &uploadSlots{
-			maxUploads: cfg.MaxUploads, maxBytes: deps.Spool.Size(), shares: map[any]*share{},
-			minShareBytes: 2 * cfg.MaxBlobSize, // stripping metadata makes a copy
-		},
-		uploadRate: limit.NewKeyed[catalog.User](float64(cfg.UploadRate)/60, cfg.UploadRate, maxRateLimitKeys),
+		// A share must fit a file and the copy without its metadata.
+		slots: newUploadSlots(deps.Meter, int64(cfg.MaxUploads), deps.Spool.Size(), 2*cfg.MaxBlobSize),
+		uploadRate: limit.NewShares(deps.Meter, "media.upload-rate",
+			limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: float64(cfg.UploadRate) / 60, Burst: cfg.UploadRate})),
 	}
 	mux := http.NewServeMux()
 	for pattern, h := range s.routes() {

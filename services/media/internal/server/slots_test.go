@@ -7,21 +7,21 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
 
 func acquireSlot(t *testing.T, s *uploadSlots, community tenant.ID, ip, key byte) *slot {
 	t.Helper()
 	network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, ip}), 32)
-	sl, err := s.acquire(catalog.User{Community: community, PubKey: nostr.PubKey{key}}, network)
+	sl, err := s.acquire(limit.Payer{Community: community, Person: nostr.PubKey{key}, Network: network})
 	require.NoError(t, err)
 	return sl
 }
 
 func TestSlot_LimitsShareOfSpool(t *testing.T) {
-	s := &uploadSlots{maxUploads: 128, maxBytes: 8, shares: map[any]*share{}}
+	s := newUploadSlots(nil, 128, 8, 0)
 	var slots []*slot
 	write := func(community tenant.ID, ip, key byte) error {
 		sl := acquireSlot(t, s, community, ip, key)
@@ -42,12 +42,14 @@ func TestSlot_LimitsShareOfSpool(t *testing.T) {
 	for _, sl := range slots[1:] {
 		sl.release()
 	}
-	require.Empty(t, s.shares)
+	for key := range byte(3) {
+		require.NoError(t, write(1, key, key), "the community's whole share is free again")
+	}
 }
 
 func TestSlot_DecodeBacklogDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+		s := newUploadSlots(nil, 128, 0, 0)
 		started, finish := make(chan string, 16), make(chan error)
 		defer close(finish)
 		start := func(name string, sl *slot) {
@@ -73,20 +75,21 @@ func TestSlot_DecodeBacklogDoesNotStarveOthers(t *testing.T) {
 func hoard(s *uploadSlots, community tenant.ID, addresses []byte, size int) {
 	for key := range 256 {
 		network := netip.PrefixFrom(netip.AddrFrom4([4]byte{192, 0, 2, addresses[key%len(addresses)]}), 32)
-		if sl, err := s.acquire(catalog.User{Community: community, PubKey: nostr.PubKey{0, byte(key)}}, network); err == nil {
+		payer := limit.Payer{Community: community, Person: nostr.PubKey{0, byte(key)}, Network: network}
+		if sl, err := s.acquire(payer); err == nil {
 			sl.Write(make([]byte, size))
 		}
 	}
 }
 
 func TestSlot_FewAddressesCannotTakeACommunitysSlots(t *testing.T) {
-	s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+	s := newUploadSlots(nil, 128, 0, 0)
 	hoard(s, 1, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 0)
 	acquireSlot(t, s, 1, 100, 100)
 }
 
 func TestSlot_FewAddressesCannotTakeTheReplicasSlots(t *testing.T) {
-	s := &uploadSlots{maxUploads: 128, shares: map[any]*share{}}
+	s := newUploadSlots(nil, 128, 0, 0)
 	for community := range byte(4) {
 		hoard(s, tenant.ID(community+1), []byte{2 * community, 2*community + 1}, 0)
 	}
@@ -94,7 +97,7 @@ func TestSlot_FewAddressesCannotTakeTheReplicasSlots(t *testing.T) {
 }
 
 func TestSlot_FewAddressesCannotTakeACommunitysSpool(t *testing.T) {
-	s := &uploadSlots{maxUploads: 128, maxBytes: 1024, shares: map[any]*share{}}
+	s := newUploadSlots(nil, 128, 1024, 0)
 	hoard(s, 1, []byte{1, 2, 3, 4, 5, 6, 7, 8}, 64)
 	_, err := acquireSlot(t, s, 1, 100, 100).Write(make([]byte, 8))
 	require.NoError(t, err)

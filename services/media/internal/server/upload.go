@@ -106,11 +106,13 @@ func (s *server) upload(rt route) handler {
 		if err != nil {
 			return err
 		}
-		if wait, ok := s.uploadRate.Allow(u.access.Person, 1, time.Now()); !ok {
+		payer := httpapi.CallerFrom(ctx).Payer()
+		payer.Person = u.access.Person.PubKey
+		if refusal := s.uploadRate.Charge(payer, 1, time.Now()); refusal != nil {
 			message := fmt.Sprintf("too many uploads (maximum %d per minute)", s.cfg.UploadRate)
-			return fault.New(fault.RateLimited, message).After(wait + time.Second)
+			return fault.New(fault.RateLimited, message).After(refusal.Wait + time.Second)
 		}
-		if u.slot, err = s.slots.acquire(u.access.Person, httpapi.CallerFrom(ctx).Network()); err != nil {
+		if u.slot, err = s.slots.acquire(payer); err != nil {
 			return err
 		}
 		defer u.slot.release()

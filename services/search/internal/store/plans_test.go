@@ -152,7 +152,7 @@ var logScans = regexp.MustCompile(` on event.*`)
 // Each statement must have its golden plan on both empty and populated tables. It must read few
 // rows beyond its limit, allowing for hidden events and the row that ends a tie.
 func TestPlans_MatchGolden(t *testing.T) {
-	s := New(pgtest.New(t), time.Minute, time.Minute)
+	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
 	db := fixture.New(t.Context(), s.pool)
 	before := map[string]string{}
 	for _, c := range statements(t) {
@@ -188,7 +188,7 @@ func TestPlans_MatchGolden(t *testing.T) {
 // Most replies in this thread are too deep or have the wrong kind. Deep replies must not be read,
 // and the others must count toward the scan limit.
 func TestReplies_BoundsRowsScanned(t *testing.T) {
-	s := New(pgtest.New(t), time.Minute, time.Minute)
+	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
 	db := fixture.New(t.Context(), s.pool)
 	community := db.Community(t, "open")
 	db.Channel(t, community, "lobby", "open")
@@ -219,7 +219,7 @@ FROM ingest.events`, root[:])
 
 // A page must not read the earlier or later events of its second.
 func TestRows_BoundsRowsScannedWithinSecond(t *testing.T) {
-	s := New(pgtest.New(t), time.Minute, time.Minute)
+	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
 	db := fixture.New(t.Context(), s.pool)
 	r := access.Reader{Community: db.Community(t, "open"), Now: fixture.End}
 	db.Load(t, r.Community, `

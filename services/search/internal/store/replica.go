@@ -64,7 +64,7 @@ type Replica struct {
 
 // UseReplica makes event queries run on r whenever it is current. Call it before using s.
 func (s *Store) UseReplica(r *Replica) {
-	r.store = New(r.Pool, r.MaxWait, s.queryTimeout)
+	r.store = New(r.Pool, r.MaxWait, s.queryTimeout, nil)
 	s.replica = r
 }
 

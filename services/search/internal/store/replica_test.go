@@ -39,7 +39,7 @@ type replicated struct {
 }
 
 func (r *replicated) connect(primary, standby *pgxpool.Pool, wait time.Duration) {
-	r.store = New(primary, time.Minute, time.Minute)
+	r.store = New(primary, time.Minute, time.Minute, nil)
 	r.store.UseReplica(&Replica{
 		Pool: standby, MaxWait: wait, Observe: func(_ context.Context, err error) { r.fallback = err },
 	})

@@ -27,7 +27,7 @@ func TestPlans_AtScale(t *testing.T) {
 		t.Skip("run make bench NAME=scale")
 	}
 	seed := func(n int) *Store {
-		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute) // one database per TB
+		s := New(pgtest.New(&struct{ testing.TB }{t}), time.Minute, time.Minute, nil) // one database per TB
 		fixture.New(t.Context(), s.pool).Seed(t, n)
 		return s
 	}

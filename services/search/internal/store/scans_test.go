@@ -131,7 +131,7 @@ func TestStatements_UseIndexes(t *testing.T) {
 	for i, text := range lists {
 		all[fmt.Sprintf("lists[%d]", i)] = text
 	}
-	s := New(pgtest.New(t), time.Minute, time.Minute)
+	s := New(pgtest.New(t), time.Minute, time.Minute, nil)
 	var b strings.Builder
 	require.NoError(t, s.read(t.Context(), func(ctx context.Context, conn *pgx.Conn) error {
 		b.Reset()

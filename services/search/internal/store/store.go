@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -25,7 +26,7 @@ type Store struct {
 	acquireTimeout, queryTimeout time.Duration
 	// bulk limits the connections used by potentially slow reads. The remainder is reserved for host
 	// lookups and access checks. Communities take turns.
-	bulk *limit.FairSemaphore
+	bulk *limit.Shares
 	// replica is nil if all reads use pool.
 	replica *Replica
 }
@@ -37,15 +38,15 @@ const (
 )
 
 // New returns a Store that uses pool. acquireTimeout limits the wait for a connection, and
-// queryTimeout limits each read once it has one.
-func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration) *Store {
+// queryTimeout limits each read once it has one. meter may be nil.
+func New(pool *pgxpool.Pool, acquireTimeout, queryTimeout time.Duration, meter metric.Meter) *Store {
 	bulkConns := int(pool.Config().MaxConns)
 	if bulkConns >= minConnsToReserve {
 		bulkConns -= reservedConns
 	}
 	return &Store{
 		pool: pool, acquireTimeout: acquireTimeout, queryTimeout: queryTimeout,
-		bulk: limit.NewFairSemaphore(bulkConns, nil),
+		bulk: limit.NewShares(meter, "search.connections", limit.Turns(bulkConns)),
 	}
 }
 
@@ -94,10 +95,11 @@ func (s *Store) readBulk(ctx context.Context, fn func(context.Context, *pgx.Conn
 	acquireCtx, cancel := context.WithTimeoutCause(ctx, s.acquireTimeout, errAcquireTimeout)
 	defer cancel()
 	community, _ := tenant.From(ctx)
-	if err := s.bulk.Acquire(acquireCtx, 1, community); err != nil {
-		return toFault(ctx, fmt.Errorf("acquire query slot: %w", context.Cause(acquireCtx)))
+	slot, err := s.bulk.Acquire(acquireCtx, limit.Payer{Community: community}, 1)
+	if err != nil {
+		return toFault(ctx, fmt.Errorf("acquire query slot: %w", err))
 	}
-	defer s.bulk.Release(1)
+	defer slot.Release()
 	return s.read(ctx, fn)
 }
 

@@ -9,10 +9,13 @@ import (
 	"log/slog"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/quota/usage"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // A person's events per second on one replica. The values are those that a gateway allows a person by
@@ -22,33 +25,34 @@ const (
 	personBurst = 4000
 	// bytesPerEvent is the size that counts as one more event toward a person's rate.
 	bytesPerEvent = 4 << 10
-
-	trackedPeople = 1 << 16
 )
 
-// Person identifies a user, together with their agents, in one community. Key is 32 raw bytes.
-type Person struct {
-	Community int64
-	Key       string
+// Payer returns the payer for a person's key as the database holds it, which is empty if it is unknown.
+func Payer(community int64, person []byte) limit.Payer {
+	p := limit.Payer{Community: tenant.ID(community)}
+	copy(p.Person[:], person)
+	return p
 }
 
 // Account is what an event is charged to.
 type Account struct {
-	Person
+	limit.Payer
 	// Quotas holds the community's overrides, by name.
 	Quotas map[string]int64
 }
 
 // Budget is safe for concurrent use.
 type Budget struct {
-	people      *limit.Keyed[Person]
+	people      *limit.Shares
 	communities *usage.Tracker
 }
 
-// New returns a Budget. Until Run is called, it does not see the usage of other processes.
-func New() *Budget {
+// New returns a Budget. Until Run is called, it does not see the usage of other processes. meter
+// may be nil.
+func New(meter metric.Meter) *Budget {
 	return &Budget{
-		people:      limit.NewKeyed[Person](personRate, personBurst, trackedPeople),
+		people: limit.NewShares(meter, "workflow.event-rate",
+			limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: personRate, Burst: personBurst})),
 		communities: usage.NewFollower("workflow-"+rand.Text(), quota.EventRate),
 	}
 }
@@ -60,18 +64,18 @@ func (b *Budget) Run(ctx context.Context, bus usage.Bus, log *slog.Logger) {
 
 // Admit charges one event, or returns a fault.RateLimited error that says when to retry.
 func (b *Budget) Admit(a Account, now time.Time) error {
-	if wait, ok := b.people.Allow(a.Person, 1, now); !ok {
+	if refusal := b.people.Charge(a.Payer, 1, now); refusal != nil {
 		message := fmt.Sprintf("too many events from the workflows and webhooks of one person (maximum %d per second)",
 			personRate)
-		return fault.New(fault.RateLimited, message).After(max(wait, time.Second))
+		return fault.New(fault.RateLimited, message).After(max(refusal.Wait, time.Second))
 	}
-	b.communities.Configure(a.Community, "", a.Quotas)
-	return b.communities.Charge(a.Community, quota.EventRate, now)
+	b.communities.Configure(int64(a.Community), "", a.Quotas)
+	return b.communities.Charge(int64(a.Community), quota.EventRate, now)
 }
 
 // Spend charges what was published beyond the one event of Admit: a number of further events, and the
 // content of all of them in bytes. Later calls to Admit fail until the debt is repaid.
 func (b *Budget) Spend(a Account, events, size int, now time.Time) {
-	b.people.Spend(a.Person, events+size/bytesPerEvent, now)
-	b.communities.Spend(a.Community, quota.EventRate, events, now)
+	b.people.Spend(a.Payer, events+size/bytesPerEvent, now)
+	b.communities.Spend(int64(a.Community), quota.EventRate, events, now)
 }

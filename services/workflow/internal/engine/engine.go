@@ -80,15 +80,15 @@ type Engine struct {
 	webhooks *http.Client
 	versions *lru.Cache[string, *workflow.Definition]
 	// triggerTime limits each community's share of HandleEvents. A token is one microsecond.
-	triggerTime *limit.Keyed[int64]
+	triggerTime *limit.Shares
 	// filterTime limits each person's share of that time. It runs on the clock of the events, so that
 	// catching up after an outage does not exhaust it.
-	filterTime *limit.Keyed[budget.Person]
+	filterTime *limit.Shares
 	// eventClocks holds that clock for each community. It does not go back when events are read again.
 	eventClocks *lru.Cache[int64, time.Time]
 	// connections limits the loads and saves of runs to half of the pool. Triggers, schedules and requests
 	// would otherwise queue behind every executing run for each of their statements.
-	connections *limit.FairSemaphore
+	connections *limit.Shares
 	// jobs inserts all jobs. It also executes them, except behind a connection pooler, which does not
 	// support LISTEN. There, pollingJobs executes them.
 	jobs, pollingJobs *river.Client[pgx.Tx]
@@ -100,9 +100,12 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 		cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
 		log: telemetry.Sampled(deps.Log, logInterval),
 	}
-	e.triggerTime = limit.NewKeyed[int64](triggerTimeRate, triggerTimeBurst, trackedCommunities)
-	e.connections = limit.NewFairSemaphore(max(int(deps.DB.Config().MaxConns)/2, 1), nil)
-	e.filterTime = limit.NewKeyed[budget.Person](filterTimeRate, filterTimeBurst, trackedPeople)
+	e.triggerTime = limit.NewShares(deps.Meter, "workflow.trigger-time",
+		limit.Rated(limit.Rate{Per: limit.PerCommunity, PerSecond: triggerTimeRate, Burst: triggerTimeBurst}))
+	e.filterTime = limit.NewShares(deps.Meter, "workflow.filter-time",
+		limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: filterTimeRate, Burst: filterTimeBurst}))
+	e.connections = limit.NewShares(deps.Meter, "workflow.run-connections",
+		limit.Turns(max(int(deps.DB.Config().MaxConns)/2, 1)))
 	var err error
 	e.webhooks, err = safehttp.New(safehttp.Config{
 		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes, Allow: cfg.WebhookAllow,
@@ -113,7 +116,7 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 	if e.versions, err = lru.New[string, *workflow.Definition](cachedVersions); err != nil {
 		return nil, err
 	}
-	if e.eventClocks, err = lru.New[int64, time.Time](trackedPeople); err != nil {
+	if e.eventClocks, err = lru.New[int64, time.Time](trackedCommunities); err != nil {
 		return nil, err
 	}
 	if e.metrics, err = newMetrics(deps.Meter, deps.DB); err != nil {

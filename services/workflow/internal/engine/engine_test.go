@@ -199,7 +199,7 @@ func TestHandleEvents_SkipsStaleAndExpiredEvents(t *testing.T) {
 
 func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
 	f := newFixture(t)
-	f.triggerTime = limit.NewKeyed[int64](0, 0, 0)
+	f.triggerTime = limit.NewShares(nil, "unlimited", limit.Rated())
 	community := f.create("on: message_posted", postStep).Community
 	f.deliver(community, "alice", time.Now())
 	for range maxChainRuns + 1 {
@@ -215,7 +215,8 @@ func TestHandleEvents_LimitsRunsPerChain(t *testing.T) {
 
 func TestHandleEvents_DefersOnlyCommunityOverBudget(t *testing.T) {
 	f := newFixture(t)
-	f.triggerTime = limit.NewKeyed[int64](0.01, 5, 2) // one event uses up the budget
+	// One event uses up the budget.
+	f.triggerTime = limit.NewShares(nil, "", limit.Rated(limit.Rate{Per: limit.PerCommunity, PerSecond: 0.01, Burst: 5}))
 	busy, quiet := f.create("on: message_posted", postStep).Community, f.create("on: message_posted", postStep).Community
 	f.deliver(busy, "alice", time.Now())
 	require.ErrorIs(t, f.HandleEvents(t.Context(), f.batch(busy, "bob", time.Now())), errOverShare)

@@ -14,10 +14,12 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
@@ -40,14 +42,13 @@ const (
 	// One community's events may occupy a replica for half of the time, in microseconds per second.
 	triggerTimeRate    = 500_000
 	triggerTimeBurst   = 5_000_000
-	trackedCommunities = 1024
+	trackedCommunities = 1 << 16
 
 	// The filters of one person's workflows may take a fifth of the time between events. One evaluation
 	// counts up to maxFilterCharge, because the process may have been paused during it.
 	filterTimeRate  = 200_000
 	filterTimeBurst = 2_000_000
 	maxFilterCharge = 100 * time.Millisecond
-	trackedPeople   = 1 << 16
 )
 
 // Moves the cursor, without waiting for the disk, unless the batch has a command ($5), a workflow may
@@ -255,10 +256,11 @@ func (s *starter) handle(ctx context.Context, m *commitlog.Message, listeners []
 	if at, ok := ev.Expiration(); ok && at <= start.Unix() { // hidden, but not yet deleted
 		return nil
 	}
-	if _, ok := s.triggerTime.Allow(src.community, 1, start); !ok {
+	payer := limit.Payer{Community: tenant.ID(src.community)}
+	if s.triggerTime.Charge(payer, 1, start) != nil {
 		return errOverShare
 	}
-	defer func() { s.triggerTime.Spend(src.community, int(time.Since(start).Microseconds()), start) }()
+	defer func() { s.triggerTime.Spend(payer, int(time.Since(start).Microseconds()), start) }()
 	t, err := s.eventTrigger(ctx, src, ev)
 	if err != nil {
 		return err

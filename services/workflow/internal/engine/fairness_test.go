@@ -111,7 +111,7 @@ func TestAdvance_WaitsForRateOfPerson(t *testing.T) {
 	f.addAgent(busy.Community, "bot")
 	delegated := f.trigger(f.copyFor(busy, "bot", 1))
 	other := f.trigger(f.copyFor(busy, "bob", 1))
-	account := budget.Account{Person: budget.Person{Community: busy.Community, Key: string(owner[:])}}
+	account := budget.Account{Payer: budget.Payer(busy.Community, owner[:])}
 	f.budget.Spend(account, 0, 1<<30, time.Now().Add(time.Hour))
 	wait, err := f.step(delegated)
 	require.NoError(t, err)
@@ -136,7 +136,8 @@ func TestAdvance_WaitsForQuotaOfCommunity(t *testing.T) {
 
 func TestHandleEvents_SkipsOnlyPersonWithSlowFilters(t *testing.T) {
 	f := newFixture(t)
-	f.filterTime = limit.NewKeyed[budget.Person](0.01, 1, 2) // one evaluation uses up the budget
+	// One evaluation uses up the budget.
+	f.filterTime = limit.NewShares(nil, "", limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: 0.01, Burst: 1}))
 	busy := f.create("on: message_posted", postStep)
 	f.deliver(busy.Community, "alice", time.Now())
 	other := f.copyFor(busy, "bob", 1)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -81,9 +82,7 @@ type liveWorkflow struct {
 	Person     []byte
 }
 
-func (w *liveWorkflow) person() budget.Person {
-	return budget.Person{Community: w.Community, Key: string(w.Person)}
-}
+func (w *liveWorkflow) payer() limit.Payer { return budget.Payer(w.Community, w.Person) }
 
 func (w *liveWorkflow) runID(dedupKey string) uuid.UUID { return uuid.NewSHA1(w.Key, []byte(dedupKey)) }
 
@@ -116,7 +115,7 @@ type starter struct {
 	eventTime   time.Time      // the community's event clock, if the triggers are events
 	communities map[int64]bool // have new pending runs
 	skips       map[skipKey]workflow.Skip
-	backlogs    map[budget.Person]int // the weight of pending runs, once it has been read
+	backlogs    map[limit.Payer]int // the weight of pending runs, once it has been read
 }
 
 type skipKey struct {
@@ -126,7 +125,7 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{
-		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}, backlogs: map[budget.Person]int{},
+		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}, backlogs: map[limit.Payer]int{},
 	}
 }
 
@@ -174,7 +173,7 @@ func (s *starter) start(
 		return s.skip(w, t, errBacklogFull), nil
 	}
 	if inserted {
-		s.backlogs[w.person()] += weight(t)
+		s.backlogs[w.payer()] += weight(t)
 	}
 	storedHash := payloadHash
 	if err == nil && !inserted {
@@ -193,14 +192,14 @@ func (s *starter) start(
 
 // backlog returns the weight of the pending runs of w's person.
 func (s *starter) backlog(ctx context.Context, w *liveWorkflow) (int, error) {
-	backlog, known := s.backlogs[w.person()]
+	backlog, known := s.backlogs[w.payer()]
 	if known {
 		return backlog, nil
 	}
 	if err := s.conn().QueryRow(ctx, sqlBacklog, w.Community, w.Person).Scan(&backlog); err != nil {
 		return 0, fmt.Errorf("count pending runs: %w", err)
 	}
-	s.backlogs[w.person()] = backlog
+	s.backlogs[w.payer()] = backlog
 	return backlog, nil
 }
 
@@ -245,11 +244,11 @@ func (s *starter) skipReason(w *liveWorkflow, d *workflow.Definition, t *workflo
 		return errOwnerAccess
 	}
 	if !s.eventTime.IsZero() {
-		if _, ok := s.filterTime.Allow(w.person(), 1, s.eventTime); !ok {
+		if s.filterTime.Charge(w.payer(), 1, s.eventTime) != nil {
 			return errSlowFilters
 		}
 		defer func(start time.Time) {
-			s.filterTime.Spend(w.person(), int(min(time.Since(start), maxFilterCharge).Microseconds()), s.eventTime)
+			s.filterTime.Spend(w.payer(), int(min(time.Since(start), maxFilterCharge).Microseconds()), s.eventTime)
 		}(time.Now())
 	}
 	switch matches, err := d.Matches(t); {

@@ -11,6 +11,7 @@ import (
 	"github.com/riverqueue/river"
 
 	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -71,17 +72,18 @@ RETURNING id, revision`
 var errStale = errors.New("run changed concurrently")
 
 func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
-	if err := e.connections.Acquire(ctx, 1, "load"); err != nil { // the run's community is not known yet
+	slot, err := e.connections.Acquire(ctx, limit.Payer{}, 1) // the run's community is not known yet
+	if err != nil {
 		return nil, err
 	}
-	defer e.connections.Release(1)
+	defer slot.Release()
 	r := &run{id: id}
 	var (
 		version   []byte
 		ownerRole *string
 		person    []byte
 	)
-	err := e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
+	err = e.db.QueryRow(ctx, sqlLoadRun, id).Scan(
 		&r.revision, &r.status, &r.state, &r.trigger, &r.stepStartedAt, &r.outbox, &r.community, &version,
 		&r.key, &r.workflowID, &r.channelID, &r.owner, &r.signingKey, &ownerRole, &r.suspended, &r.chain, &r.mayCall,
 		&person, &r.account.Quotas)
@@ -90,7 +92,7 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("read run: %w", err)
 	}
-	r.account.Person = budget.Person{Community: r.community, Key: string(person)}
+	r.account.Payer = budget.Payer(r.community, person)
 	r.deleted = ownerRole == nil
 	if !r.deleted {
 		r.ownerRole = *ownerRole
@@ -103,11 +105,12 @@ func (e *Engine) load(ctx context.Context, id uuid.UUID) (*run, error) {
 // save commits a transition and inserts the jobs that follow from it. It returns errStale if the
 // run has changed since it was loaded.
 func (e *Engine) save(ctx context.Context, r *run) error {
-	if err := e.connections.Acquire(ctx, 1, r.community, r.account.Key); err != nil {
+	slot, err := e.connections.Acquire(ctx, r.account.Payer, 1)
+	if err != nil {
 		return err
 	}
-	defer e.connections.Release(1)
-	err := postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
+	defer slot.Release()
+	err = postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		var b pgx.Batch
 		var jobs []river.InsertManyParams
 		if r.status != workflow.Pending {

@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -85,7 +86,7 @@ type Service struct {
 	db       *pgxpool.Pool
 	relay    ingestv1.RelayServiceClient
 	budget   *budget.Budget
-	rates    *rates
+	rates    *limit.Shares
 	requests metric.Int64Counter
 }
 
@@ -98,7 +99,8 @@ func New(
 	if err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	return &Service{db: db, relay: relay, budget: events, rates: newRates(), requests: requests}, nil
+	rates := limit.NewShares(meter, "workflow.webhook-rate", requestRates)
+	return &Service{db: db, relay: relay, budget: events, rates: rates, requests: requests}, nil
 }
 
 // channel is a row of sqlChannel.

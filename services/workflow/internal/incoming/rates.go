@@ -1,48 +1,41 @@
 package incoming
 
 import (
-	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 )
 
-const (
-	trackedKeys = 10_000
-	// bytesPerRequest is the body size that counts as one more request. Conversion time grows with size.
-	bytesPerRequest = 32 << 10
+// bytesPerRequest is the body size that counts as one more request. Conversion time grows with size.
+const bytesPerRequest = 32 << 10
+
+var perWebhook = limit.Scope{Name: "webhook", Key: func(p limit.Payer) (limit.Payer, bool) {
+	return limit.Payer{Via: p.Via}, true
+}}
+
+// requestRates limits the authenticated requests on one replica.
+var requestRates = limit.Rated(
+	limit.Rate{Per: perWebhook, PerSecond: 2, Burst: 120},
+	limit.Rate{Per: limit.PerPerson, PerSecond: 5, Burst: 300},
+	limit.Rate{Per: limit.PerCommunity, PerSecond: 20, Burst: 1200},
 )
 
-// rates limits the authenticated requests on one replica. The narrower limits are checked first, so
-// that one webhook or one user cannot use up the share of others.
-type rates struct {
-	webhooks, creators, communities *limit.Keyed[string]
-}
-
-func newRates() *rates {
-	return &rates{
-		webhooks:    limit.NewKeyed[string](2, 120, trackedKeys),
-		creators:    limit.NewKeyed[string](5, 300, trackedKeys),
-		communities: limit.NewKeyed[string](20, 1200, trackedKeys),
-	}
+// scopeNouns names the scopes of requestRates in messages to senders.
+var scopeNouns = map[string]string{
+	perWebhook.Name:         "this webhook",
+	limit.PerPerson.Name:    "the webhooks of this webhook's creator",
+	limit.PerCommunity.Name: "this community's webhooks",
 }
 
 // charge counts a request with a body of size bytes, or returns a fault.RateLimited error.
-func (r *rates) charge(h *hook, size int, now time.Time) error {
-	for _, scope := range []struct {
-		name    string
-		buckets *limit.Keyed[string]
-		key     string
-	}{
-		{"this webhook", r.webhooks, h.ID.String()},
-		{"the webhooks of this webhook's creator", r.creators, fmt.Sprintf("%d/%x", h.Community, h.Person)},
-		{"this community's webhooks", r.communities, strconv.FormatInt(h.Community, 10)},
-	} {
-		if wait, ok := scope.buckets.Allow(scope.key, 1+size/bytesPerRequest, now); !ok {
-			return fault.New(fault.RateLimited, "too many requests to "+scope.name).After(max(wait, time.Second))
-		}
+func (s *Service) charge(h *hook, size int, now time.Time) error {
+	payer := h.account().Payer
+	payer.Via = h.ID.String()
+	refusal := s.rates.Charge(payer, 1+size/bytesPerRequest, now)
+	if refusal == nil {
+		return nil
 	}
-	return nil
+	message := "too many requests to " + scopeNouns[refusal.Scope]
+	return fault.New(fault.RateLimited, message).After(max(refusal.Wait, time.Second))
 }

@@ -78,7 +78,7 @@ type hook struct {
 }
 
 func (h *hook) account() budget.Account {
-	return budget.Account{Person: budget.Person{Community: h.Community, Key: string(h.Person)}, Quotas: h.Quotas}
+	return budget.Account{Payer: budget.Payer(h.Community, h.Person), Quotas: h.Quotas}
 }
 
 // Receive posts a request's message, unless the request is a retry of one that was posted. It returns
@@ -106,7 +106,7 @@ func (s *Service) accept(ctx context.Context, req Request) (d delivery, err erro
 	if d.hook, err = s.authenticate(ctx, req); err != nil {
 		return d, err
 	}
-	if err := s.rates.charge(d.hook, len(req.Body), time.Now()); err != nil {
+	if err := s.charge(d.hook, len(req.Body), time.Now()); err != nil {
 		return d, err
 	}
 	switch {

@@ -19,6 +19,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -227,11 +228,11 @@ func (s *Service) sendCode(ctx context.Context, job codeArgs) (time.Duration, er
 	if s.mailer == nil { // another replica may have the setting
 		return mailLease, nil
 	}
-	release, ok := s.sends.acquireEmail()
-	if !ok {
+	slot, refusal := s.sends.TryAcquire(limit.Payer{Via: viaSMTP}, 1)
+	if refusal != nil {
 		return 0, errBusy
 	}
-	defer release()
+	defer slot.Release()
 	host := hostOf(baseURL)
 	msg := mailer.Message{
 		ID: "code." + job.ID.String(), To: address, Subject: "Verify your address for " + host,

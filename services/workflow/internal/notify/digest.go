@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -111,11 +112,11 @@ func (s *Service) digest(ctx context.Context, job digestArgs) (time.Duration, er
 	case box.Wait > 0:
 		return box.Wait, nil
 	}
-	release, ok := s.sends.acquireEmail()
-	if !ok {
+	slot, refusal := s.sends.TryAcquire(limit.Payer{Via: viaSMTP}, 1)
+	if refusal != nil {
 		return 0, errBusy
 	}
-	defer release()
+	defer slot.Release()
 	return s.sendDigest(ctx, job, &box)
 }
 

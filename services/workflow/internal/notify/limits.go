@@ -3,8 +3,11 @@ package notify
 import (
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 // Limits on a replica's concurrent calls to providers.
@@ -17,57 +20,38 @@ const (
 	maxEmailSends     = 4
 )
 
-// slots counts calls in progress. A job that gets no slot is snoozed, so a provider that hangs holds
-// only its own share of the workers.
-type slots struct {
-	all, communities, nonMembers, hosts, users, email *limit.KeyedSemaphore[any]
-}
+// viaSMTP is the Payer.Via of an email. That of a push is its provider's host, which has no spaces.
+const viaSMTP = "smtp server"
 
-func newSlots() *slots {
-	return &slots{
-		all:         limit.NewKeyedSemaphore[any](maxSends),
-		communities: limit.NewKeyedSemaphore[any](maxCommunitySends),
-		nonMembers:  limit.NewKeyedSemaphore[any](maxNonMemberSends),
-		hosts:       limit.NewKeyedSemaphore[any](maxHostSends),
-		users:       limit.NewKeyedSemaphore[any](maxUserSends),
-		email:       limit.NewKeyedSemaphore[any](maxEmailSends),
-	}
-}
+// The scopes of a call to a provider, whose Payer.Person is the recipient.
+var (
+	perRecipient = limit.Scope{Name: "recipient", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Person: p.Person}, p.Via != viaSMTP
+	}}
+	perNonMembers = limit.Scope{Name: "non-members", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Community: p.Community}, p.NonMember
+	}}
+	perPushHost = limit.Scope{Name: "host", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Via: p.Via}, p.Via != viaSMTP
+	}}
+	allEmail = limit.Scope{Name: "email", Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{}, p.Via == viaSMTP
+	}}
+)
 
-// slot is one unit of a key's share.
-type slot struct {
-	of  *limit.KeyedSemaphore[any]
-	key any
-}
+// sendPolicy limits the calls in progress. A job that gets no slot is snoozed, so a provider that hangs
+// holds only its own share of the workers.
+var sendPolicy = limit.Capped(
+	limit.Cap{Per: perRecipient, Max: maxUserSends},
+	limit.Cap{Per: allEmail, Max: maxEmailSends},
+	limit.Cap{Per: perNonMembers, Max: maxNonMemberSends},
+	limit.Cap{Per: perPushHost, Max: maxHostSends},
+	limit.Cap{Per: limit.PerCommunity, Max: maxCommunitySends},
+	limit.Cap{Per: limit.Total, Max: maxSends},
+)
 
-func (s *slots) acquirePush(job pushArgs, host string, isMember bool) (release func(), ok bool) {
-	wanted := []slot{{s.users, job.User}}
-	if !isMember {
-		wanted = append(wanted, slot{s.nonMembers, job.Community})
-	}
-	return acquire(append(wanted, slot{s.hosts, host}, slot{s.communities, job.Community}, slot{of: s.all}))
-}
-
-func (s *slots) acquireEmail() (release func(), ok bool) {
-	return acquire([]slot{{of: s.email}, {of: s.all}})
-}
-
-// acquire takes all of the slots or none, without blocking.
-func acquire(wanted []slot) (release func(), ok bool) {
-	var taken []slot
-	release = func() {
-		for _, s := range taken {
-			s.of.Release(s.key, 1)
-		}
-	}
-	for _, s := range wanted {
-		if !s.of.TryAcquire(s.key, 1) {
-			release()
-			return nil, false
-		}
-		taken = append(taken, s)
-	}
-	return release, true
+func pushPayer(job pushArgs, host string, isMember bool) limit.Payer {
+	return limit.Payer{Community: tenant.ID(job.Community), Person: job.User, Via: host, NonMember: !isMember}
 }
 
 // Budgets, in recipients per second and replica.
@@ -76,7 +60,6 @@ const (
 	authorBurst    = 1000
 	communityRate  = 100
 	communityBurst = 5000
-	trackedBudgets = 10_000
 	// maxDebt is the delay beyond which a budget's messages notify nobody.
 	maxDebt = 10 * time.Minute
 )
@@ -88,18 +71,14 @@ const (
 	pairBurst = 2000
 )
 
-type pair struct {
-	community   int64
-	payer, user nostr.PubKey
-}
+// perPair is an author and a recipient, whose key is Payer.Via.
+var perPair = limit.Scope{Name: "pair", Key: func(p limit.Payer) (limit.Payer, bool) { return p, true }}
 
 // budgets paces each author's notifications, and bounds those of a community. An author's debt is the
 // schedule of their jobs.
-type budgets struct {
-	authors, communities *limit.Keyed[budget]
-}
+type budgets struct{ direct, bulk *limit.Shares }
 
-// budget belongs to a whole community if payer is zero.
+// budget selects the buckets that pay for a notification.
 type budget struct {
 	community int64
 	payer     nostr.PubKey
@@ -108,11 +87,6 @@ type budget struct {
 	// nonMember is set if the author or the recipient is not a member. Anyone can make keys in an open
 	// community, and they must not use up what its members send to each other.
 	nonMember bool
-}
-
-func (b budget) shared() budget {
-	b.payer = nostr.PubKey{}
-	return b
 }
 
 // priority returns the priority of the push jobs that b pays for.
@@ -126,30 +100,45 @@ func (b budget) priority() int {
 	return directPriority
 }
 
-func newBudgets() *budgets {
+func newBudgets(meter metric.Meter) *budgets {
+	// Both scopes keep the buckets of non-members apart.
+	author := limit.Scope{Name: limit.PerPerson.Name, Key: func(p limit.Payer) (limit.Payer, bool) { return p, true }}
+	community := limit.Scope{Name: limit.PerCommunity.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
+		return limit.Payer{Community: p.Community, NonMember: p.NonMember}, true
+	}}
+	policy := limit.Rated(
+		limit.Rate{Per: author, PerSecond: authorRate, Burst: authorBurst, MaxDebt: maxDebt},
+		limit.Rate{Per: community, PerSecond: communityRate, Burst: communityBurst, MaxDebt: maxDebt},
+	)
 	return &budgets{
-		authors:     limit.NewKeyed[budget](authorRate, authorBurst, trackedBudgets),
-		communities: limit.NewKeyed[budget](communityRate, communityBurst, trackedBudgets),
+		direct: limit.NewShares(meter, "workflow.direct-notifications", policy),
+		bulk:   limit.NewShares(meter, "workflow.bulk-notifications", policy),
 	}
+}
+
+func (b *budgets) of(key budget) (*limit.Shares, limit.Payer) {
+	payer := limit.Payer{Community: tenant.ID(key.community), Person: key.payer, NonMember: key.nonMember}
+	if key.bulk {
+		return b.bulk, payer
+	}
+	return b.direct, payer
 }
 
 // admit charges for finding a message's recipients, unless a budget is exhausted. A message thus
 // reaches either all of them or none.
 func (b *budgets) admit(key budget, now time.Time) bool {
-	if b.exhausted(key, now) {
-		return false
-	}
-	b.spend(key, now)
-	return true
+	shares, payer := b.of(key)
+	return shares.Charge(payer, 1, now) == nil
 }
 
 func (b *budgets) exhausted(key budget, now time.Time) bool {
-	return max(b.authors.Reserve(key, 0, now), b.communities.Reserve(key.shared(), 0, now)) > maxDebt
+	shares, payer := b.of(key)
+	return shares.Charge(payer, 0, now) != nil
 }
 
 // spend charges for one recipient, and returns how long to delay their notification. The community's
 // debt causes no delay, or one author's announcement would hold up those of others.
 func (b *budgets) spend(key budget, now time.Time) time.Duration {
-	b.communities.Reserve(key.shared(), 1, now)
-	return b.authors.Reserve(key, 1, now)
+	shares, payer := b.of(key)
+	return shares.Spend(payer, 1, now)
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
@@ -80,21 +81,24 @@ type Service struct {
 	outcomes metric.Int64Counter
 	client   *http.Client
 	jobs     *river.Client[pgx.Tx] // only inserts
-	queries  *limit.FairSemaphore
-	routes   *limit.KeyedSemaphore[int64]
-	sends    *slots
+	queries  *limit.Shares
+	routes   *limit.Shares
+	sends    *limit.Shares
 	budgets  *budgets
-	pairs    *limit.Keyed[pair]
+	pairs    *limit.Shares
 }
 
 // New returns a Service without connecting to its dependencies.
 func New(cfg Config, deps Deps) (s *Service, err error) {
 	s = &Service{
 		cfg: cfg, db: deps.DB, ingest: deps.Identities, mailer: deps.Mailer,
-		log: telemetry.Sampled(deps.Log, logInterval), sends: newSlots(), budgets: newBudgets(),
-		routes:  limit.NewKeyedSemaphore[int64](maxCommunityRoutes),
-		pairs:   limit.NewKeyed[pair](pairRate, pairBurst, trackedBudgets),
-		queries: limit.NewFairSemaphore(maxQueries, nil),
+		log: telemetry.Sampled(deps.Log, logInterval), budgets: newBudgets(deps.Meter),
+		sends:   limit.NewShares(deps.Meter, "workflow.sends", sendPolicy),
+		queries: limit.NewShares(deps.Meter, "workflow.notification-connections", limit.Turns(maxQueries)),
+		routes: limit.NewShares(deps.Meter, "workflow.routing",
+			limit.Capped(limit.Cap{Per: limit.PerCommunity, Max: maxCommunityRoutes})),
+		pairs: limit.NewShares(deps.Meter, "workflow.notification-pairs",
+			limit.Rated(limit.Rate{Per: perPair, PerSecond: pairRate, Burst: pairBurst})),
 	}
 	s.client, err = safehttp.New(safehttp.Config{Timeout: pushTimeout, MaxResponseBytes: 4 << 10, Allow: cfg.PushAllow})
 	if err != nil {
@@ -174,10 +178,11 @@ func busyDelay(metadata []byte) time.Duration {
 
 // withDB calls fn in one of the jobs' database slots, which rotate among communities.
 func (s *Service) withDB(ctx context.Context, community int64, fn func() error) error {
-	if err := s.queries.Acquire(ctx, 1, community); err != nil {
+	slot, err := s.queries.Acquire(ctx, limit.Payer{Community: tenant.ID(community)}, 1)
+	if err != nil {
 		return err
 	}
-	defer s.queries.Release(1)
+	defer slot.Release()
 	return fn()
 }
 

@@ -13,12 +13,13 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
 )
 
 func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
-	b := newBudgets()
+	b := newBudgets(nil)
 	now := time.Now()
 	flood := budget{community: 1, payer: nostr.PubKey{1}, bulk: true}
 	announcements := 0
@@ -57,19 +58,19 @@ func TestRouter_BoundsTheJobsBetweenTwoUsers(t *testing.T) {
 }
 
 // fillSlots takes push slots for different users until one is refused.
-func fillSlots(s *slots, community int64, host string, isMember bool) (releases []func()) {
+func fillSlots(s *limit.Shares, community int64, host string, isMember bool) (releases []func()) {
 	for {
 		job := pushArgs{Community: community, User: nostr.PubKey{byte(len(releases))}}
-		release, ok := s.acquirePush(job, host, isMember)
-		if !ok {
+		slot, refusal := s.TryAcquire(pushPayer(job, host, isMember), 1)
+		if refusal != nil {
 			return releases
 		}
-		releases = append(releases, release)
+		releases = append(releases, slot.Release)
 	}
 }
 
 func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
-	s := newSlots()
+	s := limit.NewShares(nil, "", sendPolicy)
 	hanging := fillSlots(s, 1, "a", true)
 	require.Len(t, hanging, maxHostSends)
 	require.Empty(t, fillSlots(s, 2, "a", true))
@@ -80,7 +81,7 @@ func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
 }
 
 func TestSlots_LeaveRoomForMembers(t *testing.T) {
-	s := newSlots()
+	s := limit.NewShares(nil, "", sendPolicy)
 	require.NotEmpty(t, fillSlots(s, 1, "a", false))
 	require.Empty(t, fillSlots(s, 1, "b", false))
 	require.NotEmpty(t, fillSlots(s, 1, "b", true))

@@ -94,11 +94,11 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return d.Wait, nil
 	}
 	host := hostOf(d.Endpoint)
-	release, ok := s.sends.acquirePush(job, host, d.IsMember)
-	if !ok {
+	slot, refusal := s.sends.TryAcquire(pushPayer(job, host, d.IsMember), 1)
+	if refusal != nil {
 		return 0, errBusy
 	}
-	defer release()
+	defer slot.Release()
 	status, retryAfter, err := s.send(ctx, job, &d)
 	if errors.Is(err, context.Canceled) {
 		return 0, err

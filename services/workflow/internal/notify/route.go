@@ -14,8 +14,10 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
 const (
@@ -207,12 +209,13 @@ type router struct {
 // in order, so the backlog would otherwise hold up every other community.
 func (s *Service) route(ctx context.Context, job routeArgs) (time.Duration, error) {
 	if !job.Demoted {
-		if !s.routes.TryAcquire(job.Community, 1) {
+		slot, refusal := s.routes.TryAcquire(limit.Payer{Community: tenant.ID(job.Community)}, 1)
+		if refusal != nil {
 			job.Demoted = true
 			_, err := s.jobs.Insert(ctx, job, &river.InsertOpts{Queue: Queue, Priority: job.priority()})
 			return 0, err
 		}
-		defer s.routes.Release(job.Community, 1)
+		defer slot.Release()
 	}
 	r := &router{Service: s, community: job.Community, members: map[nostr.PubKey]bool{}}
 	return 0, s.withDB(ctx, job.Community, func() error { return r.run(ctx, job) })
@@ -405,7 +408,8 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 
 func (r *router) deliver(ctx context.Context, id nostr.ID, to *recipient, key budget) {
 	user := nostr.PubKey(to.PubKey)
-	if _, ok := r.pairs.Allow(pair{r.community, key.payer, user}, max(len(to.Devices), 1), time.Now()); !ok {
+	pair := limit.Payer{Community: tenant.ID(r.community), Person: key.payer, Via: string(user[:])}
+	if r.pairs.Charge(pair, max(len(to.Devices), 1), time.Now()) != nil {
 		r.count(ctx, "any", outcomeLimited)
 		return
 	}

@@ -13,7 +13,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
@@ -105,7 +107,7 @@ func TestRoute_KeepsNonMembersOutOfTheMembersBudget(t *testing.T) {
 	require.Equal(t, []string{"member2"}, f.notified(f.post("stranger", "", "member2")))
 
 	// New keys have sent an hour's worth.
-	f.budgets.communities.Reserve(budget{community: f.community, nonMember: true}, 3600*communityRate, time.Now())
+	f.budgets.direct.Spend(limit.Payer{Community: tenant.ID(f.community), NonMember: true}, 3600*communityRate, time.Now())
 	require.Empty(t, f.notified(f.post("another stranger", "", "member2")))
 	require.Equal(t, []string{"member2"}, f.notified(f.post("member1", "", "member2", "a visitor")))
 }
@@ -114,7 +116,8 @@ func TestRoute_DemotesTheBacklogOfACommunity(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.subscribe(nil, "member")
-	require.True(t, f.routes.TryAcquire(f.community, maxCommunityRoutes))
+	_, refusal := f.routes.TryAcquire(limit.Payer{Community: tenant.ID(f.community)}, maxCommunityRoutes)
+	require.Nil(t, refusal)
 	require.Empty(t, f.notified(f.post("author", "", "member")))
 	demoted := column[routeArgs](f, `SELECT args FROM workflow.river_job WHERE priority = $1`, lowPriority)
 	require.Len(t, demoted, 1)

@@ -43,11 +43,11 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	notifier, err := notify.New(notify.Config{}, notify.Deps{DB: db, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
 	e, err := engine.New(engine.Config{MaxConcurrentRuns: 1},
-		engine.Deps{DB: db, Budget: budget.New(), Notify: notifier, Log: log, Meter: noop.Meter{}})
+		engine.Deps{DB: db, Budget: budget.New(nil), Notify: notifier, Log: log, Meter: noop.Meter{}})
 	require.NoError(t, err)
-	webhooks, err := incoming.New(db, nil, budget.New(), noop.Meter{})
+	webhooks, err := incoming.New(db, nil, budget.New(nil), noop.Meter{})
 	require.NoError(t, err)
-	handler, ctx := New(e, webhooks, notifier, log), httpapi.WithCaller(t.Context(), owner)
+	handler, ctx := New(e, webhooks, notifier, log, nil), httpapi.WithCaller(t.Context(), owner)
 
 	var run struct {
 		ID      string `json:"run_id"`

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
@@ -40,16 +41,18 @@ type server struct {
 	webhooks *incoming.Service
 	notify   *notify.Service
 	log      *slog.Logger
-	slots    *limit.FairSemaphore
+	slots    *limit.Shares
 	bodies   *limit.Pool
 }
 
 // New returns the handler. Each request's context must carry an httpapi.Caller.
-func New(e *engine.Engine, webhooks *incoming.Service, n *notify.Service, log *slog.Logger) http.Handler {
-	slots := limit.NewFairSemaphore(maxConcurrent, func(context.Context, time.Duration) {})
+func New(
+	e *engine.Engine, webhooks *incoming.Service, n *notify.Service, log *slog.Logger, meter metric.Meter,
+) http.Handler {
 	a := &server{
 		engine: e, webhooks: webhooks, notify: n, log: telemetry.Sampled(log, requestTimeout),
-		slots: slots, bodies: limit.NewPool(maxLargeBodies),
+		slots:  limit.NewShares(meter, "workflow.requests", limit.Turns(maxConcurrent)),
+		bodies: limit.NewPool(meter, "workflow.large-bodies", maxLargeBodies),
 	}
 	mux := http.NewServeMux()
 	for pattern, h := range a.routes() {
@@ -117,11 +120,11 @@ func (a *server) call(r *http.Request, fn func(context.Context) (any, error)) (a
 // withSlot calls fn in a concurrency slot. Slots rotate among communities and their clients, so a
 // flood of anonymous webhook requests cannot starve other callers.
 func (a *server) withSlot(ctx context.Context, fn func(context.Context) (any, error)) (any, error) {
-	caller := httpapi.CallerFrom(ctx)
-	if err := a.slots.Acquire(ctx, 1, caller.Community, caller.Person(), caller.Network()); err != nil {
+	slot, err := a.slots.Acquire(ctx, httpapi.CallerFrom(ctx).Payer(), 1)
+	if err != nil {
 		return nil, err
 	}
-	defer a.slots.Release(1)
+	defer slot.Release()
 	return fn(ctx)
 }
 
@@ -147,9 +150,8 @@ func (a *server) validate(w http.ResponseWriter, r *http.Request) {
 func (a *server) withBody(next func(http.ResponseWriter, *http.Request, []byte)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
-			caller := httpapi.CallerFrom(r.Context())
 			abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
-			release, ok := a.bodies.Acquire(abort, caller.Community, caller.Network())
+			release, ok := a.bodies.Acquire(httpapi.CallerFrom(r.Context()).Payer(), abort)
 			if !ok {
 				httpapi.Fail(w, fault.New(fault.Overloaded, ""))
 				return

@@ -4,7 +4,6 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -15,7 +14,7 @@ import (
 
 func TestWithSlot_RotatesAmongCommunities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &server{slots: limit.NewFairSemaphore(1, func(context.Context, time.Duration) {})}
+		a := &server{slots: limit.NewShares(nil, "", limit.Turns(1))}
 		served := make(chan tenant.ID)
 		for _, community := range []tenant.ID{1, 1, 1, 2} {
 			ctx := httpapi.WithCaller(t.Context(), httpapi.Caller{Community: community})

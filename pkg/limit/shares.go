@@ -1,0 +1,282 @@
+package limit
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+)
+
+// Shares divides one pool among payers. A request is charged under every limit of the policy that
+// applies to its payer, or under none.
+//
+// Use Acquire or TryAcquire with the policies Turns and Capped, and Charge and Spend with Rated.
+type Shares struct {
+	metrics *metrics
+
+	mu    sync.Mutex
+	caps  []*capState
+	rates []*rateState
+}
+
+type capState struct {
+	Cap
+	accounts map[Payer]*account // only those that a Grant refers to
+}
+
+// account is the usage of one group under one cap.
+type account struct {
+	cap    *capState
+	key    Payer
+	grants int
+	// held counts the units in use. claimed also counts those of requests that wait at a later cap, so
+	// that a group has only its share of requests in that cap's queue.
+	held, claimed int64
+	waiters       *Queue[*waiter] // nil until the first one
+}
+
+// Grant is the units that one request holds.
+type Grant struct {
+	shares *Shares
+	claims []claim // in the order of the caps
+}
+
+type claim struct {
+	*account
+	n int64
+}
+
+// waiter is a Grant that has passed only some of its caps.
+type waiter struct {
+	*Grant
+	payer  Payer
+	passed int
+	entry  *Entry[*waiter] // in the queue of claims[passed]
+	ready  chan struct{}   // closed when all caps are passed
+}
+
+// NewShares returns an unused pool. name labels its metrics, and has the form "service.resource". meter
+// may be nil.
+func NewShares(meter metric.Meter, name string, policy Policy) *Shares {
+	s := new(Shares)
+	var scopes []string
+	for _, c := range policy.caps {
+		if c.Max > 0 {
+			scopes = append(scopes, c.Per.Name)
+		}
+		if c.Max > 0 || c.Light > 0 {
+			s.caps = append(s.caps, &capState{Cap: c, accounts: make(map[Payer]*account)})
+		}
+	}
+	for _, r := range policy.rates {
+		if r.PerSecond > 0 {
+			scopes = append(scopes, r.Per.Name)
+			s.rates = append(s.rates, newRateState(r))
+		}
+	}
+	s.metrics = newMetrics(meter, name, scopes...)
+	return s
+}
+
+// Acquire blocks until p holds n units. If ctx is done first, it returns the context's cause.
+//
+// A request passes a cap as soon as one unit is free, and overdraws the rest. Large requests therefore
+// cannot starve, and n may exceed a cap.
+func (s *Shares) Acquire(ctx context.Context, p Payer, n int64) (*Grant, error) {
+	s.mu.Lock()
+	g := s.open(p)
+	for i, c := range g.claims {
+		g.claims[i].n = c.cap.cost(n)
+	}
+	passed := g.advance(0)
+	if passed == len(g.claims) {
+		s.mu.Unlock()
+		s.metrics.waited(ctx, 0)
+		return g, nil
+	}
+	w := &waiter{Grant: g, payer: p, passed: passed, ready: make(chan struct{})}
+	w.enqueue()
+	s.mu.Unlock()
+
+	start := time.Now()
+	select {
+	case <-w.ready:
+	case <-ctx.Done():
+	}
+	s.metrics.waited(ctx, time.Since(start))
+	blocking := w.stop()
+	if blocking == nil {
+		return g, nil
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a client that leaves was not refused
+		s.metrics.refused(blocking.Per.Name)
+	}
+	return nil, context.Cause(ctx)
+}
+
+// TryAcquire takes n units without blocking or overdrawing. Exactly one of its results is nil.
+func (s *Shares) TryAcquire(p Payer, n int64) (*Grant, *Refusal) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.open(p)
+	if refusal := g.grow(n); refusal != nil {
+		g.close(0)
+		return nil, refusal
+	}
+	return g, nil
+}
+
+// Open returns a Grant of no units, for work whose size is not known in advance. See Grow.
+func (s *Shares) Open(p Payer) *Grant {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open(p)
+}
+
+// Grow adds n units to g, under the rules of TryAcquire. After a refusal, g holds what it held before.
+func (g *Grant) Grow(n int64) *Refusal {
+	g.shares.mu.Lock()
+	defer g.shares.mu.Unlock()
+	return g.grow(n)
+}
+
+// Release returns g's units. It does nothing if g is nil or already released.
+func (g *Grant) Release() {
+	if g == nil {
+		return
+	}
+	g.shares.mu.Lock()
+	defer g.shares.mu.Unlock()
+	for _, c := range g.claims {
+		c.held -= c.n
+	}
+	g.close(len(g.claims))
+}
+
+// stop ends the wait. Unless w has passed all caps, it undoes w and returns the cap that blocked it.
+func (w *waiter) stop() *capState {
+	w.shares.mu.Lock()
+	defer w.shares.mu.Unlock()
+	if w.passed == len(w.claims) {
+		return nil
+	}
+	blocked := w.claims[w.passed]
+	blocked.waiters.Remove(w.entry)
+	w.close(w.passed)
+	return blocked.cap
+}
+
+// The remaining methods require Shares.mu.
+
+// open returns a Grant of no units in each of p's accounts.
+func (s *Shares) open(p Payer) *Grant {
+	g := &Grant{shares: s, claims: make([]claim, 0, len(s.caps))}
+	for _, c := range s.caps {
+		key, applies := c.Per.Key(p)
+		if !applies {
+			continue
+		}
+		a := c.accounts[key]
+		if a == nil {
+			a = &account{cap: c, key: key}
+			c.accounts[key] = a
+		}
+		a.grants++
+		g.claims = append(g.claims, claim{account: a})
+	}
+	return g
+}
+
+// close undoes open and the given number of claims, and admits the waiters that then fit.
+func (g *Grant) close(passed int) {
+	for _, c := range g.claims[:passed] {
+		c.claimed -= c.n
+	}
+	// The last cap goes first, because its waiters are ahead of those that an earlier cap lets through.
+	for i := len(g.claims) - 1; i >= 0; i-- {
+		a := g.claims[i].account
+		a.admitWaiters()
+		a.grants--
+		if a.grants == 0 {
+			delete(a.cap.accounts, a.key)
+		}
+	}
+	g.claims = nil
+}
+
+func (g *Grant) grow(n int64) *Refusal {
+	for _, c := range g.claims {
+		if cost := c.cap.cost(n); !g.fits(c.account, cost) {
+			g.shares.metrics.refused(c.cap.Per.Name)
+			return &Refusal{Scope: c.cap.Per.Name, Max: c.cap.Max, Reserved: c.claimed+cost <= c.cap.Max}
+		}
+	}
+	for i, c := range g.claims {
+		cost := c.cap.cost(n)
+		g.claims[i].n += cost
+		c.claimed += cost
+		c.held += cost
+	}
+	return nil
+}
+
+// fits reports whether a has room for n more units of g.
+func (g *Grant) fits(a *account, n int64) bool {
+	free := a.cap.Max - a.claimed - n
+	return a.cap.Max == 0 || free >= a.cap.Reserve || free >= 0 && g.isLight(n)
+}
+
+func (g *Grant) isLight(n int64) (light bool) {
+	for _, c := range g.claims {
+		if c.cap.Light == 0 {
+			continue
+		}
+		if c.held+n > c.cap.Light {
+			return false
+		}
+		light = true
+	}
+	return light
+}
+
+// advance passes the caps that have room, starting at claims[passed], and returns the new number of
+// passed caps. After the last one, g holds its units.
+func (g *Grant) advance(passed int) int {
+	for ; passed < len(g.claims); passed++ {
+		c := g.claims[passed]
+		if !g.fits(c.account, 1) {
+			return passed
+		}
+		c.claimed += c.n
+	}
+	for _, c := range g.claims {
+		c.held += c.n
+	}
+	return passed
+}
+
+func (w *waiter) enqueue() {
+	a := w.claims[w.passed].account
+	if a.waiters == nil {
+		a.waiters = new(Queue[*waiter])
+	}
+	w.entry = a.waiters.Push(w, w.payer.path()...)
+}
+
+func (a *account) admitWaiters() {
+	for a.waiters != nil && a.claimed < a.cap.Max {
+		next := a.waiters.Peek(func(w *waiter) bool { return w.fits(a, 1) })
+		if next == nil {
+			return
+		}
+		w := a.waiters.Pop(next)
+		w.passed = w.advance(w.passed)
+		if w.passed == len(w.claims) {
+			close(w.ready)
+		} else {
+			w.enqueue()
+		}
+	}
+}
