@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -49,14 +49,14 @@ func (c *Consumer) process(ctx context.Context, b *Batch) (more bool, err error)
 
 func blamesEntry(err error) bool {
 	state := sqlState(err)
-	return errors.Is(err, panics.ErrRecovered) || strings.HasPrefix(state, "22") || strings.HasPrefix(state, "54")
+	return errors.Is(err, lifecycle.ErrPanicked) || strings.HasPrefix(state, "22") || strings.HasPrefix(state, "54")
 }
 
 func (c *Consumer) handle(ctx context.Context, b *Batch) error {
 	ctx = tenant.With(ctx, b.Community)
 	if c.Handle != nil && (len(b.Messages) > 0 || b.Gap) {
 		start := time.Now()
-		err := panics.Catch(ctx, c.Log, func() error { return c.Handle(ctx, b) })
+		err := lifecycle.CatchPanic(ctx, c.Log, func() error { return c.Handle(ctx, b) })
 		c.recordSpans(ctx, b.Messages, start, err)
 		if err != nil {
 			return fmt.Errorf("handle %d messages: %w", len(b.Messages), err)

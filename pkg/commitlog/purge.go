@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -73,7 +73,7 @@ func (c *Consumer) runPurges(ctx context.Context, found <-chan []int64) {
 		id := queue[0]
 		queue = queue[1:]
 		var more bool
-		err := panics.Catch(ctx, c.Log, func() (err error) {
+		err := lifecycle.CatchPanic(ctx, c.Log, func() (err error) {
 			more, err = c.purge(ctx, id)
 			return err
 		})

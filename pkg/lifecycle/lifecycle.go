@@ -1,4 +1,5 @@
-// Package lifecycle starts and stops the components of a process in a fixed order.
+// Package lifecycle starts and stops the components of a process in a fixed order, and runs its
+// periodic jobs (see [RunJobs]).
 //
 // Each component is a Service. A Group is itself a Service, so groups can be nested:
 //
@@ -50,6 +51,15 @@ func Task(do func(ctx context.Context) error) Service {
 		}
 		ready()
 		<-ctx.Done()
+		return nil
+	})
+}
+
+// Background returns a Service that is ready at once. run must block until ctx is done.
+func Background(run func(ctx context.Context)) Service {
+	return Func(func(ctx context.Context, ready func()) error {
+		ready()
+		run(ctx)
 		return nil
 	})
 }

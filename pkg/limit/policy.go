@@ -21,7 +21,7 @@ type Payer struct {
 	// FreeKeys is set if the client could have chosen any key as Person. Turns then go by Network before
 	// Person, so that generating keys does not increase a host's share.
 	FreeKeys bool
-	// NonMember is set for work that a pool limits apart from that of the community's members.
+	// NonMember is set if the work is by or for a non-member, for pools that limit such work separately.
 	NonMember bool
 }
 

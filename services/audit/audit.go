@@ -42,6 +42,7 @@ type Service struct {
 	cfg     Config
 	log     *slog.Logger
 	tracer  trace.Tracer
+	meter   metric.Meter
 	store   *store.Store
 	metrics *metrics
 }
@@ -56,7 +57,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create audit metrics: %w", err)
 	}
-	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, metrics: m}
+	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, meter: deps.Meter, metrics: m}
 	s.store = store.New(deps.DB, secret)
 	s.store.OnAppend = s.observeAppend
 	s.Handler = routes.New(s.store, deps.Search, deps.Log, deps.Meter)
@@ -77,7 +78,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() { s.maintainPeriodically(ctx) })
+	background.Go(func() { s.runJobs(ctx) })
 	// The consumer polls instead of waking on every commit. That makes batches larger, and each batch
 	// costs a durable commit and a checkpoint row.
 	consumer := &commitlog.Consumer{

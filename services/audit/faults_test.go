@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
@@ -34,5 +34,5 @@ func TestStore_WaitsForSynchronousStandby(t *testing.T) {
 
 func TestAppendAll_RecoversFromPanic(t *testing.T) {
 	s := &Service{log: slog.New(slog.DiscardHandler)} // the missing store causes the panic
-	require.ErrorIs(t, s.appendAll(t.Context(), map[tenant.ID][]store.Record{1: records(0, 1)}), panics.ErrRecovered)
+	require.ErrorIs(t, s.appendAll(t.Context(), map[tenant.ID][]store.Record{1: records(0, 1)}), lifecycle.ErrPanicked)
 }

@@ -8,23 +8,23 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
-// maintenanceDelay precedes the first run, and the run after a failure.
-const maintenanceDelay = 10 * time.Minute
+const (
+	// maintenanceDelay precedes the first run, and the run after a failure.
+	maintenanceDelay = 10 * time.Minute
+	// maintenanceTimeout is long, because a run reads every log and starts over if it is interrupted.
+	maintenanceTimeout = 24 * time.Hour
+)
 
-func (s *Service) maintainPeriodically(ctx context.Context) {
-	for delay := maintenanceDelay; lifecycle.Sleep(ctx, min(delay, s.cfg.VerifyInterval)); {
-		delay = s.cfg.VerifyInterval
-		if err := panics.Catch(ctx, s.log, func() error { return s.maintain(ctx) }); err != nil && ctx.Err() == nil {
-			s.log.LogAttrs(ctx, slog.LevelWarn, "audit maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
-			delay = maintenanceDelay
-		}
-	}
+func (s *Service) runJobs(ctx context.Context) {
+	lifecycle.RunJobs(ctx, "audit", s.log, s.meter, lifecycle.Job{
+		Name: "verification", Interval: s.cfg.VerifyInterval, Step: lifecycle.Once(s.maintain),
+		Delay: maintenanceDelay, Retry: maintenanceDelay, Timeout: max(maintenanceTimeout, s.cfg.VerifyInterval),
+	})
 }
 
 // maintain verifies every log and prunes the intact ones. A corrupt log is kept as evidence.

@@ -13,9 +13,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -40,7 +40,7 @@ func (s *Service) appendAll(ctx context.Context, byLog map[tenant.ID][]store.Rec
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, appendTimeout)
 			defer cancel()
-			err := panics.Catch(ctx, s.log, func() error { return s.store.Append(ctx, community, records...) })
+			err := lifecycle.CatchPanic(ctx, s.log, func() error { return s.store.Append(ctx, community, records...) })
 			if errors.Is(err, store.ErrNotFound) || errors.Is(err, store.ErrCorrupt) {
 				return nil
 			}

@@ -118,9 +118,9 @@ type Service struct {
 
 	inFlight  *semaphore.Weighted // bytes of submissions without a verdict
 	draining  <-chan struct{}     // closed when draining begins
-	vanished  trigger             // a vanish request needs background cleanup
-	deleted   trigger             // a community deletion was requested
-	regrouped trigger             // channels wait for changes of their groups
+	vanished  lifecycle.Trigger   // a vanish request needs background cleanup
+	deleted   lifecycle.Trigger   // a community deletion was requested
+	regrouped lifecycle.Trigger   // channels wait for changes of their groups
 	replicaID string              // identifies this process in purge leases
 
 	mu      sync.Mutex
@@ -153,9 +153,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		bus:        deps.Bus,
 		inFlight:   semaphore.NewWeighted(pendingBytes),
 		draining:   deps.Draining,
-		vanished:   make(trigger, 1),
-		deleted:    make(trigger, 1),
-		regrouped:  make(trigger, 1),
+		vanished:   lifecycle.NewTrigger(),
+		deleted:    lifecycle.NewTrigger(),
+		regrouped:  lifecycle.NewTrigger(),
 		replicaID:  rand.Text(),
 	}
 	key, err := cfg.relayKey()
@@ -184,7 +184,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Observe: func(ctx context.Context, took time.Duration) { x.verify.Record(ctx, took.Seconds()) },
 	})
 	s.presence = presence.New(presence.Config{TTL: cfg.PresenceTTL}, presence.Deps{
-		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog,
+		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog, Meter: deps.Meter,
 	})
 	s.buildQueues(deps)
 	s.handler = s.buildHandler()
@@ -192,11 +192,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
 		ingestv1.RegisterDirectoryServiceServer(r, &communities.Server{
-			Store: s.communities, Announce: s.announce, WakePurge: s.deleted.fire,
+			Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire,
 		})
 		ingestv1.RegisterHistoryServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
-			OnPurgePending: s.vanished.fire, Imported: x.imported, Identities: s.identities,
+			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
 		})
 		ingestv1.RegisterIdentityServiceServer(r, &identity.Server{Store: s.identities})
 		importerv1.RegisterStateServiceServer(r, &importer.Server{DB: s.store})
@@ -215,7 +215,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
 	}
-	s.assemble()
+	s.assemble(deps.Meter)
 	return s, nil
 }
 
@@ -226,7 +226,7 @@ func (s *Service) buildQueues(deps Deps) {
 		}
 	}
 	committer := &commit.Committer{
-		Store: s.store, Writable: deps.Writable, OnPurgePending: s.vanished.fire,
+		Store: s.store, Writable: deps.Writable, OnPurgePending: s.vanished.Fire,
 		Timeout: s.cfg.CommitTimeout, Observe: s.metrics.recordCommit, Tracer: deps.Tracer, Log: s.sampledLog,
 		ObserveCached: func(ctx context.Context, events int) { s.metrics.cached.Add(ctx, int64(events)) },
 	}
@@ -242,7 +242,7 @@ func (s *Service) buildQueues(deps Deps) {
 
 // assemble adds the components in start order. They stop in reverse, so the Publish streams finish
 // before the queues that they depend on.
-func (s *Service) assemble() {
+func (s *Service) assemble(meter metric.Meter) {
 	s.group = lifecycle.NewGroup(lifecycle.Config{
 		Log: s.log,
 		// A stream ends only after its last batch commits or times out.
@@ -251,7 +251,9 @@ func (s *Service) assemble() {
 	s.group.Add("publisher", s.publisher)
 	s.group.Add("commits", s.commits, "publisher")
 	s.group.Add("presence", s.presence)
-	s.group.Add("maintenance", lifecycle.Func(s.runJobs), "presence", "publisher")
+	s.group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
+		lifecycle.RunJobs(ctx, "ingest", s.sampledLog, meter, s.jobs()...)
+	}), "presence", "publisher")
 	s.group.Add("leases", s.login, "publisher")
 	s.group.Add("ephemerals", s.ephemerals, "presence")
 	s.group.Add("verifier", s.verifier)

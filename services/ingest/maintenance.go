@@ -3,7 +3,6 @@ package ingest
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -39,74 +38,78 @@ const (
 	purgeLease   = purgeTimeout + 5*time.Second
 )
 
-func (s *Service) jobs() []job {
-	return []job{
-		{name: "presence-bucket", interval: 30 * time.Second, retry: time.Second, wake: s.bus.Changed, step: s.ensureBucket},
-		{name: "postgres-settings", interval: time.Hour, step: s.checkDurability},
-		{name: "relay-key", interval: 10 * time.Second, step: whileFull(channelPage, s.syncRelayKey)},
-		{name: "escrow-secret", interval: time.Hour, step: untilEmpty(expiryPage, s.people.Reseal)},
-		{name: "retention", interval: time.Minute, timeout: retention.Lease, step: s.applyRetention},
-		{name: "age-metrics", interval: time.Minute, step: sequence(
+func (s *Service) jobs() []lifecycle.Job {
+	return []lifecycle.Job{
+		{
+			Name: "presence-bucket", Interval: 30 * time.Second, Retry: time.Second, Wake: s.bus.Changed,
+			Step: s.ensureBucket,
+		},
+		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
+		{Name: "relay-key", Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
+		{Name: "escrow-secret", Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
+		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
+		{Name: "age-metrics", Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
 			sample(s.metrics.sweepLag, s.retention.Lag),
 		)},
 		{
-			name: "expired-events", interval: s.cfg.ExpiryInterval,
-			step: untilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
-		},
-		{name: "reminders", interval: time.Second, step: whileFull(reminderPage, s.olderThan(0, s.publishReminders))},
-		{name: "attestations", interval: time.Second, step: whileFull(rowPage, s.members.ExpireAttestations)},
-		{
-			name: "moderation-log", interval: time.Hour,
-			step: whileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog)),
+			Name: "expired-events", Interval: s.cfg.ExpiryInterval,
+			Step: lifecycle.UntilEmpty(expiryPage, s.olderThan(0, s.expireEvents)),
 		},
 		{
-			name: "vanished-users", interval: 10 * time.Minute, wake: s.vanished.fired,
-			step: untilEmpty(vanishPage, s.store.SweepVanished),
+			Name: "reminders", Interval: time.Second,
+			Step: lifecycle.WhileFull(reminderPage, s.olderThan(0, s.publishReminders)),
 		},
-		{name: "deleted-communities", interval: 5 * time.Second, wake: s.deleted.fired, step: s.purgeCommunity},
-		{name: "member-lists", interval: 2 * time.Second, step: sequence(
-			whileFull(channelPage, s.channels.SignMemberLists),
-			whileFull(channelPage, s.members.SignMemberLists),
+		{Name: "attestations", Interval: time.Second, Step: lifecycle.WhileFull(rowPage, s.members.ExpireAttestations)},
+		{
+			Name: "moderation-log", Interval: time.Hour,
+			Step: lifecycle.WhileFull(rowPage, s.olderThan(s.cfg.ModerationRetention, s.pruneModerationLog)),
+		},
+		{
+			Name: "vanished-users", Interval: 10 * time.Minute, Wake: s.vanished.Fired,
+			Step: lifecycle.UntilEmpty(vanishPage, s.store.SweepVanished),
+		},
+		{Name: "deleted-communities", Interval: 5 * time.Second, Wake: s.deleted.Fired, Step: s.purgeCommunity},
+		{Name: "member-lists", Interval: 2 * time.Second, Step: lifecycle.Sequence(
+			lifecycle.WhileFull(channelPage, s.channels.SignMemberLists),
+			lifecycle.WhileFull(channelPage, s.members.SignMemberLists),
 		)},
-		{name: "groups", interval: 30 * time.Second, wake: s.regrouped.fired, step: untilEmpty(groupPage, s.groups.Sweep)},
-		{name: "repository-state", interval: 2 * time.Second, step: whileFull(channelPage, s.repos.PublishOutdated)},
-		{name: "channels", interval: 10 * time.Second, step: sequence(
-			whileFull(channelPage, s.huddles.Sweep),
-			whileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
-			whileFull(channelPage, s.channels.SignSnapshots),
-			untilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
+		{
+			Name: "groups", Interval: 30 * time.Second, Wake: s.regrouped.Fired,
+			Step: lifecycle.UntilEmpty(groupPage, s.groups.Sweep),
+		},
+		{
+			Name: "repository-state", Interval: 2 * time.Second,
+			Step: lifecycle.WhileFull(channelPage, s.repos.PublishOutdated),
+		},
+		{Name: "channels", Interval: 10 * time.Second, Step: lifecycle.Sequence(
+			lifecycle.WhileFull(channelPage, s.huddles.Sweep),
+			lifecycle.WhileFull(channelPage, s.olderThan(0, s.channels.ArchiveIdle)),
+			lifecycle.WhileFull(channelPage, s.channels.SignSnapshots),
+			lifecycle.UntilEmpty(channelPage, s.olderThan(deletedChannelGrace, s.channels.SweepDeleted)),
 		)},
-		{name: "expired-rows", interval: time.Minute, step: sequence(
-			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumed)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumedByOperators)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
-			whileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
-			whileFull(rowPage, s.moderation.ExpireBans),
+		{Name: "expired-rows", Interval: time.Minute, Step: lifecycle.Sequence(
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumed)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.PruneConsumedByOperators)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.moderation.PruneTimeouts)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.store.PruneCommands)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.members.PruneInvites)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.tokens.Prune)),
+			lifecycle.WhileFull(rowPage, s.olderThan(pruneGrace, s.channels.PruneInvites)),
+			lifecycle.WhileFull(rowPage, s.moderation.ExpireBans),
 		)},
-		{name: "commit-log", interval: 5 * time.Second, step: sequence(
-			whileFull(rowPage, s.trimLog),
+		{Name: "commit-log", Interval: 5 * time.Second, Step: lifecycle.Sequence(
+			lifecycle.WhileFull(rowPage, s.trimLog),
 			s.updateLogMetrics,
 		)},
 	}
 }
 
-func (s *Service) runJobs(ctx context.Context, ready func()) error {
-	var running sync.WaitGroup
-	for _, j := range s.jobs() {
-		running.Go(func() { j.run(ctx, s.sampledLog) })
-	}
-	ready()
-	running.Wait()
-	return nil
-}
-
 // olderThan calls fn with the database's time minus age. A replica's own clock could be wrong and
 // make it delete data too early.
-func (s *Service) olderThan(age time.Duration, fn func(context.Context, time.Time, int) (int, error)) pageFunc {
+func (s *Service) olderThan(
+	age time.Duration, fn func(context.Context, time.Time, int) (int, error),
+) lifecycle.PageFunc {
 	return func(ctx context.Context, limit int) (int, error) {
 		now, err := s.store.Now(ctx)
 		if err != nil {
@@ -223,7 +226,7 @@ func (s *Service) updateLogMetrics(ctx context.Context) (more bool, err error) {
 }
 
 // sample returns a step that sets gauge to the result of read, in seconds.
-func sample(gauge metric.Float64Gauge, read func(context.Context) (time.Duration, error)) step {
+func sample(gauge metric.Float64Gauge, read func(context.Context) (time.Duration, error)) lifecycle.Step {
 	return func(ctx context.Context) (bool, error) {
 		d, err := read(ctx)
 		if err == nil {

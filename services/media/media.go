@@ -24,8 +24,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/objstore"
-	"github.com/apiary-relay/apiary/pkg/panics"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
@@ -36,8 +34,12 @@ import (
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
 
-// jobInterval is the delay between runs of a maintenance job.
-const jobInterval = 30 * time.Second
+const (
+	// jobInterval is the delay between runs of a maintenance job.
+	jobInterval = 30 * time.Second
+	// jobTimeout allows for a batch of calls to a slow object store.
+	jobTimeout = 5 * time.Minute
+)
 
 // Deps holds the service's dependencies. All but Writable are required.
 type Deps struct {
@@ -57,8 +59,10 @@ type Deps struct {
 type Service struct {
 	blobs           *server.Server
 	log             *slog.Logger
+	meter           metric.Meter
 	catalog         *catalog.Catalog
 	git             *git.Server
+	gitTimeout      time.Duration
 	stored, garbage metric.Int64Gauge
 
 	dataDir  string
@@ -79,10 +83,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create upload spool: %w; set --data to a writable directory", err)
 	}
-	s := &Service{log: deps.Log, dataDir: deps.DataDir, catalog: &catalog.Catalog{
+	s := &Service{log: deps.Log, meter: deps.Meter, dataDir: deps.DataDir, gitTimeout: cfg.Git.Timeout}
+	s.catalog = &catalog.Catalog{
 		DB: deps.DB, Writable: deps.Writable, Objects: objects,
 		KeyQuota: cfg.KeyQuota, CommunityQuota: cfg.CommunityQuota, MaxRepositorySize: cfg.Git.MaxRepoSize,
-	}}
+	}
 	cache, err := gitdir.NewCache(filepath.Join(deps.DataDir, "git-cache"), cfg.Git.Limits(), s.catalog,
 		deps.Log, deps.Meter)
 	if err != nil {
@@ -126,34 +131,46 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	defer func() { _ = s.git.Cache.Close() }()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { s.runJob(ctx, "disk", s.watchDisk) })
-	wg.Go(func() { s.runJob(ctx, "garbage", s.collect) })
-	wg.Go(func() { s.runJob(ctx, "deleted-repositories", s.catalog.DeleteOrphans) })
-	wg.Go(func() { s.runJob(ctx, "repack", s.git.Maintain) })
+	wg.Go(func() { lifecycle.RunJobs(ctx, "media", s.log, s.meter, s.jobs()...) })
 	purges := &commitlog.Consumer{Name: "media", DB: s.catalog.DB, Log: s.log, Purge: s.catalog.Purge}
 	return purges.Run(ctx, ready)
 }
 
-func (s *Service) runJob(ctx context.Context, name string, job func(context.Context) error) {
-	for ctx.Err() == nil {
-		if err := panics.Catch(ctx, s.log, func() error { return job(ctx) }); err != nil && ctx.Err() == nil {
-			s.log.LogAttrs(ctx, slog.LevelWarn, "maintenance job failed, retrying",
-				slog.String("job", name), slog.Any(telemetry.KeyError, catalog.RedactHashes(err)))
-		}
-		lifecycle.Sleep(ctx, jobInterval)
+func (s *Service) jobs() []lifecycle.Job {
+	job := func(name string, timeout time.Duration, step lifecycle.Step) lifecycle.Job {
+		return lifecycle.Job{Name: name, Interval: jobInterval, Retry: jobInterval, Timeout: timeout, Step: redacted(step)}
+	}
+	return []lifecycle.Job{
+		job("disk", jobTimeout, lifecycle.Once(s.watchDisk)),
+		job("totals", jobTimeout, lifecycle.Once(s.recordTotals)),
+		job("garbage", jobTimeout, s.collect),
+		job("deleted-repositories", jobTimeout, lifecycle.Once(s.catalog.DeleteOrphans)),
+		job("repack", s.gitTimeout+jobTimeout, s.git.Maintain),
 	}
 }
 
-func (s *Service) collect(ctx context.Context) error {
+// redacted keeps the hashes in step's errors out of the log.
+func redacted(step lifecycle.Step) lifecycle.Step {
+	return func(ctx context.Context) (bool, error) {
+		more, err := step(ctx)
+		if err != nil {
+			return false, catalog.RedactHashes(err)
+		}
+		return more, nil
+	}
+}
+
+func (s *Service) recordTotals(ctx context.Context) error {
 	stored, garbage, err := s.catalog.Totals(ctx)
 	if err != nil {
 		return err
 	}
 	s.stored.Record(ctx, stored)
 	s.garbage.Record(ctx, garbage)
-	for {
-		if n, err := s.catalog.Collect(ctx); n == 0 || err != nil {
-			return err
-		}
-	}
+	return nil
+}
+
+func (s *Service) collect(ctx context.Context) (more bool, err error) {
+	deleted, err := s.catalog.Collect(ctx)
+	return deleted > 0, err
 }

@@ -10,6 +10,7 @@ package workflow
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
@@ -85,18 +86,42 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		return nil, err
 	}
 	group := lifecycle.NewGroup(lifecycle.Config{Log: env.Log})
-	group.Add("usage", lifecycle.Func(func(ctx context.Context, ready func()) error {
+	group.Add("usage", lifecycle.Background(func(ctx context.Context) {
 		notifier.InitMetrics(ctx)
-		ready()
 		events.Run(ctx, env.Bus, env.Log)
-		return nil
 	}))
 	group.Add("jobs", eng)
+	group.Add("maintenance", lifecycle.Background(func(ctx context.Context) {
+		lifecycle.RunJobs(ctx, "workflow", env.Log, env.Meter,
+			lifecycle.Job{Name: "schedules", Interval: engine.TickInterval, Step: lifecycle.Once(eng.Tick)},
+			pruneJob("old-runs", eng.Prune),
+			pruneJob("old-webhook-requests", webhooks.Prune),
+			pruneJob("old-notifications", notifier.Prune),
+		)
+	}))
 	group.Add("triggers", &commitlog.Consumer{
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
-		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: eng.Purge,
+		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: purgeAll(webhooks.Purge, notifier.Purge, eng.Purge),
 	})
 	return service{group, httpapi.Receive(routes.New(eng, webhooks, notifier, env.Log, env.Meter))}, nil
+}
+
+func pruneJob(name string, step lifecycle.Step) lifecycle.Job {
+	return lifecycle.Job{Name: name, Interval: 10 * time.Minute, Retry: time.Minute, Step: step}
+}
+
+type purgeFunc = func(context.Context, commitlog.Purge) (done bool, err error)
+
+// purgeAll returns a purge that finishes each of purges in turn.
+func purgeAll(purges ...purgeFunc) purgeFunc {
+	return func(ctx context.Context, p commitlog.Purge) (bool, error) {
+		for _, purge := range purges {
+			if done, err := purge(ctx, p); !done || err != nil {
+				return false, err
+			}
+		}
+		return true, nil
+	}
 }
 
 func probeSMTP(m *mailer.Mailer) clusterstatus.Probe {

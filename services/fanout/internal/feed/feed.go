@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -49,7 +49,7 @@ func newFeed(set *Set, community int64) *feed {
 func (f *feed) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		busy := false
-		err := panics.Catch(ctx, f.set.Log, func() error {
+		err := lifecycle.CatchPanic(ctx, f.set.Log, func() error {
 			busy = f.step(ctx)
 			return nil
 		})

@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -111,7 +111,7 @@ func (c *Committer) call(ctx context.Context, batch []Item, commit commitFunc) (
 	for i, it := range batch {
 		candidates[i] = it.Candidate()
 	}
-	err = panics.Catch(ctx, c.Log, func() (err error) {
+	err = lifecycle.CatchPanic(ctx, c.Log, func() (err error) {
 		result, err = commit(ctx, candidates)
 		return err
 	})

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -68,7 +68,7 @@ func (e *Ephemeral) flush(ctx context.Context, batch []Item) {
 	}
 	var state *policy.State
 	verdicts := make([]policy.Verdict, len(batch))
-	err := panics.Catch(ctx, e.Log, func() (err error) {
+	err := lifecycle.CatchPanic(ctx, e.Log, func() (err error) {
 		if state, err = e.Store.ReadState(ctx, candidates); err != nil {
 			return err
 		}

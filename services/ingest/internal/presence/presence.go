@@ -10,12 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -65,6 +67,8 @@ type Deps struct {
 	Now func() time.Time
 	// Log should be sampled, because an outage fails every call.
 	Log *slog.Logger
+	// Meter may be nil.
+	Meter metric.Meter
 }
 
 // Service implements ingestv1.PresenceServiceServer and lifecycle.Service. It is safe for
@@ -100,7 +104,11 @@ func New(cfg Config, deps Deps) *Service {
 func (s *Service) Run(ctx context.Context, ready func()) error {
 	ready()
 	var wg sync.WaitGroup
-	wg.Go(func() { s.sweep(ctx) })
+	wg.Go(func() {
+		lifecycle.RunJobs(ctx, "ingest", s.Log, s.Meter, lifecycle.Job{
+			Name: "presence", Interval: min(s.cfg.TTL/sweepsPerTTL, maxSweepInterval), Step: lifecycle.Once(s.sweep),
+		})
+	})
 	wg.Go(func() { s.publishLoop(ctx) })
 	err := s.Bus.Watch(ctx, subject.BucketPresence, bus.Watcher{Begin: s.begin, Each: func(e bus.Entry) {
 		s.apply(ctx, e)
@@ -189,26 +197,15 @@ func (s *Service) sync(ctx context.Context) error {
 
 const msgUnavailable = "presence is temporarily unavailable, try again"
 
-// sweep calls sync whenever a record appears to have expired.
-func (s *Service) sweep(ctx context.Context) {
-	tick := time.NewTicker(min(s.cfg.TTL/sweepsPerTTL, maxSweepInterval))
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			s.mu.Lock()
-			due := s.registry.hasExpired(now.Add(-s.cfg.TTL))
-			s.mu.Unlock()
-			if !due {
-				continue
-			}
-			if err := s.sync(ctx); err != nil && ctx.Err() == nil {
-				s.Log.LogAttrs(ctx, slog.LevelWarn, "failed to expire presence records", slog.Any("error", err))
-			}
-		}
+// sweep calls sync if a record appears to have expired.
+func (s *Service) sweep(ctx context.Context) error {
+	s.mu.Lock()
+	due := s.registry.hasExpired(time.Now().Add(-s.cfg.TTL))
+	s.mu.Unlock()
+	if !due {
+		return nil
 	}
+	return s.sync(ctx)
 }
 
 // Announce records the statuses of accepted presence events. It only logs failures, because the

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/panics"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -154,7 +154,7 @@ func (p *Pool) process(ctx context.Context, batch []*Job) {
 
 // isolatePanics checks batch, and rejects only the jobs that panic on their own.
 func (p *Pool) isolatePanics(ctx context.Context, batch []*Job) {
-	err := panics.Catch(ctx, p.cfg.Log, func() error {
+	err := lifecycle.CatchPanic(ctx, p.cfg.Log, func() error {
 		p.check(batch)
 		return nil
 	})

@@ -142,7 +142,11 @@ func (f *fixture) collect() (stored []string) {
 func (f *fixture) repack(r replica) {
 	f.Helper()
 	f.exec(`UPDATE media.repositories SET repack_at = now() WHERE repack_at IS NOT NULL`)
-	require.NoError(f, r.Maintain(f.Context()))
+	for more := true; more; {
+		var err error
+		more, err = r.Maintain(f.Context())
+		require.NoError(f, err)
+	}
 }
 
 // hookedStore can run a function before the next Put, which is between validation and commit.

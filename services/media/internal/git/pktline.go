@@ -15,7 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 )
 
 // This file handles the command list and the status report of a push, which the relay needs in
@@ -143,7 +143,7 @@ func keepAlive(ctx context.Context, log *slog.Logger, w io.Writer) (stop func())
 			case <-done:
 				return
 			case <-time.After(keepaliveInterval):
-				_ = panics.Catch(ctx, log, func() error { // a disconnect cancels the request
+				_ = lifecycle.CatchPanic(ctx, log, func() error { // a disconnect cancels the request
 					_, err := io.WriteString(w, packet(bandData))
 					return err
 				})

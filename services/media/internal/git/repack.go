@@ -18,22 +18,23 @@ const (
 	cacheTTL = 24 * time.Hour
 )
 
-// Maintain expires cached packs and repacks the repositories that are due. Every replica calls it
-// periodically. A failed repack is logged and retried with exponential backoff.
-func (s *Server) Maintain(ctx context.Context) error {
-	for s.installed {
-		start := time.Now()
-		s.Cache.Expire(start.Add(-cacheTTL))
-		id, err := s.Catalog.LeaseRepack(ctx, s.cfg.Timeout)
-		if errors.Is(err, catalog.ErrNotFound) {
-			break
-		} else if err != nil {
-			return err
-		}
-		ctx := tenant.With(ctx, id.Community)
-		s.observe(ctx, "repack", start, classify(ctx, s.repack(ctx, id)))
+// Maintain expires cached packs and repacks one repository that is due. It is a lifecycle.Step. A failed
+// repack is logged and retried with exponential backoff.
+func (s *Server) Maintain(ctx context.Context) (more bool, err error) {
+	if !s.installed {
+		return false, nil
 	}
-	return nil
+	start := time.Now()
+	s.Cache.Expire(start.Add(-cacheTTL))
+	id, err := s.Catalog.LeaseRepack(ctx, s.cfg.Timeout)
+	if errors.Is(err, catalog.ErrNotFound) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	ctx = tenant.With(ctx, id.Community)
+	s.observe(ctx, "repack", start, classify(ctx, s.repack(ctx, id)))
+	return true, nil
 }
 
 // repack replaces a repository's packs with one that omits unreachable objects. It never blocks

@@ -19,7 +19,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -147,7 +147,7 @@ func (c *Cache) pin(community tenant.ID, p catalog.Pack, load func(*entry) error
 	}
 	c.entries[p.Key] = e
 	c.loading.Go(func() {
-		if err := panics.Catch(c.ctx, c.log, func() error { return load(e) }); err != nil {
+		if err := lifecycle.CatchPanic(c.ctx, c.log, func() error { return load(e) }); err != nil {
 			e.err = fault.Wrap(fault.Overloaded, "", fmt.Errorf("load pack %s: %w", p.Key, err))
 		}
 		c.unpin(e)

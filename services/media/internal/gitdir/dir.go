@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 )
@@ -103,7 +103,7 @@ func (d *Dir) populate(ctx context.Context, s catalog.Snapshot) error {
 	group.SetLimit(parallelDownloads)
 	for i, p := range s.Packs {
 		group.Go(func() error {
-			return panics.Catch(ctx, d.cache.log, func() error { return d.addPack(ctx, i, p) })
+			return lifecycle.CatchPanic(ctx, d.cache.log, func() error { return d.addPack(ctx, i, p) })
 		})
 	}
 	return group.Wait()

@@ -1,6 +1,6 @@
 // Package index maintains the full-text index (NIP-50).
 //
-// A commit log consumer indexes new events and edits. A background loop removes the text of deleted
+// A commit log consumer indexes new events and edits. A periodic job removes the text of deleted
 // events and runs requested rebuilds. All replicas share both kinds of work. A stale document never
 // exposes a deleted event, because queries read their results from the events table.
 package index
@@ -20,8 +20,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/panics"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
@@ -32,18 +30,17 @@ const (
 
 	// pollInterval is how often an idle replica checks for deletions and rebuilds.
 	pollInterval = 2500 * time.Millisecond
-	// retryInterval is the delay after a failure.
-	retryInterval = 5 * time.Second
 
 	pageEvents    = 250
 	pageDocuments = 1000
 )
 
-// Index runs the consumer and the background loop.
+// Index runs the consumer and the periodic job.
 type Index struct {
 	consumer *commitlog.Consumer
 	store    *store.Store
 	log      *slog.Logger
+	meter    metric.Meter
 	added    metric.Int64Counter
 	removed  metric.Int64Counter
 }
@@ -60,7 +57,7 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 	if err != nil {
 		return nil, err
 	}
-	x := &Index{store: s, log: log, added: added, removed: removed}
+	x := &Index{store: s, log: log, meter: meter, added: added, removed: removed}
 	x.consumer = &commitlog.Consumer{
 		Name: "search", DB: db, Bus: b, Log: log, Linger: linger,
 		Kinds: append(fulltext.Kinds(), nostr.KindMessageEdit), Handle: x.handle, Purge: x.purge,
@@ -72,7 +69,10 @@ func New(db *pgxpool.Pool, b *bus.Bus, s *store.Store, log *slog.Logger, meter m
 func (x *Index) Run(ctx context.Context, ready func()) error {
 	var loop sync.WaitGroup
 	defer loop.Wait()
-	loop.Go(func() { x.maintain(ctx) })
+	loop.Go(func() {
+		lifecycle.RunJobs(ctx, "search", x.log, x.meter,
+			lifecycle.Job{Name: "index", Interval: pollInterval, Step: x.maintain})
+	})
 	return x.consumer.Run(ctx, ready)
 }
 
@@ -109,25 +109,14 @@ func (x *Index) purge(ctx context.Context, p commitlog.Purge) (done bool, err er
 	return deleted == 0, err
 }
 
-// maintain applies deletions and runs rebuilds until ctx is done.
-func (x *Index) maintain(ctx context.Context) {
-	for delay := time.Duration(0); lifecycle.Sleep(ctx, delay); {
-		start := time.Now()
-		var worked bool
-		err := panics.Catch(ctx, x.log, func() (err error) {
-			worked, err = x.step(ctx)
-			return err
-		})
-		switch {
-		case err != nil && ctx.Err() == nil:
-			x.log.LogAttrs(ctx, slog.LevelWarn, "index maintenance failed, retrying", slog.Any(telemetry.KeyError, err))
-			delay = retryInterval
-		case worked:
-			delay = time.Since(start) // use at most half of one database connection's time
-		default:
-			delay = pollInterval
-		}
+// maintain applies a page of deletions and of a rebuild.
+func (x *Index) maintain(ctx context.Context) (more bool, err error) {
+	start := time.Now()
+	more, err = x.step(ctx)
+	if more {
+		lifecycle.Sleep(ctx, time.Since(start)) // use at most half of one database connection's time
 	}
+	return more, err
 }
 
 func (x *Index) step(ctx context.Context) (worked bool, err error) {

@@ -70,6 +70,7 @@ type Deps struct {
 
 // Engine is one replica of the workflow engine. It is safe for concurrent use.
 type Engine struct {
+	id       string // of this replica, in River
 	cfg      Config
 	db       *pgxpool.Pool
 	relay    ingestv1.RelayServiceClient
@@ -97,7 +98,7 @@ type Engine struct {
 // New returns an Engine without connecting to its dependencies.
 func New(cfg Config, deps Deps) (*Engine, error) {
 	e := &Engine{
-		cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
+		id: uuid.NewString(), cfg: cfg, db: deps.DB, relay: deps.Relay, budget: deps.Budget, notify: deps.Notify,
 		log: telemetry.Sampled(deps.Log, logInterval),
 	}
 	e.triggerTime = limit.NewShares(deps.Meter, "workflow.trigger-time",
@@ -141,7 +142,7 @@ func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 		pollInterval = 250 * time.Millisecond
 	}
 	return river.NewClient(riverpgxv5.New(e.db), &river.Config{
-		ID:       uuid.NewString(),
+		ID:       e.id,
 		Schema:   "workflow",
 		Logger:   slog.New(warnOnly{e.log.Handler()}),
 		Workers:  workers,
@@ -152,14 +153,9 @@ func (e *Engine) newJobClient(pollOnly bool) (*river.Client[pgx.Tx], error) {
 				MaxWorkers:    2 * e.cfg.MaxConcurrentRuns,
 				FetchCooldown: 2 * time.Millisecond, FetchPollInterval: pollInterval,
 			},
-			// Maintenance shares this queue, because each queue polls.
 			notify.Queue: {
 				MaxWorkers: notify.Workers, FetchCooldown: 10 * time.Millisecond, FetchPollInterval: 4 * pollInterval,
 			},
-		},
-		PeriodicJobs: []*river.PeriodicJob{
-			periodic[tickArgs](e, workers, tickInterval, e.tick),
-			periodic[pruneArgs](e, workers, pruneInterval, e.prune),
 		},
 		FetchCooldown:               river.FetchCooldownMin, // also throttles notifications of new jobs
 		JobTimeout:                  jobTimeout,

@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
 	"time"
 
@@ -155,6 +157,26 @@ func TestTick_MergesMissedInstants(t *testing.T) {
 	require.Equal(t, []string{"missed_schedule"}, column[string](f, `SELECT reason FROM workflow.skips`))
 }
 
+func TestTick_FiresOnlyOnTheElectedReplica(t *testing.T) {
+	f := newFixture(t)
+	f.create("on: schedule, interval: 1h", "{id: a, action: delay, duration: 60}")
+	f.exec(`UPDATE workflow.definitions SET next_fire_at = now()`)
+	leader := f.newReplica()
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() { _ = leader.Run(ctx, func() {}) })
+	require.Eventually(t, func() bool {
+		return len(column[bool](f, `SELECT true FROM workflow.river_leader`)) > 0
+	}, time.Minute, 10*time.Millisecond)
+
+	require.NoError(t, f.Tick(ctx))
+	require.Empty(t, f.runIDs())
+	require.NoError(t, leader.Tick(ctx))
+	require.Len(t, f.runIDs(), 1)
+}
+
 // deliver passes a chat message, committed at the given time, to the engine.
 func (f *fixture) deliver(community int64, author string, at time.Time, opts ...nostrtest.Option) {
 	f.Helper()
@@ -256,9 +278,9 @@ func TestPrune_KeepsUnfinishedAndRecentRuns(t *testing.T) {
 	f.exec(`DELETE FROM ingest.events WHERE community_id = $1`, deleted.Community)
 	require.Equal(t, errDeleted, f.finish(orphan).Failure)
 
-	require.NoError(t, f.prune(t.Context(), time.Now()))
+	f.pruneAt(time.Now())
 	require.ElementsMatch(t, []uuid.UUID{finished, unfinished}, f.runIDs())
-	require.NoError(t, f.prune(t.Context(), time.Now().Add(2*time.Hour)))
+	f.pruneAt(time.Now().Add(2 * time.Hour))
 	require.Equal(t, []uuid.UUID{unfinished}, f.runIDs())
 }
 

@@ -75,6 +75,13 @@ func (f *fixture) PublishAsRelay(
 	return resp, nil
 }
 
+func (f *fixture) pruneAt(now time.Time) {
+	f.Helper()
+	more, err := f.prune(f.Context(), now)
+	require.NoError(f, err)
+	require.False(f, more)
+}
+
 func (f *fixture) exec(query string, args ...any) {
 	f.Helper()
 	_, err := f.admin.Exec(f.Context(), query, args...)

@@ -141,7 +141,7 @@ func TestSecret_IsDeletedWithChannelOrCommunity(t *testing.T) {
 	inChannel := f.createWithSecret("https://a.test", "https://a.test")
 	inCommunity := f.createWithSecret("https://a.test", "https://a.test")
 	f.exec(`DELETE FROM ingest.channels WHERE community_id = $1`, inChannel.Community)
-	require.NoError(t, f.prune(t.Context(), time.Now()))
+	f.pruneAt(time.Now())
 	require.Len(t, column[string](f, `SELECT name FROM workflow.secrets`), 1)
 	_, err := f.Purge(t.Context(), commitlog.Purge{Community: tenant.ID(inCommunity.Community)})
 	require.NoError(t, err)

@@ -64,7 +64,7 @@ const (
 	// After minFired schedules and fireTime, a tick leaves the rest to the next one. Runs start only at its
 	// end, so a long tick would delay the people whose turn came first.
 	minFired = 20
-	fireTime = tickInterval / 2
+	fireTime = TickInterval / 2
 )
 
 // liveWorkflow is a row of sqlSelectWorkflows.

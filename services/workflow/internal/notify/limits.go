@@ -20,7 +20,7 @@ const (
 	maxEmailSends     = 4
 )
 
-// viaSMTP is the Payer.Via of an email. That of a push is its provider's host, which has no spaces.
+// viaSMTP is the Payer.Via of an email. A push uses its provider's host, which cannot have a space.
 const viaSMTP = "smtp server"
 
 // The scopes of a call to a provider, whose Payer.Person is the recipient.

@@ -5,8 +5,7 @@
 // by ID. The text, the recipient's access, read position and preferences are read just before
 // sending. A job can repeat after a crash, and then sends the same tag or Message-ID.
 //
-// Jobs share a River queue with the engine's maintenance, so that they add no polling. They have a
-// lower priority, and calls to providers occupy only part of its workers.
+// Jobs have their own River queue. Calls to providers occupy only part of its workers.
 package notify
 
 import (
@@ -40,7 +39,7 @@ const (
 	// Workers is the number of workers that Queue needs on each replica.
 	Workers = maxSends + 16
 
-	// River runs lower numbers first. Maintenance has priority 1.
+	// River runs lower numbers first.
 	directPriority = 2
 	bulkPriority   = 3
 	lowPriority    = 4

@@ -75,7 +75,7 @@ func TestSlots_LeaveRoomBesideAProviderThatHangs(t *testing.T) {
 	require.Len(t, hanging, maxHostSends)
 	require.Empty(t, fillSlots(s, 2, "a", true))
 	require.Len(t, fillSlots(s, 2, "b", true), maxSends-maxHostSends)
-	require.Empty(t, fillSlots(s, 3, "c", true), "maintenance needs the remaining workers")
+	require.Empty(t, fillSlots(s, 3, "c", true), "routing needs the remaining workers")
 	hanging[0]()
 	require.Len(t, fillSlots(s, 3, "c", true), 1)
 }

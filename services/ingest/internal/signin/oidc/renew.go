@@ -12,7 +12,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/panics"
+	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
@@ -91,7 +91,7 @@ func (s *Server) renewDue(ctx context.Context, community int64) {
 				ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewalTimeout)
 				defer cancel()
 				outcome := outcomeFailed
-				s.logFailure(ctx, panics.Catch(ctx, s.Log, func() (err error) {
+				s.logFailure(ctx, lifecycle.CatchPanic(ctx, s.Log, func() (err error) {
 					outcome, err = s.renew(ctx, community, p)
 					return err
 				}))

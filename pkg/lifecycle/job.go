@@ -1,0 +1,145 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/metric/noop"
+)
+
+const (
+	defaultJobTimeout = 30 * time.Second
+	defaultJobRetry   = 5 * time.Second
+)
+
+// Step does a bounded amount of work and reports whether to run again immediately.
+type Step func(ctx context.Context) (more bool, err error)
+
+// Job is a maintenance task that runs at startup and then periodically. Every replica runs every job,
+// so steps coordinate through the database.
+type Job struct {
+	// Name is unique within the service.
+	Name string
+	// Interval is the delay between runs. 0 disables the job.
+	Interval time.Duration
+	Step     Step
+	// Timeout limits one step (default 30 s).
+	Timeout time.Duration
+	// Retry is the delay after a failed step (default 5 s), up to Interval.
+	Retry time.Duration
+	// Delay postpones the first run, by up to Interval.
+	Delay time.Duration
+	// Wake, if set, is called before each step. Its channel starts the next run early.
+	Wake func() <-chan struct{}
+}
+
+// RunJobs runs jobs concurrently until ctx is done. A step that fails, times out or panics is logged,
+// counted in apiary_job_failures_total under the name "service.job", and retried. meter may be nil.
+func RunJobs(ctx context.Context, service string, log *slog.Logger, meter metric.Meter, jobs ...Job) {
+	if meter == nil {
+		meter = noop.Meter{}
+	}
+	// This call fails only for an invalid instrument name.
+	failures, _ := meter.Int64Counter("apiary_job_failures_total",
+		metric.WithDescription("Steps of periodic jobs that failed, timed out or panicked."))
+	var running sync.WaitGroup
+	for _, j := range jobs {
+		name := metric.WithAttributes(attribute.String("name", service+"."+j.Name))
+		failures.Add(ctx, 0, name) // so that an alert on the increase sees the first failure
+		running.Go(func() { j.run(ctx, log, func() { failures.Add(ctx, 1, name) }) })
+	}
+	running.Wait()
+	<-ctx.Done() // all jobs may be disabled
+}
+
+// run runs the job until ctx is done.
+func (j Job) run(ctx context.Context, log *slog.Logger, failed func()) {
+	Sleep(ctx, min(j.Delay, j.Interval))
+	for j.Interval > 0 && ctx.Err() == nil {
+		var wake <-chan struct{}
+		if j.Wake != nil {
+			wake = j.Wake()
+		}
+		stepCtx, cancel := context.WithTimeout(ctx, cmp.Or(j.Timeout, defaultJobTimeout))
+		var more bool
+		err := CatchPanic(ctx, log, func() (err error) {
+			more, err = j.Step(stepCtx)
+			return err
+		})
+		cancel()
+		delay := j.Interval
+		if err != nil && ctx.Err() == nil {
+			failed()
+			log.LogAttrs(ctx, slog.LevelWarn, "maintenance job failed, retrying",
+				slog.String("job", j.Name), slog.Any("error", err))
+			delay = min(delay, cmp.Or(j.Retry, defaultJobRetry))
+		} else if more {
+			continue
+		}
+		select {
+		case <-time.After(delay):
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Once returns a step that calls fn once per run.
+func Once(fn func(context.Context) error) Step {
+	return func(ctx context.Context) (bool, error) { return false, fn(ctx) }
+}
+
+// Sequence returns a step that runs all of steps in order, even if some fail. Unlike separate jobs,
+// they use only one database connection at a time.
+func Sequence(steps ...Step) Step {
+	return func(ctx context.Context) (more bool, err error) {
+		for _, s := range steps {
+			stepMore, stepErr := s(ctx)
+			more = more || stepMore
+			err = errors.Join(err, stepErr)
+		}
+		return more, err
+	}
+}
+
+// PageFunc processes up to limit items and returns how many it found.
+type PageFunc func(ctx context.Context, limit int) (int, error)
+
+// WhileFull returns a step that repeats as long as fn fills its page.
+func WhileFull(limit int, fn PageFunc) Step {
+	return func(ctx context.Context) (bool, error) {
+		n, err := fn(ctx, limit)
+		return n >= limit, err
+	}
+}
+
+// UntilEmpty returns a step that repeats until fn finds nothing.
+func UntilEmpty(limit int, fn PageFunc) Step {
+	return func(ctx context.Context) (bool, error) {
+		n, err := fn(ctx, limit)
+		return n > 0, err
+	}
+}
+
+// Trigger wakes a job. Create it with NewTrigger, and set Job.Wake to its Fired method.
+type Trigger chan struct{}
+
+// NewTrigger returns a Trigger that has not fired.
+func NewTrigger() Trigger { return make(Trigger, 1) }
+
+// Fire starts the job's next run early. It does not block.
+func (t Trigger) Fire() {
+	select {
+	case t <- struct{}{}:
+	default:
+	}
+}
+
+// Fired returns the channel that receives after Fire.
+func (t Trigger) Fired() <-chan struct{} { return t }
