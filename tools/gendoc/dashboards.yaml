@@ -29,6 +29,10 @@ overview:
       expr: "topk(10, sum by (host, quota) (rate(apiary_gateway_quota_rejections_total{}[])))"
       by: host, quota
       unit: ops
+    - title: Refusals by shared pools
+      help: The scope "total" means that a replica is full. Other scopes are one user's or community's share.
+      rate: apiary_pool_refusals_total
+      by: pool, scope
     - title: Quota usage
       help: The ten fullest quotas. Empty unless a community has a connection or rate quota.
       expr: >-
@@ -74,11 +78,6 @@ delivery:
       help: Rises while messages from NATS are lost or late.
       expr: "sum(rate(apiary_fanout_repair_reads_total{}[])) or vector(0)"
       unit: ops
-    - title: Refusals by shared pools
-      help: The scope "total" means that a replica is full. Other scopes are one user's or community's share.
-      expr: "sum by (pool, scope) (rate(apiary_pool_refusals_total{}[])) > 0"
-      by: pool, scope
-      unit: ops
     - {title: Subscriptions catching up, expr: "apiary_fanout_catching_up{}", by: instance}
     - {title: Subscriptions closed as lagged, rate: apiary_gateway_lagged_subscriptions_total, by: outcome}
 reads:
@@ -101,6 +100,7 @@ background:
     - {title: Commit log size, stat: true, expr: "max(apiary_ingest_log_size_bytes{})", unit: bytes}
     - {title: Media stored, stat: true, expr: "max(apiary_media_stored_bytes{})", unit: bytes}
     - {title: Consumer lag, expr: "max by (consumer) (apiary_ingest_log_consumer_lag_seconds{})", by: consumer, unit: s}
+    - {title: Failures of periodic jobs, rate: apiary_job_failures_total, by: name}
     - {title: Documents indexed, rate: apiary_search_indexed_documents_total}
     - {title: Audit entries, rate: apiary_audit_entries_total}
     - {title: Finished workflow runs, rate: apiary_workflow_runs_total, by: status}

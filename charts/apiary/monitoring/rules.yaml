@@ -252,6 +252,14 @@ groups:
         annotations:
           summary: "More than 90% of {{ $labels.transport }} notifications fail."
           runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiarynotificationsfailing
+      # A failed job is retried within ten minutes, so the window empties only if the job recovers.
+      - alert: ApiaryJobFailing
+        expr: sum by (relay, name) (increase(apiary_job_failures_total{relay!=""}[15m])) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The periodic job {{ $labels.name }} keeps failing."
+          runbook_url: https://github.com/apiary-relay/apiary/blob/main/services/docs/reference/runbooks.md#apiaryjobfailing
       - alert: ApiaryWorkflowBacklog
         expr: max by (relay) (apiary_workflow_unfinished_runs{relay!="", status="pending"}) > 100
         for: 15m

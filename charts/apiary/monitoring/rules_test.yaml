@@ -161,6 +161,16 @@ tests:
           - {labels: '{alertname="ApiaryMediaErrors"}', value: 1}
           - {labels: '{alertname="ApiaryNotificationsFailing"}', value: 1}
           - {labels: '{alertname="ApiaryWorkflowBacklog"}', value: 1}
+  - name: one job fails for ten minutes, and another for good
+    interval: 1m
+    input_series:
+      - {series: 'apiary_job_failures_total{relay="r", name="ingest.reminders"}', values: 0+60x10 600x80}
+      - {series: 'apiary_job_failures_total{relay="r", name="media.garbage"}', values: 0+2x90}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="ApiaryJobFailing", name="media.garbage"}', value: 1}
   - name: rejections for ten minutes, and later for an hour
     interval: 1m
     input_series:
