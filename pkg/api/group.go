@@ -12,6 +12,60 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// Operations on groups of users. These are unrelated to NIP-29 groups, which Apiary calls channels.
+var (
+	// ListGroups lists the community's groups, or a guest's own.
+	ListGroups = define[GroupQuery, GroupList](Route{Pattern: "GET /api/groups", Service: Ingest, Caller: Member})
+	// GetGroup returns a group with its members and channels. Guests cannot call it.
+	GetGroup = define[GroupRef, GroupDetails](Route{Pattern: "GET /api/groups/{handle}", Service: Ingest, Caller: Member})
+	// CreateGroup creates a group. Only an owner can create one that has a claim.
+	CreateGroup = define[GroupRequest, GroupDetails](Route{
+		Pattern: "POST /api/groups", Service: Ingest, Caller: Moderator, MaxBody: 4 << 10,
+	})
+	// UpdateGroup renames a group or changes up to 100 of its members.
+	UpdateGroup = define[GroupUpdate, Empty](Route{
+		Pattern: "POST /api/groups/{handle}", Service: Ingest, Caller: Moderator, MaxBody: 16 << 10,
+	})
+	// DeleteGroup deletes a group and the channel memberships that it gave.
+	DeleteGroup = define[GroupRef, Empty](Route{
+		Pattern: "DELETE /api/groups/{handle}", Service: Ingest, Caller: Moderator,
+	})
+	// LinkGroup adds a group's present and future members to a channel that the caller administers.
+	LinkGroup = define[GroupLink, Empty](Route{
+		Pattern: "PUT /api/groups/{handle}/channels/{channel}", Service: Ingest, Caller: Member,
+	})
+	// UnlinkGroup removes the members who were in a channel only through a group.
+	UnlinkGroup = define[GroupLink, Empty](Route{
+		Pattern: "DELETE /api/groups/{handle}/channels/{channel}", Service: Ingest, Caller: Member,
+	})
+)
+
+// Routes of SCIM 2.0 (RFC 7644), with which an identity provider manages people and groups.
+var (
+	// GetProvisioning reports how far the provisioned users match those who sign in.
+	GetProvisioning = define[Empty, Provisioning](Route{Pattern: "GET /api/scim", Service: Ingest, Caller: Owner})
+	// ReadSCIM reads users, groups or the service's description.
+	ReadSCIM = scimRoute[Empty]("GET")
+	// CreateSCIM creates a user or group, or searches.
+	CreateSCIM = scimRoute[Stream]("POST")
+	// ReplaceSCIM replaces a user or group.
+	ReplaceSCIM = scimRoute[Stream]("PUT")
+	// PatchSCIM changes a user or group.
+	PatchSCIM = scimRoute[Stream]("PATCH")
+	// DeleteSCIM deletes a user or group.
+	DeleteSCIM = scimRoute[Empty]("DELETE")
+)
+
+// SCIMPath is the path of the SCIM service.
+const SCIMPath = "/scim/v2"
+
+func scimRoute[In any](method string) *Route {
+	return defineRaw[In, Stream](Route{
+		Pattern: method + " " + SCIMPath + "/{path...}", Service: Ingest, Caller: Owner, Scopes: []string{ScopeSCIM},
+		MaxBody: 1 << 20, Consumes: "application/scim+json", Produces: "application/scim+json",
+	})
+}
+
 // GroupTag is the name of the tag with which a message mentions a group: ["G", handle].
 const GroupTag = "G"
 
@@ -82,12 +136,37 @@ type Group struct {
 	Joined bool `json:"joined"`
 }
 
-// GroupList is the response to GET /api/groups, sorted by handle.
+// GroupQuery selects groups.
+type GroupQuery struct {
+	// Channel, if set, selects the groups that are linked to that channel.
+	Channel string `json:"-" query:"channel"`
+}
+
+// Validate checks the channel ID.
+func (q *GroupQuery) Validate() error {
+	if q.Channel != "" && !nostr.ValidChannelID(q.Channel) {
+		return errChannel
+	}
+	return nil
+}
+
+// GroupRef selects a group.
+type GroupRef struct {
+	Handle string `json:"-" path:"handle"`
+}
+
+// GroupLink selects a group and a channel.
+type GroupLink struct {
+	Handle  string `json:"-" path:"handle"`
+	Channel string `json:"-" path:"channel"`
+}
+
+// GroupList is sorted by handle.
 type GroupList struct {
 	Groups []Group `json:"groups"`
 }
 
-// GroupDetails is the response to GET /api/groups/{handle}.
+// GroupDetails is a group with its members and channels.
 type GroupDetails struct {
 	Group
 	// Members is in order of joining.
@@ -96,7 +175,7 @@ type GroupDetails struct {
 	Channels []string `json:"channels"`
 }
 
-// Provisioning is the response to GET /api/scim.
+// Provisioning is the state of a community's SCIM service.
 type Provisioning struct {
 	// URL is the base URL of the community's SCIM service.
 	URL string `json:"url"`
@@ -109,7 +188,7 @@ type Provisioning struct {
 	Unmatched int `json:"unmatched"`
 }
 
-// GroupRequest is the body of POST /api/groups.
+// GroupRequest describes a group to create.
 type GroupRequest struct {
 	Handle string `json:"handle"`
 	// Name is optional. The default is the handle.
@@ -127,9 +206,9 @@ func (r *GroupRequest) Validate() error {
 	return errors.Join(checkText("name", r.Name), checkText("claim", r.Claim))
 }
 
-// GroupUpdate is the body of POST /api/groups/{handle}. Empty fields change nothing. Remove applies after
-// Add.
+// GroupUpdate changes a group. Empty fields change nothing. Remove applies after Add.
 type GroupUpdate struct {
+	Handle string         `json:"-" path:"handle"`
 	Name   string         `json:"name,omitempty"`
 	Add    []nostr.PubKey `json:"add,omitempty"`
 	Remove []nostr.PubKey `json:"remove,omitempty"`

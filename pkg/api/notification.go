@@ -1,9 +1,43 @@
 package api
 
+// Operations on the caller's notifications. See how-to/notifications.md.
+var (
+	// GetNotifications returns the caller's preferences, devices and email address.
+	GetNotifications = ofAccount[Empty]("GET /api/notifications", 0)
+	// SetPreferences changes the fields and channels that the body names.
+	SetPreferences = ofAccount[PreferencesChange]("POST /api/notifications/preferences", 128<<10)
+	// AddDevice registers a Web Push subscription that was created for the account's push key.
+	AddDevice = ofAccount[PushSubscription]("POST /api/notifications/devices", 4<<10)
+	// RemoveDevice stops push notifications to a device.
+	RemoveDevice = ofAccount[DeviceRef]("DELETE /api/notifications/devices/{id}", 0)
+	// SetEmail asks for digests at an address. Unless that is already verified, the relay mails it a code.
+	SetEmail = ofAccount[EmailRequest]("PUT /api/notifications/email", 1<<10)
+	// VerifyEmail confirms the pending address. A code allows five attempts within an hour.
+	VerifyEmail = ofAccount[EmailVerification]("POST /api/notifications/email/verify", 1<<10)
+	// RemoveEmail deletes the verified and pending addresses.
+	RemoveEmail = ofAccount[Empty]("DELETE /api/notifications/email", 0)
+	// ReportActivity holds back push and email for 90 seconds, or stops doing so.
+	ReportActivity = define[Activity, Empty](Route{
+		Pattern: "POST /api/notifications/activity", Service: Workflow, Caller: Member, MaxBody: 1 << 10,
+	})
+
+	// ConfirmUnsubscribe returns the form that unsubscribes. It changes nothing, because mail scanners
+	// follow links.
+	ConfirmUnsubscribe = defineRaw[Empty, Stream](Route{
+		Pattern: "GET /unsubscribe/{token}", Service: Workflow, Caller: SecretHolder, Produces: "text/html",
+	})
+	// Unsubscribe stops email. It serves that form and a mail client's one-click request (RFC 8058).
+	Unsubscribe = defineRaw[Empty, Stream](Route{
+		Pattern: "POST /unsubscribe/{token}", Service: Workflow, Caller: SecretHolder, Produces: "text/html",
+	})
+)
+
+func ofAccount[In any](pattern string, maxBody int) Operation[In, NotificationAccount] {
+	return define[In, NotificationAccount](Route{Pattern: pattern, Service: Workflow, Caller: Member, MaxBody: maxBody})
+}
+
 // Limits of requests.
 const (
-	// MaxPreferencesSize is the maximum size of a request's body, in bytes.
-	MaxPreferencesSize = 128 << 10
 	// MaxDevices is the maximum number of devices per user and community.
 	MaxDevices = 20
 	// MaxDeviceName is the maximum length of a device's name, in characters.
@@ -12,22 +46,16 @@ const (
 	MaxEndpointSize = 2048
 )
 
-// NotificationAccount is a user's notification state in one community. Every route but the one for activity
-// responds with it.
+// NotificationAccount is a user's notification state in one community.
 type NotificationAccount struct {
-	NotificationSettings
+	// HideText repeats the community's setting hide_notification_text.
+	HideText    bool        `json:"hide_text"`
 	Preferences Preferences `json:"preferences"`
 	// Devices is ordered by age, oldest first.
 	Devices []Device `json:"devices"`
 	Email   Email    `json:"email"`
 	// PushKey is the community's VAPID public key (RFC 8292): an uncompressed P-256 point in base64url.
 	PushKey string `json:"push_key"`
-}
-
-// NotificationSettings applies to a whole community. Only its owners and admins may change it.
-type NotificationSettings struct {
-	// HideText keeps message text out of notifications. They still name the author and the channel.
-	HideText bool `json:"hide_text"`
 }
 
 // Device is a registered push subscription, without its secrets.
@@ -39,6 +67,11 @@ type Device struct {
 	CreatedAt int64 `json:"created_at"`
 	// Failing is set if the push service did not accept the latest notification.
 	Failing bool `json:"failing"`
+}
+
+// DeviceRef selects a device.
+type DeviceRef struct {
+	ID string `json:"-" path:"id"`
 }
 
 // PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription.

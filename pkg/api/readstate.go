@@ -7,6 +7,27 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// Operations on timelines. A timeline is a channel's top level or one of its threads, and a user has one
+// read position in each. Clients name positions by event ID, because the log's numbers also count hidden
+// events. See read-state.md.
+var (
+	// GetHistory returns a page of a timeline in arrival order.
+	GetHistory = define[HistoryRequest, HistoryPage](Route{
+		Pattern: "POST /api/history", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
+		MaxBody: 4 << 10, ReadOnly: true,
+	})
+	// GetUnread summarizes what the caller has not read.
+	GetUnread = define[UnreadQuery, UnreadSummary](Route{
+		Pattern: "GET /api/unread", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
+	})
+	// MarkRead moves read positions, and returns what remains unread in their channels. It skips marks that
+	// refer to anything missing or hidden. An API token also needs the scope messages:read.
+	MarkRead = define[ReadUpdate, UnreadSummary](Route{
+		Pattern: "POST /api/read", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite},
+		MaxBody: 64 << 10,
+	})
+)
+
 // Limits of requests and responses.
 const (
 	// MaxMarks is the maximum number of marks in a request, and of channels that a summary is limited to.
@@ -53,7 +74,7 @@ type Mark struct {
 	Unread bool `json:"unread,omitempty"`
 }
 
-// ReadUpdate is the body of POST /api/read, and the content of a kind 20078 event.
+// ReadUpdate moves read positions. It is also the content of a kind 20078 event.
 type ReadUpdate struct {
 	Marks []Mark `json:"marks"`
 	// Client lets a device recognize its own updates.
@@ -85,6 +106,22 @@ func (u *ReadUpdate) Validate() error {
 
 var errChannel = errors.New("channel must be a channel ID")
 
+// UnreadQuery limits a summary.
+type UnreadQuery struct {
+	// Channels holds up to 100 channel IDs. The default is all channels.
+	Channels []string `json:"-" query:"channel"`
+}
+
+// Validate checks the channel IDs.
+func (q *UnreadQuery) Validate() error {
+	for _, id := range q.Channels {
+		if !nostr.ValidChannelID(id) {
+			return errChannel
+		}
+	}
+	return nil
+}
+
 // Unread describes the unread messages of a timeline.
 type Unread struct {
 	Timeline
@@ -105,7 +142,7 @@ type UnreadSummary struct {
 	Following []nostr.ID `json:"following"`
 }
 
-// HistoryRequest is the body of POST /api/history. Without an anchor, it selects the newest messages.
+// HistoryRequest selects a page. Without an anchor, it selects the newest messages.
 type HistoryRequest struct {
 	Timeline
 	// Before, After and Around are anchors. At most one may be set. Only Around includes the anchor.
@@ -138,14 +175,14 @@ func (r *HistoryRequest) Validate() error {
 	return nil
 }
 
-// HistoryPage is the response of POST /api/history. E represents an event.
-type HistoryPage[E any] struct {
+// HistoryPage is a part of a timeline.
+type HistoryPage struct {
 	// Messages is in arrival order.
-	Messages []E `json:"messages"`
+	Messages []RawEvent `json:"messages"`
 	// Related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root.
-	Related  []E  `json:"related"`
-	HasOlder bool `json:"has_older"`
-	HasNewer bool `json:"has_newer"`
+	Related  []RawEvent `json:"related"`
+	HasOlder bool       `json:"has_older"`
+	HasNewer bool       `json:"has_newer"`
 }
 
 // IDBytes returns id as it appears in RPCs and in the database, where the zero ID is empty.

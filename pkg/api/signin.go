@@ -2,16 +2,49 @@ package api
 
 import "github.com/apiary-relay/apiary/pkg/nostr"
 
-// Paths below a community's URL. Register CallbackPath and LogoutPath with the provider.
-const (
-	InfoPath     = "/api/sign-in"
-	StartPath    = "/api/sign-in/start"
-	FinishPath   = "/api/sign-in/finish"
-	CallbackPath = "/api/sign-in/callback"
-	LogoutPath   = "/api/sign-in/logout"
-	ProviderPath = "/api/sign-in/provider"
-	PeoplePath   = "/api/sign-in/people"
+// Operations of company sign-in, which connects a community to an OpenID Connect provider.
+//
+// A client calls StartSignIn and opens the URL that it gets in a browser. The provider sends the browser
+// back to SignInCallback, which passes the code on to the client. The client then calls FinishSignIn. One
+// key must sign both calls, so a code is useless to anyone else.
+var (
+	// GetSignIn tells how to sign in.
+	GetSignIn = define[Empty, SignInInfo](Route{Pattern: "GET /api/sign-in", Service: Ingest, Caller: Anyone})
+	// StartSignIn returns the provider's page.
+	StartSignIn = define[SignInStart, SignInStarted](Route{
+		Pattern: "POST /api/sign-in/start", Service: Ingest, Caller: AnyKey, MaxBody: maxSignInBody,
+		RateLimit: SignInAttempts,
+	})
+	// SignInCallback redirects the browser to the web app or to a native client's loopback port. Register
+	// it with the provider.
+	SignInCallback = page("GET /api/sign-in/callback", "")
+	// FinishSignIn redeems the provider's code.
+	FinishSignIn = define[SignInFinish, SignInFinished](Route{
+		Pattern: "POST /api/sign-in/finish", Service: Ingest, Caller: AnyKey, MaxBody: maxSignInBody,
+		RateLimit: SignInAttempts,
+	})
+	// BackChannelLogout receives the provider's logout token (OpenID Connect Back-Channel Logout 1.0).
+	BackChannelLogout = defineRaw[Stream, Empty](Route{
+		Pattern: "POST /api/sign-in/logout", Service: Ingest, Caller: Anyone,
+		Consumes: "application/x-www-form-urlencoded",
+	})
+
+	// GetProvider returns the provider's settings.
+	GetProvider = define[Empty, Provider](Route{Pattern: "GET /api/sign-in/provider", Service: Ingest, Caller: Moderator})
+	// SetProvider connects a provider or replaces its settings.
+	SetProvider = define[Provider, Provider](Route{
+		Pattern: "PUT /api/sign-in/provider", Service: Ingest, Caller: Owner, MaxBody: 64 << 10,
+	})
+	// RemoveProvider disconnects the provider.
+	RemoveProvider = define[Empty, Empty](Route{Pattern: "DELETE /api/sign-in/provider", Service: Ingest, Caller: Owner})
+	// ListPeople lists a page of the people who have signed in.
+	ListPeople = define[PeopleQuery, People](Route{
+		Pattern: "GET /api/sign-in/people", Service: Ingest, Caller: Moderator,
+	})
 )
+
+// maxSignInBody allows for the long codes of some providers.
+const maxSignInBody = 16 << 10
 
 // SignInInfo tells anyone how to sign in to a community.
 type SignInInfo struct {
@@ -108,6 +141,12 @@ type Person struct {
 	AccessUntil int64 `json:"access_until"`
 	// Renews is true if the relay has a refresh token with which to extend the lease.
 	Renews bool `json:"renews"`
+}
+
+// PeopleQuery selects a page of people.
+type PeopleQuery struct {
+	// After is the previous page's Next.
+	After string `json:"-" query:"after"`
 }
 
 // People is one page of a community's people, ordered by ID.

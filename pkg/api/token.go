@@ -12,6 +12,18 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// Operations on API tokens. They require the key itself.
+var (
+	// CreateToken creates an API token. The secret in the response cannot be retrieved later.
+	CreateToken = define[TokenRequest, Token](Route{
+		Pattern: "POST /api/tokens", Service: Ingest, Caller: Member, MaxBody: 8 << 10,
+	})
+	// ListTokens lists a user's unexpired tokens, oldest first.
+	ListTokens = define[TokenQuery, TokenList](Route{Pattern: "GET /api/tokens", Service: Ingest, Caller: Member})
+	// RevokeToken revokes a token immediately. The caller must be its issuer, an owner or an admin.
+	RevokeToken = define[TokenRef, Empty](Route{Pattern: "DELETE /api/tokens/{id}", Service: Ingest, Caller: Member})
+)
+
 // TokenPrefix starts every secret, so that secret scanners can recognize it.
 const TokenPrefix = "apiary_"
 
@@ -61,7 +73,7 @@ func (g *Grant) HasChannel(id string) bool {
 	return !g.LimitsChannels() || slices.Contains(g.Channels, id)
 }
 
-// TokenRequest is the body of POST /api/tokens.
+// TokenRequest describes a token to create.
 type TokenRequest struct {
 	// Name describes the token's purpose. It need not be unique.
 	Name string `json:"name"`
@@ -79,6 +91,8 @@ func (r *TokenRequest) Validate() error {
 		return fmt.Errorf("lifetime must be between 1 second and %d days", MaxTokenTTL/(24*time.Hour))
 	case len(r.Scopes) == 0:
 		return errors.New("at least one scope is required")
+	case r.Channels != nil && len(r.Channels) == 0:
+		return errors.New("channels must not be empty; omit it to allow all channels")
 	case len(r.Channels) > MaxTokenChannels:
 		return fmt.Errorf("too many channels (maximum %d)", MaxTokenChannels)
 	}
@@ -112,7 +126,19 @@ type Token struct {
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
 }
 
-// TokenList is the response to GET /api/tokens.
+// TokenQuery selects a user's tokens.
+type TokenQuery struct {
+	// Issuer defaults to the caller. Only owners and admins may name another user, and they do not see the
+	// tokens' channels.
+	Issuer nostr.PubKey `json:"-" query:"issuer"`
+}
+
+// TokenRef selects a token.
+type TokenRef struct {
+	ID string `json:"-" path:"id"`
+}
+
+// TokenList lists tokens.
 type TokenList struct {
 	Tokens []Token `json:"tokens"`
 }

@@ -6,10 +6,36 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
+// Operations on incoming webhooks. An incoming webhook is a URL that turns requests from Slack clients,
+// Alertmanager, Grafana and GitHub into messages. A hidden channel or webhook is reported as missing.
+var (
+	// CreateWebhook creates a URL that posts to a channel that the caller administers.
+	CreateWebhook = define[WebhookRequest, Webhook](Route{
+		Pattern: "POST /api/webhooks", Service: Workflow, Caller: Member, MaxBody: 4 << 10,
+	})
+	// ListWebhooks lists a channel's webhooks for its admins, and for the community's.
+	ListWebhooks = define[WebhookQuery, WebhookList](Route{
+		Pattern: "GET /api/webhooks", Service: Workflow, Caller: Member,
+	})
+	// RevokeWebhook deletes a webhook immediately and keeps its messages. It has ListWebhooks' callers.
+	RevokeWebhook = define[WebhookRef, Empty](Route{
+		Pattern: "DELETE /api/webhooks/{id}", Service: Workflow, Caller: Member,
+	})
+
+	// PostWebhook posts a message. The secret, or a signature with it, is in a header.
+	PostWebhook = defineRaw[Stream, Stream](Route{
+		Pattern: "POST /webhooks/{id}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
+	})
+	// PostWebhookWithSecret posts a message with the secret in the URL, as for Slack.
+	PostWebhookWithSecret = defineRaw[Stream, Stream](Route{
+		Pattern: "POST /webhooks/{id}/{secret}", Service: Workflow, Caller: SecretHolder, Produces: "text/plain",
+	})
+)
+
 // MaxWebhookNameLength is the maximum length of a webhook's name, in characters.
 const MaxWebhookNameLength = 64
 
-// WebhookRequest is the body of POST /api/webhooks.
+// WebhookRequest describes a webhook to create.
 type WebhookRequest struct {
 	// Channel is the ID of a channel that the caller owns or administers.
 	Channel string `json:"channel"`
@@ -35,7 +61,17 @@ type Webhook struct {
 	Secret string `json:"secret,omitempty"`
 }
 
-// WebhookList is the response to GET /api/webhooks.
+// WebhookQuery selects a channel's webhooks.
+type WebhookQuery struct {
+	Channel string `json:"-" query:"channel"`
+}
+
+// WebhookRef selects a webhook.
+type WebhookRef struct {
+	ID uuid.UUID `json:"-" path:"id"`
+}
+
+// WebhookList lists webhooks.
 type WebhookList struct {
 	// Webhooks is sorted oldest first.
 	Webhooks []Webhook `json:"webhooks"`

@@ -2,61 +2,43 @@ package auditlog
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"net/http"
-	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
 
-const (
-	// MaxPageSize is the maximum limit of GET /audit/entries.
-	MaxPageSize = 5000
-	// requestTimeout limits one request, including its retries.
-	requestTimeout = time.Minute
-)
+// requestTimeout limits one request, including its retries.
+const requestTimeout = time.Minute
 
-// Status is the response of GET /audit/checkpoint.
+// Status is the state of a log.
 type Status struct {
 	SignedCheckpoint
 	// First is the sequence number of the oldest entry that has not been pruned.
 	First int64 `json:"first"`
 }
 
-// Page is the response of GET /audit/entries.
-type Page struct {
-	// Entries holds the exact line of each entry.
-	Entries []json.RawMessage `json:"entries"`
-	// Next is the cursor of the next page, or nil on the last page. A filtered page can be empty
-	// without being the last.
-	Next *int64 `json:"next"`
-}
-
-// Proof is the response of GET /audit/proof: an RFC 6962 inclusion or consistency proof.
-type Proof struct {
-	Hashes []tlog.Hash `json:"hashes"`
-}
-
 // Client reads a log from a relay. It retries rate-limited requests and server errors for up to 30
 // seconds. It is safe for concurrent use.
 type Client struct{ HTTP *client.HTTPClient }
 
-func (c Client) get(ctx context.Context, path string, result any) error {
+// Send implements api.Client.
+func (c Client) Send(ctx context.Context, request api.Request, result any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := backoff.Retry(ctx, func() (none struct{}, err error) {
-		err = c.HTTP.Call(ctx, http.MethodGet, path, nil, result)
+		err = c.HTTP.Send(ctx, request, result)
 		if e, ok := errors.AsType[*client.RejectedError](err); ok &&
 			(e.StatusCode == http.StatusTooManyRequests || e.StatusCode > http.StatusInternalServerError) {
 			return none, err
@@ -69,9 +51,11 @@ func (c Client) get(ctx context.Context, path string, result any) error {
 // Checkpoint fetches the latest checkpoint and verifies its signature. If saved is not nil, it also
 // verifies that the log has the same key and has only grown since then.
 func (c Client) Checkpoint(ctx context.Context, saved *SignedCheckpoint) (status Status, head Checkpoint, err error) {
-	if err := c.get(ctx, "/audit/checkpoint", &status); err != nil {
+	latest, err := api.GetAuditCheckpoint.Call(ctx, c, api.Empty{})
+	if err != nil {
 		return status, head, fmt.Errorf("fetch audit checkpoint: %w", err)
 	}
+	status = Status{SignedCheckpoint{Note: latest.Note, Key: latest.Key}, latest.First}
 	if head, err = status.Open(); err != nil || saved == nil {
 		return status, head, err
 	}
@@ -80,11 +64,11 @@ func (c Client) Checkpoint(ctx context.Context, saved *SignedCheckpoint) (status
 		return status, head, err
 	}
 	if old.Size > 0 {
-		var proof Proof
-		if err := c.get(ctx, fmt.Sprintf("/audit/proof?old_size=%d&size=%d", old.Size, head.Size), &proof); err != nil {
+		proof, err := c.proof(ctx, api.ProofQuery{OldSize: &old.Size, Size: &head.Size})
+		if err != nil {
 			return status, head, fmt.Errorf("fetch consistency proof: %w", err)
 		}
-		if tlog.CheckTree(proof.Hashes, head.Size, head.Root, old.Size, old.Root) != nil {
+		if tlog.CheckTree(proof, head.Size, head.Root, old.Size, old.Root) != nil {
 			return status, head, errRewritten(0, old.Size, "saved")
 		}
 	}
@@ -97,22 +81,33 @@ func (c Client) Checkpoint(ctx context.Context, saved *SignedCheckpoint) (status
 // InclusionProof fetches the proof that entry seq is in the tree of the given size. Verify it with
 // tlog.CheckRecord.
 func (c Client) InclusionProof(ctx context.Context, seq, size int64) (tlog.RecordProof, error) {
-	var proof Proof
-	if err := c.get(ctx, fmt.Sprintf("/audit/proof?seq=%d&size=%d", seq, size), &proof); err != nil {
+	proof, err := c.proof(ctx, api.ProofQuery{Seq: &seq, Size: &size})
+	if err != nil {
 		return nil, fmt.Errorf("fetch inclusion proof: %w", err)
 	}
-	return proof.Hashes, nil
+	return proof, nil
 }
 
-// Entries yields the unverified lines that match the parameters of GET /audit/entries, across all
-// pages. It stops after an error.
-func (c Client) Entries(ctx context.Context, params url.Values) iter.Seq2[[]byte, error] {
+func (c Client) proof(ctx context.Context, query api.ProofQuery) ([]tlog.Hash, error) {
+	proof, err := api.GetAuditProof.Call(ctx, c, query)
+	hashes := make([]tlog.Hash, len(proof.Hashes))
+	for i, hash := range proof.Hashes {
+		if len(hash) != tlog.HashSize {
+			return nil, errors.New("the relay sent a malformed hash")
+		}
+		hashes[i] = tlog.Hash(hash)
+	}
+	return hashes, err
+}
+
+// Entries yields the unverified lines that match query, across all pages. It stops after an error.
+func (c Client) Entries(ctx context.Context, query api.AuditQuery) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		query := url.Values{"limit": {strconv.Itoa(MaxPageSize)}}
-		maps.Copy(query, params)
+		query := query
+		query.Limit = cmp.Or(query.Limit, new(int64(api.MaxAuditPage)))
 		for {
-			var page Page
-			if err := c.get(ctx, "/audit/entries?"+query.Encode(), &page); err != nil {
+			page, err := api.ListAuditEntries.Call(ctx, c, query)
+			if err != nil {
 				yield(nil, fmt.Errorf("fetch audit entries: %w", err))
 				return
 			}
@@ -124,7 +119,7 @@ func (c Client) Entries(ctx context.Context, params url.Values) iter.Seq2[[]byte
 			if page.Next == nil {
 				return
 			}
-			query.Set("cursor", strconv.FormatInt(*page.Next, 10))
+			query.Cursor = page.Next
 		}
 	}
 }
@@ -149,8 +144,7 @@ func (c Client) Export(ctx context.Context, w io.Writer, from int64) (Summary, e
 	if err := json.NewEncoder(out).Encode(header); err != nil {
 		return Summary{}, err
 	}
-	params := url.Values{"from": {strconv.FormatInt(from, 10)}, "to": {strconv.FormatInt(head.Size, 10)}}
-	for line, err := range c.Entries(ctx, params) {
+	for line, err := range c.Entries(ctx, api.AuditQuery{From: from, To: &head.Size}) {
 		if err == nil {
 			_, err = out.Write(append(line, '\n'))
 		}

@@ -1,26 +1,13 @@
-// Package httpapi authenticates HTTP requests that are signed with a Nostr key (NIP-98).
-//
-// A request passes these checks in order:
-//
-//  1. The token's signature, URL, method and time. The body is not read until they pass.
-//  2. The body's size and hash.
-//  3. The route's authorization policy.
-//  4. Replay protection: ingest records the token as used for the whole cluster.
-//
-// A request is rejected if any check cannot be completed. If the gateway has accepted an API token
-// for the route (see Caller.Grant), only the size limit and the policy apply.
 package httpapi
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -55,7 +42,7 @@ const (
 	attestationHeader = "X-Auth-Tag"
 )
 
-// TokenStore records used tokens. Ingest's ModerationServiceClient implements it.
+// TokenStore records used tokens. Ingest's TokenServiceClient implements it.
 type TokenStore interface {
 	ConsumeToken(context.Context, *ingestv1.ConsumeTokenRequest, ...grpc.CallOption) (
 		*ingestv1.ConsumeTokenResponse, error)
@@ -86,7 +73,16 @@ type Request struct {
 	Consume func() error
 }
 
-// Authenticator verifies requests and limits their concurrency. It is safe for concurrent use.
+// Authenticator verifies requests that are signed with a Nostr key (NIP-98), and limits their concurrency.
+// It is safe for concurrent use. A request passes these checks in order:
+//
+//  1. The token's signature, URL, method and time. The body is not read until they pass.
+//  2. The body's size and hash.
+//  3. The route's authorization policy.
+//  4. Replay protection: ingest records the token as used for the whole cluster.
+//
+// A request is rejected if any check cannot be completed. If the gateway has accepted an API token
+// for the route (see Caller.Grant), only the size limit and the policy apply.
 type Authenticator struct {
 	// Observe, if set before first use, receives the result of every request that requires a token.
 	// The Caller has a PubKey only if the token's signature was valid. It must not block.
@@ -95,44 +91,21 @@ type Authenticator struct {
 	tokens  TokenStore
 	timeout time.Duration
 	// Keys are free, so these limits are shared by community and IP address. Clients control how long
-	// reads and writes take, so those can be preempted.
-	slots            *limit.Shares
-	readers, writers *limit.Pool
+	// reads take, so those can be preempted.
+	slots   *limit.Shares
+	readers *limit.Pool
 }
 
 // NewAuthenticator returns an Authenticator that processes up to maxRequests requests concurrently, each for up
 // to timeout. Further requests wait in a fair queue for up to half of their timeout. Neither limit
-// applies while a body is being read or written, so slow clients cannot block other requests.
+// applies while a body is being read, so slow clients cannot block other requests.
 // meter may be nil.
 func NewAuthenticator(tokens TokenStore, maxRequests int, timeout time.Duration, meter metric.Meter) *Authenticator {
 	return &Authenticator{
 		tokens: tokens, timeout: timeout,
 		slots:   limit.NewShares(meter, "gateway.http-requests", limit.Turns(maxRequests)),
 		readers: limit.NewPool(meter, "gateway.http-bodies", maxReaders),
-		writers: limit.NewPool(meter, "gateway.http-responses", maxRequests),
 	}
-}
-
-// Require returns middleware that passes authenticated requests to next and errors to reject. In
-// next, [CallerFrom] includes the key, and the verified body can be read again. The concurrency
-// limit and timeout do not apply to next, so it may stream a long response.
-func (a *Authenticator) Require(
-	p Policy, next http.Handler, reject func(http.ResponseWriter, *http.Request, error),
-) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		var verified *Request
-		err := a.Do(w, r, p, func(_ context.Context, req *Request) error {
-			verified = req
-			return nil
-		})
-		if err != nil {
-			reject(w, r, err)
-			return
-		}
-		r = r.WithContext(WithCaller(r.Context(), verified.Caller))
-		r.Body = io.NopCloser(bytes.NewReader(verified.Body))
-		next.ServeHTTP(w, r)
-	})
 }
 
 // Do authenticates r, whose context must carry a [Caller], and calls fn within the concurrency
@@ -209,26 +182,6 @@ func (a *Authenticator) acquireSlot(ctx context.Context, req *Request) (slot *li
 	return slot, err
 }
 
-// Respond sends result as JSON with status 200. It limits the large responses that slow clients can
-// keep in memory, and returns fault.Overloaded at that limit. On error, it has written nothing.
-func (a *Authenticator) Respond(w http.ResponseWriter, r *http.Request, result any) (err error) {
-	body, ok := result.(json.RawMessage)
-	if !ok {
-		if body, err = json.Marshal(result); err != nil {
-			return fmt.Errorf("encode response: %w", err)
-		}
-	}
-	write := func() error {
-		WriteJSON(w, http.StatusOK, body)
-		return nil
-	}
-	if len(body) <= smallBody {
-		return write()
-	}
-	abort := func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(preemptGrace)) }
-	return withSlot(a.writers, CallerFrom(r.Context()), abort, write)
-}
-
 // withSlot runs fn while holding a slot of pool. If a lighter user preempts it, abort is called and
 // an error from fn becomes fault.Overloaded.
 func withSlot(pool *limit.Pool, c Caller, abort func(), fn func() error) error {
@@ -272,6 +225,10 @@ func (req *Request) verifyToken(r *http.Request) error {
 	if r.ContentLength > 0 && !auth.SignsBody(token) {
 		return unauthorized(auth.ErrPayload)
 	}
+	signed, _ := token.Tags.First("u")
+	if u, err := url.Parse(signed); err == nil {
+		req.SignedURL = (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
+	}
 	req.Token = token
 	req.PubKey = token.PubKey
 	req.Attestation = Attestation(r, token)
@@ -310,14 +267,8 @@ func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Calle
 	_ = rc.SetReadDeadline(time.Now().Add(readTimeout))
 	var body []byte
 	err := withSlot(a.readers, c, func() { _ = rc.SetReadDeadline(time.Now()) }, func() (err error) {
-		body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, int64(maxBytes)))
-		if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-			return fault.Wrap(fault.Invalid, fmt.Sprintf("the body is too large (maximum %d bytes)", maxBytes), err)
-		}
-		if err != nil {
-			return fault.Wrap(fault.Invalid, "the body could not be read", err)
-		}
-		return nil
+		body, err = ReadBody(w, r, maxBytes)
+		return err
 	})
 	if err != nil {
 		return nil, err

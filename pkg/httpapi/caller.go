@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"net/url"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -12,10 +13,15 @@ import (
 )
 
 // Caller describes the client of an HTTP request and the community it addresses. The gateway
-// resolves it, and package httpproxy carries it to other services.
+// resolves it, and the proxy carries it to other services.
 type Caller struct {
 	// Community is 0 for requests to the operator API.
 	Community tenant.ID `json:"community"`
+	// CommunityUUID is the community's public identifier.
+	CommunityUUID string `json:"community_uuid,omitempty"`
+	// Operator is set once the caller is authenticated as an operator. Hosts then lists the operator hosts.
+	// An operator who calls a service directly has no other field set.
+	Operator bool `json:"operator,omitempty"`
 	// Closed reports whether the community is restricted to members.
 	Closed bool `json:"closed,omitempty"`
 	// Scheme is "http" or "https", as seen by the client. It is suitable for building URLs in
@@ -32,6 +38,8 @@ type Caller struct {
 	IP netip.Addr `json:"ip"`
 	// PubKey is the key that signed the request. It is zero until the request is authenticated.
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`
+	// SignedURL is the scheme and host of the URL in the NIP-98 token, if there is one.
+	SignedURL string `json:"signed_url,omitempty"`
 	// Owner is the verified owner of PubKey if that key is an agent (NIP-OA), and zero otherwise.
 	Owner nostr.PubKey `json:"owner,omitzero"`
 	// Grant is set if the request has a valid API token instead of a signature. PubKey is then the
@@ -55,6 +63,15 @@ func (c Caller) Payer() limit.Payer {
 
 // BaseURL returns the relay's public HTTP URL, without a trailing slash.
 func (c Caller) BaseURL() string { return c.Scheme + "://" + c.Host + c.PathPrefix }
+
+// SignedOrigin returns the scheme and host at which the client says that it reaches the relay. A proxy
+// that omits X-Forwarded-Proto cannot make it wrong.
+func (c Caller) SignedOrigin() *url.URL {
+	if u, err := url.Parse(c.SignedURL); err == nil && u.Host != "" {
+		return u
+	}
+	return &url.URL{Scheme: c.Scheme, Host: c.Host}
+}
 
 type callerKey struct{}
 

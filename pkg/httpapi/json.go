@@ -4,22 +4,72 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
-	"time"
+	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
 // maxEchoedField is the maximum length in bytes of a quoted field name in an error message.
 const maxEchoedField = 64
 
-// DecodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown fields
+// decodeInput fills in, a pointer to the route's input, and validates it.
+func decodeInput(route *api.Route, r *http.Request, body []byte, in any) error {
+	if err := decodeParams(route, r, in); err != nil {
+		return err
+	}
+	if verbatim, ok := in.(json.Unmarshaler); ok {
+		return verbatim.UnmarshalJSON(body)
+	}
+	if route.HasBody() {
+		if err := decodeJSON(body, in); err != nil {
+			return err
+		}
+	}
+	if v, ok := in.(interface{ Validate() error }); ok {
+		if err := v.Validate(); err != nil {
+			return fault.Wrap(fault.Invalid, err.Error(), err)
+		}
+	}
+	return nil
+}
+
+// decodeParams rejects unknown parameters, so that a misspelled filter does not match everything.
+func decodeParams(route *api.Route, r *http.Request, in any) error {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return fault.Wrap(fault.Invalid, "malformed query string", err)
+	}
+	for _, p := range route.Params() {
+		values := []string{r.PathValue(p.Name)}
+		if !p.InPath {
+			values = query[p.Name]
+			query.Del(p.Name)
+		}
+		// Postgres would reject these, which would look like a fault of the relay.
+		if text := strings.Join(values, " "); !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
+			return fault.New(fault.Invalid, p.Name+" must be UTF-8 text")
+		}
+		if err := p.Set(in, values); err != nil {
+			return fault.Wrap(fault.Invalid, err.Error(), err)
+		}
+	}
+	for name := range query {
+		return Reject(errcode.UnknownParameter, fmt.Sprintf("unknown parameter %.32q", name))
+	}
+	return nil
+}
+
+// decodeJSON unmarshals body, which must be exactly one JSON object, into v. It rejects unknown fields
 // so that a typo cannot silently select a default. Errors have reason fault.Invalid.
-func DecodeJSON(body []byte, v any) error {
+func decodeJSON(body []byte, v any) error {
 	if !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte{'{'}) {
 		return fault.New(fault.Invalid, "the body must be a JSON object")
 	}
@@ -33,29 +83,52 @@ func DecodeJSON(body []byte, v any) error {
 		return fault.New(fault.Invalid, "unexpected data after the JSON object")
 	}
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fault.Wrap(fault.Invalid, e.Field+" has the wrong type or is out of range", err)
+		return fault.Wrap(fault.Invalid, jsonPath(e.Field)+" has the wrong type or is out of range", err)
 	}
 	// encoding/json has no error type for unknown fields.
 	if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
 		if len(name) > maxEchoedField {
 			name = "with a long name"
 		}
-		return fault.Wrap(fault.Invalid, "unknown field "+name, err)
+		return Reject(errcode.UnknownParameter, "unknown field "+name)
 	}
 	return fault.Wrap(fault.Invalid, "the body must be a JSON object", err)
 }
 
-// WriteJSON sends v as an uncacheable JSON response. A json.RawMessage is sent verbatim, which keeps
-// signed events byte for byte.
-func WriteJSON(w http.ResponseWriter, status int, v any) {
-	body, ok := v.(json.RawMessage)
-	if !ok {
-		var err error
-		if body, err = json.Marshal(v); err != nil {
-			status = http.StatusInternalServerError
-			body = []byte(`{"error":"internal"}`)
+// jsonPath removes the names of embedded Go structs, which are capitalized, from the start of a path.
+func jsonPath(path string) string {
+	for {
+		first, rest, nested := strings.Cut(path, ".")
+		if !nested || first == strings.ToLower(first) {
+			return path
 		}
+		path = rest
 	}
+}
+
+// encodeJSON does not escape HTML characters, which would change signed events and audit entries.
+func encodeJSON(v any) ([]byte, error) {
+	if verbatim, ok := v.(interface{ Bytes() []byte }); ok {
+		return verbatim.Bytes(), nil
+	}
+	var body bytes.Buffer
+	e := json.NewEncoder(&body)
+	e.SetEscapeHTML(false)
+	err := e.Encode(v)
+	return bytes.TrimSuffix(body.Bytes(), []byte{'\n'}), err
+}
+
+// WriteJSON sends v as an uncacheable JSON response. Only raw handlers need it.
+func WriteJSON(w http.ResponseWriter, status int, v any) {
+	body, err := encodeJSON(v)
+	if err != nil {
+		Fail(w, err)
+		return
+	}
+	writeBody(w, status, body)
+}
+
+func writeBody(w http.ResponseWriter, status int, body []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "application/json")
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -63,32 +136,4 @@ func WriteJSON(w http.ResponseWriter, status int, v any) {
 	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // fails only if the client has disconnected
-}
-
-// Error sends {"error": message}.
-func Error(w http.ResponseWriter, status int, message string) {
-	WriteJSON(w, status, map[string]string{"error": message})
-}
-
-// Fail sends the status, headers and public message of err.
-func Fail(w http.ResponseWriter, err error) {
-	Error(w, PrepareError(w.Header(), err), fault.Message(err))
-}
-
-// PrepareError returns the HTTP status for err and sets WWW-Authenticate or Retry-After in h if
-// they apply. Use it instead of [Fail] to send a custom error body.
-func PrepareError(h http.Header, err error) (status int) {
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return http.StatusRequestEntityTooLarge
-	}
-	e := fault.From(err)
-	switch {
-	case e.Reason == fault.AuthRequired && h.Get("WWW-Authenticate") == "":
-		h.Set("WWW-Authenticate", "Nostr")
-	case e.Reason == fault.Overloaded:
-		h.Set("Retry-After", strconv.Itoa(1+rand.N(5))) //nolint:gosec // jitter
-	case e.Reason == fault.RateLimited && e.RetryAfter > 0:
-		h.Set("Retry-After", strconv.Itoa(int(e.RetryAfter/time.Second)))
-	}
-	return fault.HTTPStatus(e.Reason)
 }

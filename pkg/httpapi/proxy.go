@@ -11,7 +11,9 @@ import (
 	"os"
 	"sync"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 )
 
@@ -35,7 +37,7 @@ func NewProxy(backend http.RoundTripper, log *slog.Logger) http.Handler {
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
 			switch cause := context.Cause(r.Context()); {
 			case errors.Is(cause, os.ErrDeadlineExceeded):
-				Error(w, http.StatusRequestTimeout, "the upload is too slow")
+				Fail(w, Reject(errcode.UploadTooSlow, "the upload is too slow"))
 				return
 			case cause != nil:
 				err = cause
@@ -64,8 +66,7 @@ func NewProxy(backend http.RoundTripper, log *slog.Logger) http.Handler {
 // naming it in Connection.
 func rewrite(r *httputil.ProxyRequest) {
 	caller := CallerFrom(r.In.Context())
-	encoded, _ := json.Marshal(caller) // a Caller always marshals
-	r.Out.Header.Set(callerHeader, string(encoded))
+	setCaller(r.Out, caller)
 	r.Out.Header.Del("Connection")
 	r.Out.Header.Del("Upgrade")
 	r.Out.Host = caller.Host
@@ -74,14 +75,22 @@ func rewrite(r *httputil.ProxyRequest) {
 	r.Out.URL.RawQuery = r.In.URL.RawQuery // NIP-98 signs the exact bytes
 }
 
-// Receive returns middleware that makes the forwarded Caller available to next through
-// [CallerFrom]. It responds with 403 to requests that have none.
+func setCaller(r *http.Request, caller Caller) {
+	encoded, _ := json.Marshal(caller) // a Caller always marshals
+	r.Header.Set(callerHeader, string(encoded))
+}
+
+// Receive returns middleware that makes the forwarded Caller available to next through [CallerFrom]. It
+// responds with 403 to requests that have none. The operator's key cannot speak for anyone else.
 func Receive(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var caller Caller
 		err := json.Unmarshal([]byte(r.Header.Get(callerHeader)), &caller)
-		if err != nil || (caller.Community == 0 && caller.PubKey.IsZero()) { // only operators have no community
-			Error(w, http.StatusForbidden, "this is an internal port; send the request to the gateway")
+		switch {
+		case rpc.FromOperator(r.Context()):
+			caller = Caller{Operator: true}
+		case err != nil || (caller.Community == 0) != caller.Operator:
+			Fail(w, fault.New(fault.Restricted, "this is an internal port; send the request to the gateway"))
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(WithCaller(r.Context(), caller)))

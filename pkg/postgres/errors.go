@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
 // SQLSTATE codes that callers branch on.
@@ -95,4 +97,13 @@ func ConstraintName(err error) string {
 		return pg.ConstraintName
 	}
 	return ""
+}
+
+// Classify gives the reason fault.Overloaded to an outage or a timeout of Postgres. It returns any other
+// error, and one that already has a reason, unchanged.
+func Classify(err error) error {
+	if !errors.As(err, new(*fault.Error)) && (IsUnavailable(err) || IsTimeout(err)) {
+		return fault.Wrap(fault.Overloaded, "", err)
+	}
+	return err
 }

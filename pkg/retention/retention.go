@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -13,7 +14,7 @@ import (
 const (
 	Default = -1 // the community's period for a channel, and Forever for a community
 	Forever = 0
-	MaxDays = 36500
+	MaxDays = api.MaxRetentionDays
 )
 
 // Day is the length of a day in seconds.

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 )
 
@@ -36,10 +38,11 @@ func (t tokenSource) GetRequestMetadata(context.Context, ...string) (map[string]
 
 func (tokenSource) RequireTransportSecurity() bool { return false }
 
-// authorize returns a gRPC status error unless token permits a call to method. addr is only logged.
-func (s *Server) authorize(ctx context.Context, token, method, addr string) error {
+// authorize returns the name of the caller, or a gRPC status error unless token permits a call to
+// method. addr is only logged.
+func (s *Server) authorize(ctx context.Context, token, method, addr string) (string, error) {
 	if s.opts.Credentials == nil {
-		return nil
+		return "", nil
 	}
 	service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/")
 	caller, err := s.opts.Credentials.Verify(token, s.opts.Service)
@@ -59,7 +62,7 @@ func (s *Server) authorize(ctx context.Context, token, method, addr string) erro
 		s.deniedLog.LogAttrs(ctx, slog.LevelWarn, "internal call denied",
 			slog.String("method", method), slog.String("addr", addr), slog.Any("error", err))
 	}
-	return err
+	return caller, err
 }
 
 // authorizeGRPC is a tap handle. Unlike an interceptor, it runs before the request is read.
@@ -68,18 +71,40 @@ func (s *Server) authorizeGRPC(ctx context.Context, info *tap.Info) (context.Con
 	if p, ok := grpcpeer.FromContext(ctx); ok {
 		addr = p.Addr.String()
 	}
-	return ctx, s.authorize(ctx, strings.Join(info.Header[tokenHeader], ","), info.FullMethodName, addr)
+	_, err := s.authorize(ctx, strings.Join(info.Header[tokenHeader], ","), info.FullMethodName, addr)
+	return ctx, err
 }
+
+type operatorKey struct{}
+
+// FromOperator reports whether the HTTP request with this context was sent with the operator's key.
+func FromOperator(ctx context.Context) bool { return ctx.Value(operatorKey{}) == true }
 
 // authorizeHTTP responds with 403 to requests from callers that may not use the HTTP handler.
 func (s *Server) authorizeHTTP(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.authorize(r.Context(), r.Header.Get(tokenHeader), HTTP, r.RemoteAddr) != nil {
+		token := r.Header.Get(tokenHeader)
+		caller, err := s.authorize(r.Context(), token, HTTP+"/"+r.Method+" "+loggedPath(r), r.RemoteAddr)
+		if err != nil {
+			message := status.Convert(err).Message()
+			if token == "" {
+				message = "this is an internal port; send the request to the gateway, or set --auth.key-file"
+			}
 			w.Header().Set("Connection", "close") // respond without waiting for the body
-			http.Error(w, "this is an internal port; send the request to the gateway", http.StatusForbidden)
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusForbidden)
+			_ = json.NewEncoder(w).Encode(map[string]any{"error": message, "code": errcode.Forbidden})
 			return
 		}
 		r.Header.Del(tokenHeader) // handlers may store or echo headers
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), operatorKey{}, caller == serviceauth.Operator)))
 	})
+}
+
+// loggedPath omits the paths of communities, which can be secrets.
+func loggedPath(r *http.Request) string {
+	if strings.HasPrefix(r.URL.Path, "/operator/") {
+		return r.URL.Path
+	}
+	return "request"
 }

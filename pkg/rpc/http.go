@@ -204,12 +204,7 @@ func (p *Peers) RoundTrip(req *http.Request) (*http.Response, error) {
 		if !ok {
 			break
 		}
-		attempt := req.Clone(ctx)
-		attempt.URL.Scheme = "http"
-		attempt.URL.Host = hex.EncodeToString([]byte(peer.Name))
-		if p.deps.Credentials != nil {
-			attempt.Header.Set(tokenHeader, p.deps.Credentials.Token(p.deps.Service))
-		}
+		attempt := addressTo(ctx, req, peer.Name, p.deps)
 		if hasBody {
 			attempt.Body = failoverBody{req.Body, &connected}
 		}
@@ -237,4 +232,35 @@ func (b failoverBody) Close() error {
 		return nil
 	}
 	return b.ReadCloser.Close()
+}
+
+// Transport sends HTTP requests to one server. Use [Peers] to spread them over replicas.
+type Transport struct {
+	target string
+	deps   Deps
+	http   *http.Transport
+}
+
+// NewTransport returns a Transport for a target in any form that [Dial] accepts. It connects lazily, and
+// keeps no idle connections, so it does not need to be closed.
+func NewTransport(target string, deps Deps) (*Transport, error) {
+	t := &Transport{target: strings.TrimPrefix(target, schemeDNS), deps: deps, http: newHTTPTransport(deps)}
+	t.http.DisableKeepAlives = true
+	return t, checkTarget(target)
+}
+
+// RoundTrip implements http.RoundTripper. It ignores the URL's scheme and host.
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	return t.http.RoundTrip(addressTo(req.Context(), req, t.target, t.deps))
+}
+
+// addressTo returns a copy of req for the transport that newHTTPTransport returns.
+func addressTo(ctx context.Context, req *http.Request, target string, deps Deps) *http.Request {
+	req = req.Clone(ctx)
+	req.URL.Scheme = "http"
+	req.URL.Host = hex.EncodeToString([]byte(target))
+	if deps.Credentials != nil {
+		req.Header.Set(tokenHeader, deps.Credentials.Token(deps.Service))
+	}
+	return req
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -159,4 +160,12 @@ func lowerASCII(s string) string {
 		}
 	}
 	return string(b)
+}
+
+// Matches reports whether host, with or without its port, is one of the normalized hosts.
+func Matches(hosts []string, host string) bool {
+	normal, err := NormalizeHost(host)
+	return err == nil && slices.ContainsFunc(Candidates(normal), func(name string) bool {
+		return slices.Contains(hosts, name)
+	})
 }

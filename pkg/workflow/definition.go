@@ -47,6 +47,9 @@ const (
 // IsEvent reports whether the trigger is an event in the workflow's channel.
 func (t TriggerType) IsEvent() bool { return t == OnMessage || t == OnReaction || t == OnDiff }
 
+// WebhooksDisabled is the message for a call_webhook step in a community that does not allow them.
+const WebhooksDisabled = "outgoing webhooks are off in this community; a community admin can turn them on"
+
 // Action names what a step does.
 type Action string
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
@@ -19,7 +20,7 @@ func sampleScope(t *testing.T) workflow.Scope {
 	inputs, err := workflow.ParseInputs([]byte(samplePayload))
 	require.NoError(t, err)
 	return workflow.NewScope(&workflow.Trigger{Author: "signer", Timestamp: 7, Inputs: inputs},
-		[]workflow.StepResult{{StepID: "a", Output: map[string]any{"body": `{"issue": {"number": 42}}`}}})
+		[]api.StepResult{{StepID: "a", Output: map[string]any{"body": `{"issue": {"number": 42}}`}}})
 }
 
 func TestRender_ReadsNestedFields(t *testing.T) {

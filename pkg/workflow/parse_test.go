@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
@@ -118,8 +119,8 @@ func FuzzParse(f *testing.F) {
 func TestCondition_Eval(t *testing.T) {
 	inputs, err := workflow.ParseInputs([]byte(`{"n": 7, "author": "forged", "text": "héllo"}`))
 	require.NoError(t, err)
-	scope := workflow.NewScope(&workflow.Trigger{Inputs: inputs}, []workflow.StepResult{{
-		StepID: "a", Status: workflow.Completed, Output: map[string]any{"status": 204.0, "body": strings.Repeat("x", 1<<20)},
+	scope := workflow.NewScope(&workflow.Trigger{Inputs: inputs}, []api.StepResult{{
+		StepID: "a", Status: api.StatusCompleted, Output: map[string]any{"status": 204.0, "body": strings.Repeat("x", 1<<20)},
 	}})
 	eval := func(expr string) (bool, error) { return mustParse(t, withCondition(expr)).Steps[1].If.Eval(scope) }
 	for expr, want := range map[string]bool{

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 )
 
 // Trigger describes the cause of a run. Keys and event IDs are in hex.
@@ -93,7 +95,7 @@ func inputPath(variable string) (string, bool) {
 
 // NewScope returns the variables after the given steps. Inputs can supply the trigger's text and
 // webhook, but cannot override its other fields.
-func NewScope(t *Trigger, trace []StepResult) Scope {
+func NewScope(t *Trigger, trace []api.StepResult) Scope {
 	scope := Scope{
 		"trigger_text":              cmp.Or(t.Text, t.Inputs["text"]),
 		"trigger_author":            t.Author,

@@ -21,21 +21,6 @@ const (
 
 var secretName = regexp.MustCompile(`^\w{1,64}$`)
 
-// Secret describes a stored secret. No API returns its value.
-type Secret struct {
-	Name string `json:"name"`
-	// Origin is the only one to which the secret is sent, in the form that [Origin] returns.
-	Origin string `json:"origin"`
-	// UpdatedAt is in Unix seconds.
-	UpdatedAt int64 `json:"updated_at"`
-}
-
-// SecretValue is the body of PUT /workflows/{id}/secrets/{name}.
-type SecretValue struct {
-	Origin string `json:"origin"`
-	Value  string `json:"value"`
-}
-
 // CheckSecretName returns an error unless name is a valid name for a secret.
 func CheckSecretName(name string) error {
 	if !secretName.MatchString(name) {

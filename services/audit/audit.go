@@ -60,7 +60,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{cfg: cfg, log: deps.Log, tracer: deps.Tracer, meter: deps.Meter, metrics: m}
 	s.store = store.New(deps.DB, secret)
 	s.store.OnAppend = s.observeAppend
-	s.Handler = routes.New(s.store, deps.Search, deps.Log, deps.Meter)
+	if s.Handler, err = routes.New(s.store, deps.Search, deps.Log, deps.Meter); err != nil {
+		return nil, err
+	}
 	return s, nil
 }
 

@@ -19,7 +19,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/quota/usage"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -37,7 +36,6 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/huddle"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/pairing"
 	"github.com/apiary-relay/apiary/services/gateway/internal/presence"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
@@ -157,7 +155,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
 	s.directory = edge.NewDirectory(cfg.directory(s.usage, deps.Meter), s.search, s.revocations)
-	invites := ingestv1.NewInviteServiceClient(deps.Ingest)
 	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
 		Log: deps.Log, Bus: deps.Control, Search: s.search, Directory: s.directory, Conns: s.conns,
 		Revocations: s.revocations,
@@ -174,7 +171,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.sessions = session.NewServer(cfg.session(), session.Deps{
 		Log: log, Metrics: m, Authz: authorizer, Revocations: s.revocations, Queries: queries, Publisher: publisher,
 		Cursors: &cursor.Issuer{Ingest: ingestv1.NewOverlayServiceClient(deps.Ingest)},
-		Live:    s.live, Roster: s.roster, Invites: invites, AccessLog: s.accessLog,
+		Live:    s.live, Roster: s.roster, Ingest: deps.Ingest, AccessLog: s.accessLog,
 		Revalidate: func(sess *session.Session) { s.revalidator.Schedule(sess) },
 	})
 	proxies, err := edge.ParseNetworks(cfg.TrustedProxies)
@@ -182,15 +179,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("configure gateway: %w", err)
 	}
 	limiter := ratelimit.New(cfg.rateLimits(s.usage, deps.Meter))
-	moderation := ingestv1.NewModerationServiceClient(deps.Ingest)
-	api := clientapi.New(clientapi.Config{
-		Wire: cfg.wire(), Timeout: apiTimeout, MaxLimit: cfg.MaxLimit, DefaultLimit: cfg.DefaultLimit(),
+	operatorKeys, operatorHosts := cfg.operators()
+	clients := clientapi.New(clientapi.Config{
+		Wire: cfg.wire(), Timeout: apiTimeout, MaxRequests: cfg.MaxHTTPRequests, MaxLimit: cfg.MaxLimit,
+		DefaultLimit: cfg.DefaultLimit(), OperatorKeys: operatorKeys,
 	}, clientapi.Deps{
-		Log: log, Metrics: m, Auth: s.newAuthenticator(moderation), AccessLog: s.accessLog,
-		Authz: authorizer, Limiter: limiter, Queries: queries, Publisher: publisher, Invites: invites,
-		Tokens:     ingestv1.NewTokenServiceClient(deps.Ingest),
-		Reads:      ingestv1.NewReadServiceClient(deps.Ingest),
-		Moderation: moderation, ModerationLists: searchv1.NewModerationServiceClient(deps.Search), Search: s.search,
+		Log: log, Metrics: m, AccessLog: s.accessLog, Authz: authorizer, Limiter: limiter, Queries: queries,
+		Publisher: publisher, Tokens: ingestv1.NewTokenServiceClient(deps.Ingest),
+		Reads: ingestv1.NewReadServiceClient(deps.Ingest), Backends: deps.backends(),
 	})
 	var app *webapp.App
 	if !cfg.DisableWebApp {
@@ -209,22 +205,20 @@ func New(cfg Config, deps Deps) (*Service, error) {
 			CreatedAtWindow: cfg.MaxClockSkew,
 		},
 	}
-	operatorKeys, operatorHosts := cfg.operators()
 	router := &edge.Router{
 		Log: log, Metrics: m, Directory: s.directory, TrustForwardedHost: cfg.TrustForwardedHost, TrustedProxies: proxies,
 		PathPrefix: cfg.PathPrefix, AllowedOrigins: cfg.AllowedOrigins, Limiter: limiter, Draining: deps.Draining,
-		Operator: operatorapi.New(operatorKeys, operatorHosts, operatorapi.Deps{
-			App: app, Listing: searchv1.NewDirectoryServiceClient(deps.Search),
-			Log: log, Metrics: m, Directory: ingestv1.NewDirectoryServiceClient(deps.Ingest),
-			Auth: s.newAuthenticator(moderation), Audit: deps.Audit, Status: deps.Status,
-		}),
+		OperatorHosts: operatorHosts,
 	}
 	if deps.Status != nil {
 		deps.Status.Probes["proxy"] = router.DiagnoseProxy
 	}
 	s.pairing = pairing.New(deps.Pairing, s.relay.Upgrader, limiter)
-	addRoutes(router, s.relay, api, s.pairing, deps, log)
-	if err := s.addHuddles(router, authorizer, deps, log); err != nil {
+	if err := s.handleHuddles(clients.Mux, authorizer, deps, log); err != nil {
+		return nil, err
+	}
+	s.handlePages(clients.Mux, deps)
+	if err := mount(router, clients, app); err != nil {
 		return nil, err
 	}
 	s.router = router
@@ -237,12 +231,6 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	return s, nil
-}
-
-func (s *Service) newAuthenticator(tokens httpapi.TokenStore) *httpapi.Authenticator {
-	a := httpapi.NewAuthenticator(tokens, s.cfg.MaxHTTPRequests, apiTimeout, s.metrics.Meter())
-	a.Observe = s.accessLog.HTTP
-	return a
 }
 
 // Addr returns the listen address, or nil if Run has not opened it yet.

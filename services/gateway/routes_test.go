@@ -61,7 +61,7 @@ func TestRoutes_RequireMemberAuthenticatesBeforeProxying(t *testing.T) {
 	status, body := gw.Get("alice", path, path)
 	require.Equal(t, http.StatusOK, status)
 	require.Equal(t, nostrtest.PubKey("alice").String(), body)
-	gw.Moderation.WithLock(func() { require.Len(t, gw.Moderation.Tokens, 1, "the token must be consumed") })
+	gw.Tokens.WithLock(func() { require.Len(t, gw.Tokens.Used, 1, "the token must be consumed") })
 
 	status, _, _ = gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
 	require.Equal(t, http.StatusUnauthorized, status)

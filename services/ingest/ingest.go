@@ -187,13 +187,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		Bus: deps.Bus, Store: s.store, Key: key, Now: deps.Now, Log: s.sampledLog, Meter: deps.Meter,
 	})
 	s.buildQueues(deps)
-	s.handler = s.buildHandler()
+	if s.handler, err = s.buildHandler(deps); err != nil {
+		return nil, err
+	}
 	s.register = func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, s)
 		ingestv1.RegisterRelayServiceServer(r, &relayServer{service: s, key: key, commands: commands})
-		ingestv1.RegisterDirectoryServiceServer(r, &communities.Server{
-			Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire,
-		})
 		ingestv1.RegisterHistoryServiceServer(r, &importer.HistoryServer{
 			Store: s.store, Communities: s.communities, Verifier: s.verifier, Key: key, Now: s.now,
 			OnPurgePending: s.vanished.Fire, Imported: x.imported, Identities: s.identities,
@@ -202,14 +201,11 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		importerv1.RegisterStateServiceServer(r, &importer.Server{DB: s.store})
 		ingestv1.RegisterPresenceServiceServer(r, s.presence)
 		ingestv1.RegisterHuddleServiceServer(r, s.huddles)
-		ingestv1.RegisterModerationServiceServer(r, &moderation.Server{Store: s.moderation, Now: s.now})
-		ingestv1.RegisterInviteServiceServer(r, &membership.InviteServer{Store: s.members})
 		ingestv1.RegisterAgentServiceServer(r, &membership.AgentServer{Store: s.members, MaxAgents: cfg.AgentsPerOwner})
 		ingestv1.RegisterTokenServiceServer(r, s.tokens)
 		ingestv1.RegisterReadServiceServer(r, &reads.Server{
 			DB: s.store, Bus: deps.Bus, Key: key, Now: s.now, Moved: x.readMarks, Log: s.sampledLog,
 		})
-		ingestv1.RegisterRetentionServiceServer(r, s.retention)
 		ingestv1.RegisterOverlayServiceServer(r, overlay.New(key, deps.Now))
 	}
 	if err := x.observePublisher(deps.Meter, s.publisher); err != nil {

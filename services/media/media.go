@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,6 +56,9 @@ type Deps struct {
 
 // Service is one replica of the media service.
 type Service struct {
+	// Handler serves the requests that the gateway forwards.
+	http.Handler
+
 	blobs           *server.Server
 	log             *slog.Logger
 	meter           metric.Meter
@@ -107,16 +109,12 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	})
 	s.diskFree, errs[4] = deps.Meter.Int64Gauge("apiary_media_disk_free", metric.WithUnit("By"),
 		metric.WithDescription("Free space on the disk of the data directory."))
-	return s, errors.Join(errs[:]...)
-}
-
-// ServeHTTP handles a request that the gateway has forwarded.
-func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if strings.HasPrefix(r.URL.Path, "/git/") {
-		s.git.ServeHTTP(w, r)
-	} else {
-		s.blobs.ServeHTTP(w, r)
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, err
 	}
+	s.git.Handle(s.blobs.Mux)
+	s.Handler, err = s.blobs.Mux.Build()
+	return s, err
 }
 
 // Register adds the operator's import services to a gRPC server.

@@ -20,17 +20,12 @@ func Describe(cfg *Config) boot.Descriptor {
 		Config:   cfg,
 		Database: boot.Database{Role: Role, ReadOnly: true},
 		Callers: rpc.Callers{
-			"gateway": {
-				searchv1.SearchService_ServiceDesc.ServiceName, searchv1.ModerationService_ServiceDesc.ServiceName,
-				searchv1.DirectoryService_ListCommunities_FullMethodName, searchv1.TimelineService_ServiceDesc.ServiceName,
-			},
+			"gateway": {searchv1.SearchService_ServiceDesc.ServiceName, searchv1.TimelineService_ServiceDesc.ServiceName},
 			"fanout": {
 				searchv1.SearchService_CheckAccess_FullMethodName, searchv1.LogService_ServiceDesc.ServiceName,
 			},
-			"audit": {searchv1.SearchService_CheckAccess_FullMethodName},
-			serviceauth.Operator: {
-				searchv1.DirectoryService_ServiceDesc.ServiceName, searchv1.IndexService_ServiceDesc.ServiceName,
-			},
+			"audit":              {searchv1.SearchService_CheckAccess_FullMethodName},
+			serviceauth.Operator: {rpc.HTTP},
 		},
 		NATS:  bus.Permissions{Subscribe: []string{subject.Committed}},
 		Stats: clusterstatus.Stats{clusterstatus.Processed: "apiary_search_request_duration_seconds"},

@@ -2,58 +2,59 @@ package search
 
 import (
 	"context"
+	"encoding/json"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
 
-// storeLists maps every list except reported events to its store equivalent.
-var storeLists = map[searchv1.ModerationList]store.List{
-	searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS:  store.BannedPubKeys,
-	searchv1.ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS: store.Members,
-	searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS:   store.BannedEvents,
-	searchv1.ModerationList_MODERATION_LIST_ALLOWED_KINDS:   store.AllowedKinds,
-	searchv1.ModerationList_MODERATION_LIST_BLOCKED_IPS:     store.BlockedNetworks,
+// storeLists maps each NIP-86 list, except for the reported events, to its store equivalent.
+var storeLists = map[string]store.List{
+	"listbannedpubkeys":  store.BannedPubKeys,
+	"listallowedpubkeys": store.Members,
+	"listbannedevents":   store.BannedEvents,
+	"listallowedkinds":   store.AllowedKinds,
+	"listblockedips":     store.BlockedNetworks,
 }
 
-// ListModeration implements searchv1.SearchServiceServer.
-func (s *Service) ListModeration(
-	ctx context.Context, req *searchv1.ListModerationRequest,
-) (resp *searchv1.ListModerationResponse, err error) {
-	end, err := s.beginRequest(ctx, callModeration)
+// managementEntry is an element of a NIP-86 list. Exactly one of its first three fields is set.
+type managementEntry struct {
+	PubKey string `json:"pubkey,omitempty"`
+	ID     string `json:"id,omitempty"`
+	IP     string `json:"ip,omitempty"`
+	Reason string `json:"reason,omitempty"`
+}
+
+func (s *Service) readManagement(
+	ctx context.Context, c httpapi.Caller, in api.ManagementMethod,
+) (out api.ManagementResult, err error) {
+	var entries []store.Entry
+	switch list, ok := storeLists[in.Method]; {
+	case ok:
+		entries, err = s.store.Moderation(ctx, c.Community, c.PubKey, list)
+	case in.Method == "listeventsneedingmoderation":
+		entries, err = s.store.ReportedEvents(ctx, c.Community, c.PubKey, s.now().Unix(), s.cfg.MaxResponseSize)
+	default:
+		err = fault.New(fault.Invalid, "unknown method: see supportedmethods")
+	}
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	defer func() { end(err) }()
-	actors, err := parseKeys([][]byte{req.GetActor()}, 1)
-	if err == nil && req.GetCommunity() <= 0 {
-		err = errNoCommunity
-	}
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
-	}
-	entries, err := s.moderation(ctx, tenant.ID(req.GetCommunity()), actors[0], req.GetList())
-	if err != nil {
-		return nil, err
-	}
-	resp = &searchv1.ListModerationResponse{Entries: make([]*searchv1.ModerationEntry, len(entries))}
+	result := make([]any, len(entries))
 	for i, e := range entries {
-		resp.Entries[i] = &searchv1.ModerationEntry{Value: e.Value, Reason: e.Reason}
+		switch in.Method {
+		case "listallowedkinds":
+			result[i] = json.Number(e.Value)
+		case "listblockedips":
+			result[i] = managementEntry{IP: e.Value, Reason: e.Reason}
+		case "listbannedpubkeys", "listallowedpubkeys":
+			result[i] = managementEntry{PubKey: e.Value, Reason: e.Reason}
+		default:
+			result[i] = managementEntry{ID: e.Value, Reason: e.Reason}
+		}
 	}
-	return resp, nil
-}
-
-func (s *Service) moderation(
-	ctx context.Context, community tenant.ID, actor nostr.PubKey, list searchv1.ModerationList,
-) ([]store.Entry, error) {
-	if table, ok := storeLists[list]; ok {
-		return s.store.Moderation(ctx, community, actor, table)
-	}
-	if list != searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS {
-		return nil, fault.New(fault.Invalid, "unknown moderation list")
-	}
-	return s.store.ReportedEvents(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize)
+	out.Result, err = json.Marshal(result)
+	return out, err
 }

@@ -3,36 +3,35 @@ package search
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 )
 
-// StartReindex implements searchv1.IndexServiceServer.
-func (s *Service) StartReindex(
-	ctx context.Context, req *searchv1.StartReindexRequest,
-) (*searchv1.StartReindexResponse, error) {
-	community, err := s.directory.Find(ctx, req.GetHost())
+func (s *Service) startReindex(
+	ctx context.Context, _ httpapi.Caller, in api.HostRequest,
+) (out api.ReindexStarted, err error) {
+	community, err := s.directory.Find(ctx, in.Host)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	if err := s.store.RequestRebuild(ctx, community.ID); err != nil {
-		return nil, err
+		return out, err
 	}
-	events, err := s.store.CountEvents(ctx, community.ID)
+	out.Events, err = s.store.CountEvents(ctx, community.ID)
 	if fault.ReasonOf(err) == fault.Timeout {
 		err = nil // the total only scales a progress bar
 	}
-	return &searchv1.StartReindexResponse{Events: events}, err
+	return out, err
 }
 
-// GetReindex implements searchv1.IndexServiceServer.
-func (s *Service) GetReindex(
-	ctx context.Context, req *searchv1.GetReindexRequest,
-) (*searchv1.GetReindexResponse, error) {
-	community, err := s.directory.Find(ctx, req.GetHost())
+func (s *Service) getReindex(
+	ctx context.Context, _ httpapi.Caller, in api.HostQuery,
+) (out api.ReindexProgress, err error) {
+	community, err := s.directory.Find(ctx, in.Host)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	scanned, done, err := s.store.RebuildProgress(ctx, community.ID)
-	return &searchv1.GetReindexResponse{Scanned: scanned, Done: done}, err
+	out.Scanned, out.Done, err = s.store.RebuildProgress(ctx, community.ID)
+	return out, err
 }

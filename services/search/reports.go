@@ -2,136 +2,133 @@ package search
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/search/internal/store"
 )
-
-// statuses maps report statuses to their database values.
-var statuses = map[searchv1.ReportStatus]string{
-	searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED: "",
-	searchv1.ReportStatus_REPORT_STATUS_OPEN:        "open",
-	searchv1.ReportStatus_REPORT_STATUS_RESOLVED:    "resolved",
-	searchv1.ReportStatus_REPORT_STATUS_DISMISSED:   "dismissed",
-	searchv1.ReportStatus_REPORT_STATUS_ESCALATED:   "escalated",
-}
-
-// moderatorRequest is implemented by all ModerationService requests.
-type moderatorRequest interface {
-	GetCommunity() int64
-	GetActor() []byte
-	GetLimit() uint32
-}
-
-// listForModerator acquires a request slot, validates req and calls read.
-func listForModerator[T any](
-	ctx context.Context, s *Service, req moderatorRequest,
-	read func(context.Context, tenant.ID, nostr.PubKey, int) ([]T, error),
-) (list []T, err error) {
-	end, err := s.beginRequest(ctx, callModeration)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { end(err) }()
-	actors, err := parseKeys([][]byte{req.GetActor()}, 1)
-	switch {
-	case err != nil:
-	case req.GetCommunity() <= 0:
-		err = errNoCommunity
-	case req.GetLimit() == 0 || req.GetLimit() > tenant.MaxModerationList:
-		err = fmt.Errorf("limit must be 1 to %d", tenant.MaxModerationList)
-	}
-	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
-	}
-	return read(ctx, tenant.ID(req.GetCommunity()), actors[0], int(req.GetLimit()))
-}
-
-// ListReports implements searchv1.ModerationServiceServer.
-func (s *Service) ListReports(
-	ctx context.Context, req *searchv1.ListReportsRequest,
-) (*searchv1.ListReportsResponse, error) {
-	status, known := statuses[req.GetStatus()]
-	if !known {
-		return nil, fault.New(fault.Invalid, "unknown report status")
-	}
-	list, err := listForModerator(ctx, s, req,
-		func(ctx context.Context, community tenant.ID, actor nostr.PubKey, limit int) ([]store.Report, error) {
-			return s.store.Reports(ctx, community, actor, s.now().Unix(), s.cfg.MaxResponseSize, status, limit)
-		})
-	if err != nil {
-		return nil, err
-	}
-	resp := &searchv1.ListReportsResponse{}
-	size := 0
-	for _, r := range list {
-		size += len(r.Event)
-		if size > maxReportBytes {
-			break
-		}
-		entry := &searchv1.ReportEntry{
-			Event: r.Event, Channel: r.Channel, Action: r.Action, DecidedBy: r.DecidedBy, DecideTime: timestamp(r.DecidedAt),
-		}
-		for value, name := range statuses {
-			if name == r.Status {
-				entry.Status = value
-			}
-		}
-		resp.Reports = append(resp.Reports, entry)
-	}
-	return resp, nil
-}
 
 // maxReportBytes limits the total size of the reports in a response. Older reports are omitted.
 const maxReportBytes = 2 << 20
 
-// ListActions implements searchv1.ModerationServiceServer.
-func (s *Service) ListActions(
-	ctx context.Context, req *searchv1.ListActionsRequest,
-) (*searchv1.ListActionsResponse, error) {
-	list, err := listForModerator(ctx, s, req, s.store.Actions)
+// reportTypes lists the report types that NIP-56 defines.
+var reportTypes = []string{"nudity", "malware", "profanity", "illegal", "spam", "impersonation", "other"}
+
+func (s *Service) listReports(ctx context.Context, c httpapi.Caller, in api.ReportQuery) ([]api.Report, error) {
+	found, err := s.store.Reports(ctx, c.Community, c.PubKey, s.now().Unix(), s.cfg.MaxResponseSize, in.Status, in.Size())
 	if err != nil {
 		return nil, err
 	}
-	resp := &searchv1.ListActionsResponse{Actions: make([]*searchv1.ActionEntry, len(list))}
-	for i, a := range list {
-		resp.Actions[i] = &searchv1.ActionEntry{
-			Action: a.Action, Actor: a.Actor, CommandId: a.CommandID, Pubkey: a.PubKey, EventId: a.EventID, ReportId: a.ReportID,
-			Subject: a.Subject, Reason: a.Reason, ExpireTime: timestamp(a.ExpiresAt), DecideTime: timestamppb.New(a.DecidedAt),
+	list := []api.Report{}
+	size := 0
+	for _, r := range found {
+		size += len(r.Event)
+		if size > maxReportBytes {
+			break
 		}
+		report, err := newReport(r)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, report)
 	}
-	return resp, nil
+	return list, nil
 }
 
-// ListRestrictions implements searchv1.ModerationServiceServer.
-func (s *Service) ListRestrictions(
-	ctx context.Context, req *searchv1.ListRestrictionsRequest,
-) (*searchv1.ListRestrictionsResponse, error) {
-	list, err := listForModerator(ctx, s, req, s.store.Restrictions)
+func newReport(stored store.Report) (api.Report, error) {
+	ev, err := wire.DecodeEvent(stored.Event, wire.Limits{})
 	if err != nil {
-		return nil, err
+		return api.Report{}, fault.Internal(err)
 	}
-	resp := &searchv1.ListRestrictionsResponse{Restrictions: make([]*searchv1.RestrictionEntry, len(list))}
-	for i, r := range list {
-		resp.Restrictions[i] = &searchv1.RestrictionEntry{
-			Pubkey: r.PubKey, Banned: r.Banned, Reason: r.Reason, DecidedBy: r.DecidedBy,
-			DecideTime: timestamppb.New(r.DecidedAt), ExpireTime: timestamp(r.ExpiresAt),
+	r := api.Report{
+		ID: ev.ID, EventID: ev.ID, Reporter: ev.PubKey, TargetKind: "pubkey", Type: "other",
+		Channel: orNull(stored.Channel), Note: orNull(ev.Content), Status: stored.Status, Action: stored.Action,
+		ResolvedBy: hexOrNull(stored.DecidedBy), ResolvedAt: wholeSeconds(stored.DecidedAt),
+		CreatedAt: time.Unix(ev.CreatedAt, 0).UTC(),
+	}
+	// Later targets take precedence. An event comes last because kind 9044 acts on it.
+	for _, target := range []struct{ tag, kind string }{{"p", "pubkey"}, {"x", "blob"}, {"e", "event"}} {
+		for t := range ev.Tags.All(target.tag) {
+			r.TargetKind = target.kind
+			r.Target = t.Value()
+			if len(t) > 2 && slices.Contains(reportTypes, t[2]) {
+				r.Type = t[2]
+			}
+			break
 		}
 	}
-	return resp, nil
+	return r, nil
 }
 
-// timestamp converts an optional time.
-func timestamp(t *time.Time) *timestamppb.Timestamp {
+func (s *Service) listActions(
+	ctx context.Context, c httpapi.Caller, in api.ModerationQuery,
+) ([]api.ModerationAction, error) {
+	found, err := s.store.Actions(ctx, c.Community, c.PubKey, in.Size())
+	list := make([]api.ModerationAction, len(found))
+	for i, a := range found {
+		list[i] = api.ModerationAction{
+			ID: actionID(a), Action: a.Action, Actor: hexOrNull(a.Actor), PubKey: hexOrNull(a.PubKey),
+			EventID: hexOrNull(a.EventID), CommandID: hex.EncodeToString(a.CommandID), ReportID: hex.EncodeToString(a.ReportID),
+			Subject: a.Subject, Reason: orNull(a.Reason), ExpiresAt: wholeSeconds(a.ExpiresAt),
+			CreatedAt: *wholeSeconds(&a.DecidedAt),
+		}
+	}
+	return list, err
+}
+
+// actionID derives a stable ID for a log entry. The database key would reveal how active other
+// communities are.
+func actionID(a store.Action) string {
+	sum := sha256.Sum256(fmt.Appendln(nil, a.DecidedAt.UTC(), a.Action, a.CommandID, a.PubKey, a.EventID, a.Subject))
+	return hex.EncodeToString(sum[:16])
+}
+
+func (s *Service) listRestrictions(
+	ctx context.Context, c httpapi.Caller, in api.ModerationQuery,
+) ([]api.Restriction, error) {
+	found, err := s.store.Restrictions(ctx, c.Community, c.PubKey, in.Size())
+	list := []api.Restriction{}
+	for _, r := range found {
+		key := nostr.PubKey(r.PubKey)
+		i := slices.IndexFunc(list, func(other api.Restriction) bool { return other.PubKey == key })
+		if i < 0 {
+			i = len(list)
+			list = append(list,
+				api.Restriction{PubKey: key, Actor: hexOrNull(r.DecidedBy), UpdatedAt: *wholeSeconds(&r.DecidedAt)})
+		}
+		if r.Banned {
+			list[i].Banned = true
+			list[i].BanReason = orNull(r.Reason)
+			list[i].BanExpiresAt = wholeSeconds(r.ExpiresAt)
+		} else {
+			list[i].MuteReason = orNull(r.Reason)
+			list[i].MutedUntil = wholeSeconds(r.ExpiresAt)
+		}
+	}
+	return list, err
+}
+
+func orNull(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}
+
+func hexOrNull(b []byte) *string { return orNull(hex.EncodeToString(b)) }
+
+// wholeSeconds returns an optional time in the form of Buzz's responses.
+func wholeSeconds(t *time.Time) *time.Time {
 	if t == nil {
 		return nil
 	}
-	return timestamppb.New(*t)
+	return new(t.UTC().Truncate(time.Second))
 }

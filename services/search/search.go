@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net/http"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -52,10 +53,7 @@ type Deps struct {
 // Service implements the search gRPC services. Call Register and then Run.
 type Service struct {
 	searchv1.UnimplementedSearchServiceServer
-	searchv1.UnimplementedDirectoryServiceServer
 	searchv1.UnimplementedLogServiceServer
-	searchv1.UnimplementedIndexServiceServer
-	searchv1.UnimplementedModerationServiceServer
 	searchv1.UnimplementedTimelineServiceServer
 
 	cfg       Config
@@ -65,6 +63,7 @@ type Service struct {
 	store     *store.Store
 	directory *directory.Directory
 	queries   *querymux.Server
+	handler   http.Handler
 	// Each request class has its own limit, so neither slow queries nor unauthenticated host lookups
 	// can starve the access checks that live delivery depends on.
 	querySlots, accessSlots, resolveSlots *limit.Shares
@@ -114,7 +113,8 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		metrics:      m, index: ix,
 	}
 	s.queries = querymux.NewServer(s.runQuery, deps.Draining, deps.Log)
-	return s, nil
+	s.handler, err = s.buildHandler(deps)
+	return s, err
 }
 
 // queryPolicy adds a reserve to the query slots, so that a busy community cannot get the queries of the
@@ -130,10 +130,7 @@ func queryPolicy(slots int64) limit.Policy {
 // Register registers all of the search services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	searchv1.RegisterSearchServiceServer(r, s)
-	searchv1.RegisterDirectoryServiceServer(r, s)
-	searchv1.RegisterIndexServiceServer(r, s)
 	searchv1.RegisterLogServiceServer(r, s)
-	searchv1.RegisterModerationServiceServer(r, s)
 	searchv1.RegisterTimelineServiceServer(r, s)
 }
 

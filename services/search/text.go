@@ -150,3 +150,11 @@ func highlight(q *fulltext.Query, page []store.Hit, events map[nostr.ID][]byte) 
 	}
 	return hits, nil
 }
+
+// pageSize clamps a requested page size to limit, which is also the default.
+func pageSize(requested uint32, limit int) int {
+	if requested == 0 || requested > uint32(limit) {
+		return limit
+	}
+	return int(requested)
+}

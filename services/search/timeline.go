@@ -42,7 +42,7 @@ func (s *Service) ReadTimeline(
 	if err := wanted.Validate(); err != nil {
 		return nil, fault.Wrap(fault.Invalid, err.Error(), err)
 	}
-	var page api.HistoryPage[[]byte]
+	var page timeline.Events
 	err = s.store.Read(ctx, func(ctx context.Context, conn *pgx.Conn) (err error) {
 		page, err = timeline.Page(ctx, conn, r, wanted)
 		return err

@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
-	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
@@ -103,7 +102,8 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: purgeAll(webhooks.Purge, notifier.Purge, eng.Purge),
 	})
-	return service{group, httpapi.Receive(routes.New(eng, webhooks, notifier, env.Log, env.Meter))}, nil
+	handler, err := routes.New(eng, webhooks, notifier, env.Log, env.Meter)
+	return service{group, handler}, err
 }
 
 func pruneJob(name string, step lifecycle.Step) lifecycle.Job {

@@ -18,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -295,7 +294,7 @@ func testGroupNotice(f *groupFixture) {
 	f.inStudio(admin, nostr.KindChat, nostrtest.Content("ordinary"))
 	request := w.await(nostr.KindApprovalRequested)
 	require.Contains(f, request.Content, "ordinary")
-	var list workflow.RunList
+	var list api.RunList
 	require.NoError(f, f.lead.Call(f.Context(), http.MethodGet, w.runsPath(), nil, &list))
 	require.Len(f, list.Runs, 1, "the notice must trigger nothing")
 }

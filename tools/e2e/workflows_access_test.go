@@ -9,11 +9,11 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -52,7 +52,7 @@ func testWorkflowSecrets(f *workflowFixture) {
 name: Deploy
 trigger: {on: manual}
 steps: [{id: a, action: call_webhook, url: "`+receiver.URL+`", headers: {Authorization: "Bearer {{secrets.KEY}}"}}]`))
-	secret := workflow.SecretValue{Origin: receiver.URL, Value: "hunter2"}
+	secret := api.SecretValue{Origin: receiver.URL, Value: "hunter2"}
 	state, err := f.api("owner").SetSecret(f.Context(), uuid.MustParse(f.workflow), "KEY", secret)
 	require.NoError(f, err)
 	require.Equal(f, "KEY", state.Secrets[0].Name)

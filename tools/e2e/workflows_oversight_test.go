@@ -4,10 +4,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
 // An admin of the community controls a member's workflow as soon as they can see its channel.
@@ -40,7 +40,7 @@ steps: [{id: gate, action: request_approval, from: any, prevent_self_approval: t
 	request := f.await(nostr.KindApprovalRequested)
 	require.NotContains(f, request.Tags, nostr.Tag{"p", member}, "the author must not be asked")
 	run, _ := request.Tags.First("run")
-	var list workflow.ApprovalList
+	var list api.ApprovalList
 	f.get("/"+run+"/approvals", &list)
 	require.Equal(f, []string{member}, list.Approvals[0].Excluded)
 	f.rejected("someone else must approve", f.send(f.member, nostr.KindGrantApproval, request.DTag()))

@@ -12,6 +12,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -129,7 +130,7 @@ func testIncomingWebhook(f *workflowFixture) {
 	secret = rotated
 	second := call(http.StatusAccepted, "", "")
 
-	var page workflow.RunList
+	var page api.RunList
 	f.get("?limit=1", &page)
 	require.Equal(f, second, page.Runs[0].ID.String())
 	f.get("?limit=1&before="+page.Next.Before.Format(time.RFC3339Nano)+"&before_id="+page.Next.BeforeID.String(), &page)

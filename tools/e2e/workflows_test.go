@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/repo"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -131,18 +131,18 @@ func (f *workflowFixture) get(suffix string, result any) {
 }
 
 // awaitRun waits for a status event and returns its run.
-func (f *workflowFixture) awaitRun(kind nostr.Kind) (run workflow.Run) {
+func (f *workflowFixture) awaitRun(kind nostr.Kind) (run api.Run) {
 	f.Helper()
 	id, _ := f.await(kind).Tags.First("run")
 	f.get("/"+id, &run)
 	return run
 }
 
-func (f *workflowFixture) awaitSkips(reason string, count int64) (list workflow.RunList) {
+func (f *workflowFixture) awaitSkips(reason string, count int64) (list api.RunList) {
 	f.Helper()
 	require.Eventually(f, func() bool {
 		f.get("", &list)
-		return slices.ContainsFunc(list.Skipped, func(s workflow.Skip) bool { return s.Reason == reason && s.Count >= count })
+		return slices.ContainsFunc(list.Skipped, func(s api.Skip) bool { return s.Reason == reason && s.Count >= count })
 	}, time.Minute, 50*time.Millisecond, reason)
 	return list
 }
@@ -198,7 +198,7 @@ func testIncidentTriage(f *workflowFixture) {
 	}
 
 	report("P1 in staging {{trigger.author}} \x00")
-	require.Equal(f, workflow.Skipped, f.awaitRun(nostr.KindWorkflowCompleted).Trace[1].Status)
+	require.Equal(f, api.StatusSkipped, f.awaitRun(nostr.KindWorkflowCompleted).Trace[1].Status)
 
 	report("P1 in production, to approve")
 	request := f.await(nostr.KindApprovalRequested)
@@ -256,7 +256,7 @@ func testConcurrentDecisions(f *workflowFixture) {
 			f.rejected("approval already", v)
 		}
 	}
-	var list workflow.ApprovalList
+	var list api.ApprovalList
 	f.get("/"+run+"/approvals", &list)
 	require.Equal(f, []string{string(list.Approvals[0].Status)}, winners)
 	f.await(map[string]nostr.Kind{
@@ -295,6 +295,6 @@ func testCancelRun(f *workflowFixture) {
 	}
 	require.Equal(f, http.StatusForbidden, cancel("member"))
 	require.Equal(f, http.StatusOK, cancel("owner"))
-	require.Equal(f, workflow.Canceled, f.awaitRun(nostr.KindWorkflowCanceled).Status)
+	require.Equal(f, api.StatusCanceled, f.awaitRun(nostr.KindWorkflowCanceled).Status)
 	f.rejected("approval already cancel", f.send(f.owner, nostr.KindGrantApproval, ref))
 }

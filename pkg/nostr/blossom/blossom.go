@@ -86,14 +86,6 @@ func (d *Descriptor) Imeta() nostr.Tag {
 	return imeta
 }
 
-// Settings holds a community's media policy. In an update, empty fields keep their values.
-type Settings struct {
-	// Downloads is "public", "members", or "auto" for members only while the community is closed.
-	Downloads string `json:"downloads,omitempty"`
-	// Attachments is "local" if channel messages may attach only the community's blobs, or "any".
-	Attachments string `json:"attachments,omitempty"`
-}
-
 // Usage is the storage that a community or one of its keys uses.
 type Usage struct {
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -102,9 +103,13 @@ func (c *HTTPClient) Do(ctx context.Context, method, path string, header http.He
 // response of the form {"error": reason} is a *RejectedError, wrapped with ErrAuth for status 401.
 // Any other response is a *StatusError.
 func (c *HTTPClient) Call(ctx context.Context, method, path string, body []byte, result any) error {
+	return c.call(ctx, method, path, "application/json", body, result)
+}
+
+func (c *HTTPClient) call(ctx context.Context, method, path, contentType string, body []byte, result any) error {
 	var header http.Header
 	if body != nil {
-		header = http.Header{"Content-Type": {"application/json"}}
+		header = http.Header{"Content-Type": {contentType}}
 	}
 	resp, err := c.Do(ctx, method, path, header, body)
 	if err != nil {
@@ -117,6 +122,15 @@ func (c *HTTPClient) Call(ctx context.Context, method, path string, body []byte,
 		return fmt.Errorf("decode response: %w", err)
 	}
 	return nil
+}
+
+// Send implements api.Client. It has the errors of [HTTPClient.Call].
+func (c *HTTPClient) Send(ctx context.Context, request api.Request, result any) error {
+	body := request.Body
+	if body == nil && request.Route.Method() != http.MethodGet {
+		body = []byte{} // the token must cover even an empty body
+	}
+	return c.call(ctx, request.Route.Method(), request.Path, request.ContentType(), body, result)
 }
 
 func responseError(resp Response) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -147,7 +148,7 @@ func (c Client) Trigger(ctx context.Context, id uuid.UUID, inputs string) (uuid.
 
 // Decide grants or denies an approval. note is visible in the channel.
 func (c Client) Decide(ctx context.Context, token uuid.UUID, grant bool, note string) error {
-	tags := nostr.Tags{{"d", workflow.ApprovalRef(token).String()}}
+	tags := nostr.Tags{{"d", api.ApprovalRef(token).String()}}
 	event := &nostr.Event{Kind: nostr.KindDenyApproval, Tags: tags, Content: note}
 	if grant {
 		event.Kind = nostr.KindGrantApproval
@@ -157,21 +158,21 @@ func (c Client) Decide(ctx context.Context, token uuid.UUID, grant bool, note st
 }
 
 // Runs returns up to limit (at most 100) of a workflow's latest runs, and its skipped triggers.
-func (c Client) Runs(ctx context.Context, id uuid.UUID, limit int) (list workflow.RunList, err error) {
+func (c Client) Runs(ctx context.Context, id uuid.UUID, limit int) (list api.RunList, err error) {
 	err = c.Call(ctx, http.MethodGet, fmt.Sprintf("/workflows/%s/runs?limit=%d", id, limit), nil, &list)
 	return list, err
 }
 
 // RunDetails is a run with its approvals.
 type RunDetails struct {
-	workflow.Run
-	workflow.ApprovalList
+	api.Run
+	api.ApprovalList
 }
 
 // NeedsDecision reports whether the run is waiting for its last approval.
 func (d *RunDetails) NeedsDecision() bool {
-	return d.Status == workflow.WaitingApproval && len(d.Approvals) > 0 &&
-		d.Approvals[len(d.Approvals)-1].Status == workflow.Pending
+	return d.Status == api.StatusWaitingApproval && len(d.Approvals) > 0 &&
+		d.Approvals[len(d.Approvals)-1].Status == api.StatusPending
 }
 
 // Run returns one run of a workflow.
@@ -183,7 +184,7 @@ func (c Client) Run(ctx context.Context, id, run uuid.UUID) (d RunDetails, err e
 }
 
 // Cancel cancels a run and returns its new state.
-func (c Client) Cancel(ctx context.Context, id, run uuid.UUID) (state workflow.Run, err error) {
+func (c Client) Cancel(ctx context.Context, id, run uuid.UUID) (state api.Run, err error) {
 	err = c.Call(ctx, http.MethodPost, runPath(id, run)+"/cancel", nil, &state)
 	return state, err
 }

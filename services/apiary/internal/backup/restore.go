@@ -354,6 +354,9 @@ func (s *restore) activate(ctx context.Context, action string) error {
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
 		b.Queue(sqlStartHistory, c.ID)
+		if s.archive.Schema < settingsSchema {
+			b.Queue(`SELECT ingest.upgrade_settings($1)`, c.ID)
+		}
 		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
 	}

@@ -19,6 +19,9 @@ import (
 // migration that rewrites rows, or drops or renames an archived column.
 const oldestSchema = 113
 
+// settingsSchema is the migration that moved all settings to ingest.communities.
+const settingsSchema = 130
+
 // objectKey is the column that refers to the object store. It is archived first, and without the
 // prefix that holds the community ID.
 const objectKey = "object_key"

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -64,7 +65,7 @@ func (p *auditPrinter) printLatest(ctx context.Context) error {
 		return err
 	}
 	query.Set("order", "desc")
-	query.Set("limit", strconv.Itoa(min(p.limit, auditlog.MaxPageSize)))
+	query.Set("limit", strconv.Itoa(min(p.limit, api.MaxAuditPage)))
 	var lines [][]byte
 	for line, err := range p.log.Entries(ctx, query) {
 		if err != nil {

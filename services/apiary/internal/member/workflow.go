@@ -7,7 +7,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -145,12 +144,12 @@ type workflowApproveCmd struct {
 }
 
 func (c *workflowApproveCmd) Run(ctx context.Context, env command.Env) error {
-	return c.decide(ctx, env, workflow.Granted)
+	return c.decide(ctx, env, api.StatusGranted)
 }
 
-func (c *workflowApproveCmd) decide(ctx context.Context, env command.Env, outcome workflow.Status) error {
+func (c *workflowApproveCmd) decide(ctx context.Context, env command.Env, outcome api.RunStatus) error {
 	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		if err := api.Decide(ctx, c.Token, outcome == workflow.Granted, c.Note); err != nil {
+		if err := api.Decide(ctx, c.Token, outcome == api.StatusGranted, c.Note); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"status": outcome}, "%s", outcome)
@@ -162,5 +161,5 @@ type workflowDenyCmd struct {
 }
 
 func (c *workflowDenyCmd) Run(ctx context.Context, env command.Env) error {
-	return c.decide(ctx, env, workflow.Denied)
+	return c.decide(ctx, env, api.StatusDenied)
 }

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -129,16 +130,16 @@ type stepPreview struct {
 // dryRun evaluates each step without executing it, and returns one row per step reached.
 func dryRun(d *workflow.Definition, t *workflow.Trigger, outputs map[string]map[string]any) ([]stepPreview, error) {
 	var rows []stepPreview
-	var trace []workflow.StepResult
+	var trace []api.StepResult
 	for _, step := range d.Steps {
-		result := workflow.StepResult{StepID: step.ID, Status: workflow.Skipped}
+		result := api.StepResult{StepID: step.ID, Status: api.StatusSkipped}
 		scope := workflow.NewScope(t, trace)
 		detail := "skipped: the condition is false"
 		enabled, err := step.If.Eval(scope)
 		if enabled {
 			var args workflow.Args
 			args, err = step.Render(scope)
-			result.Status = workflow.Completed
+			result.Status = api.StatusCompleted
 			result.Output = sampleOutput(step)
 			detail = describeArgs(step, args)
 			maps.Copy(result.Output, outputs[step.ID])
@@ -150,7 +151,7 @@ func dryRun(d *workflow.Definition, t *workflow.Trigger, outputs map[string]map[
 			if !step.ContinueOnError {
 				return rows, fmt.Errorf("step %s: %w", step.ID, err)
 			}
-			result.Status = workflow.Failed
+			result.Status = api.StatusFailed
 			result.Error = err.Error()
 			detail = "failed: " + err.Error()
 		}

@@ -5,13 +5,12 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
 // printState prints the state that call returns.
 func (a *workflowArg) printState(
-	ctx context.Context, env command.Env, op string, call func(context.Context, workflows.Client) (workflow.State, error),
+	ctx context.Context, env command.Env, op string, call func(context.Context, workflows.Client) (api.WorkflowState, error),
 ) error {
 	return a.do(ctx, env, op, func(ctx context.Context, api workflows.Client) error {
 		state, err := call(ctx, api)
@@ -31,7 +30,7 @@ type workflowStateCmd struct {
 }
 
 func (c *workflowStateCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "read state", func(ctx context.Context, api workflows.Client) (workflow.State, error) {
+	return c.printState(ctx, env, "read state", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
 		return api.State(ctx, c.Workflow)
 	})
 }
@@ -41,7 +40,7 @@ type workflowDisableCmd struct {
 }
 
 func (c *workflowDisableCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "disable", func(ctx context.Context, api workflows.Client) (workflow.State, error) {
+	return c.printState(ctx, env, "disable", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
 		return api.SetSuspended(ctx, c.Workflow, true)
 	})
 }
@@ -51,7 +50,7 @@ type workflowEnableCmd struct {
 }
 
 func (c *workflowEnableCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "enable", func(ctx context.Context, api workflows.Client) (workflow.State, error) {
+	return c.printState(ctx, env, "enable", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
 		return api.SetSuspended(ctx, c.Workflow, false)
 	})
 }
@@ -78,8 +77,8 @@ func (c *secretSetCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return c.printState(ctx, env, "set secret", func(ctx context.Context, api workflows.Client) (workflow.State, error) {
-		return api.SetSecret(ctx, c.Workflow, c.Name, workflow.SecretValue{Origin: c.Origin, Value: value})
+	return c.printState(ctx, env, "set secret", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
+		return api.SetSecret(ctx, c.Workflow, c.Name, api.SecretValue{Origin: c.Origin, Value: value})
 	})
 }
 
@@ -89,7 +88,7 @@ type secretDeleteCmd struct {
 
 func (c *secretDeleteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.printState(ctx, env, "delete secret",
-		func(ctx context.Context, api workflows.Client) (workflow.State, error) {
+		func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
 			return api.DeleteSecret(ctx, c.Workflow, c.Name)
 		})
 }

@@ -11,172 +11,158 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"go.opentelemetry.io/otel/metric"
 	"golang.org/x/mod/sumdb/tlog"
 
-	"github.com/apiary-relay/apiary/pkg/auditlog"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/audit/internal/store"
 )
 
 const (
 	// maxQueries limits concurrent reads, so that they leave database connections for appends.
-	maxQueries = 3
-	// maxResponseBytes limits the memory held by pages that slow clients have not read yet.
-	maxResponseBytes = 128 << 20
-	requestTimeout   = 20 * time.Second
-	defaultPageSize  = 100
-	maxExcluded      = 16
+	maxQueries      = 3
+	defaultPageSize = 100
+	maxExcluded     = 16
 )
 
+var errNotModerator = fault.New(fault.Restricted, "only owners and admins can read audit entries").
+	WithCode(errcode.ModeratorRequired)
+
 type server struct {
-	store     *store.Store
-	search    searchv1.SearchServiceClient
-	log       *slog.Logger
-	slots     *limit.Shares
-	responses *limit.Shares
+	store  *store.Store
+	search searchv1.SearchServiceClient
 }
 
-// New returns the handler for the /audit routes.
-func New(logs *store.Store, search searchv1.SearchServiceClient, log *slog.Logger, meter metric.Meter) http.Handler {
-	a := &server{
-		store: logs, search: search, log: telemetry.Sampled(log, time.Second),
-		slots:     limit.NewShares(meter, "audit.requests", limit.Turns(maxQueries)),
-		responses: limit.NewShares(meter, "audit.responses", limit.Turns(maxResponseBytes)),
-	}
-	mux := http.NewServeMux()
-	mux.Handle("GET /audit/entries", a.handle(a.entries))
-	mux.Handle("GET /audit/checkpoint", a.handle(checkpoint))
-	mux.Handle("GET /audit/proof", a.handle(proof))
-	return fault.Handler(a.log, httpapi.Receive(mux))
+// New returns the handler for the service's operations.
+func New(
+	logs *store.Store, search searchv1.SearchServiceClient, log *slog.Logger, meter metric.Meter,
+) (http.Handler, error) {
+	s := &server{store: logs, search: search}
+	m := httpapi.NewMux(httpapi.Config{
+		Service: api.Audit, Log: log, Meter: meter, MaxRequests: maxQueries, Classify: postgres.Classify,
+	})
+	httpapi.Handle(m, api.ListAuditEntries, s.entries)
+	httpapi.Handle(m, api.GetAuditCheckpoint, s.checkpoint)
+	httpapi.Handle(m, api.GetAuditProof, s.proof)
+	return m.Build()
 }
 
-// endpoint returns a response to send as JSON.
-type endpoint func(context.Context, *store.Log, *params) (any, error)
-
-func (a *server) handle(serve endpoint) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		result, err := a.call(r, serve)
-		page, _ := result.(json.RawMessage)
-		if err == nil {
-			if memory, refusal := a.responses.TryAcquire(limit.Payer{}, int64(len(page))); refusal == nil {
-				defer memory.Release()
-				httpapi.WriteJSON(w, http.StatusOK, result)
-				return
-			}
-		}
-		if err == nil || postgres.IsUnavailable(err) || postgres.IsTimeout(err) {
-			err = fault.New(fault.Overloaded, "")
-		}
-		failure := fault.From(err)
-		if failure.Reason == fault.InternalFault {
-			a.log.LogAttrs(r.Context(), slog.LevelError, "HTTP request failed",
-				slog.String("route", r.Pattern), slog.Any(telemetry.KeyError, failure))
-		}
-		httpapi.Fail(w, failure)
-	}
-}
-
-func (a *server) call(r *http.Request, serve endpoint) (any, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
-	defer cancel()
-	caller := httpapi.CallerFrom(ctx)
-	slot, err := a.slots.Acquire(ctx, caller.Payer(), 1)
-	if err != nil {
-		return nil, fault.Wrap(fault.Overloaded, "", err)
-	}
-	defer slot.Release()
-	log, err := a.store.Open(ctx, caller.Community)
-	if err != nil {
-		return nil, err
-	}
-	return serve(ctx, log, parseParams(r.URL.RawQuery))
-}
-
-func (a *server) requireAdmin(ctx context.Context) error {
-	caller := httpapi.CallerFrom(ctx)
-	if caller.Community == store.RelayLog {
+func (s *server) requireModerator(ctx context.Context, c httpapi.Caller) error {
+	if c.Operator {
 		return nil
 	}
-	access, err := a.search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
-		Community: int64(caller.Community), Pubkeys: [][]byte{caller.PubKey[:]},
+	access, err := s.search.CheckAccess(ctx, &searchv1.CheckAccessRequest{
+		Community: int64(c.Community), Pubkeys: [][]byte{c.PubKey[:]},
 	})
 	if err == nil && !slices.Contains(access.GetModerator(), true) {
-		return fault.New(fault.Restricted, "only owners and admins can read audit entries")
+		return errNotModerator
 	}
 	return err
 }
 
-func (a *server) entries(ctx context.Context, log *store.Log, p *params) (any, error) {
-	if err := a.requireAdmin(ctx); err != nil {
-		return nil, err
+func (s *server) entries(ctx context.Context, c httpapi.Caller, in api.AuditQuery) (page api.AuditPage, err error) {
+	if err := s.requireModerator(ctx, c); err != nil {
+		return page, err
 	}
+	log, err := s.store.Open(ctx, c.Community)
+	if err != nil {
+		return page, err
+	}
+	q, err := parseQuery(in, log.Size)
+	if err != nil {
+		return page, err
+	}
+	page, err = log.List(ctx, q)
+	if page.Entries == nil {
+		page.Entries = []json.RawMessage{}
+	}
+	return page, err
+}
+
+func parseQuery(in api.AuditQuery, logSize int64) (store.Query, error) {
+	var r ranges
 	q := store.Query{
-		From: p.integer("from", 0, 0, math.MaxInt64), To: p.integer("to", log.Size, 0, math.MaxInt64),
-		Limit:  int(p.integer("limit", defaultPageSize, 1, auditlog.MaxPageSize)),
-		Action: p.text("action"), Actor: p.pubkey("actor"), Object: p.text("object"), Channel: p.text("channel"),
-		Since: p.time("since"), Until: p.time("until"),
+		From: r.value("from", &in.From, 0, 0, math.MaxInt64), To: r.value("to", in.To, logSize, 0, math.MaxInt64),
+		Limit:  int(r.value("limit", in.Limit, defaultPageSize, 1, api.MaxAuditPage)),
+		Action: in.Action, Object: in.Object, Channel: in.Channel, Since: in.Since, Until: in.Until,
 	}
-	if exclude := p.text("exclude"); exclude != "" {
-		q.Exclude = strings.Split(exclude, ",")
+	if in.Actor != "" {
+		key, err := nip19.ParsePubKey(in.Actor)
+		if err != nil {
+			return q, fault.New(fault.Invalid, "actor must be a public key, in hex or as npub")
+		}
+		q.Actor = key.String()
+	}
+	if in.Exclude != "" {
+		q.Exclude = strings.Split(in.Exclude, ",")
 	}
 	if len(q.Exclude) > maxExcluded {
-		p.fail(fmt.Sprintf("exclude must list at most %d actions", maxExcluded))
+		return q, fault.New(fault.Invalid, fmt.Sprintf("exclude must list at most %d actions", maxExcluded))
 	}
-	switch p.text("order") {
+	switch in.Order {
 	case "", "asc":
-		q.From = p.integer("cursor", q.From, q.From, math.MaxInt64)
+		q.From = r.value("cursor", in.Cursor, q.From, q.From, math.MaxInt64)
 	case "desc":
 		q.Descending = true
-		q.To = p.integer("cursor", q.To, 0, q.To)
+		q.To = r.value("cursor", in.Cursor, q.To, 0, q.To)
 	default:
-		p.fail("order must be asc or desc")
+		return q, fault.New(fault.Invalid, "order must be asc or desc")
 	}
-	if err := p.finish(); err != nil {
-		return nil, err
-	}
-	page, err := log.List(ctx, q)
+	return q, r.err
+}
+
+func (s *server) checkpoint(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.AuditCheckpoint, error) {
+	log, err := s.store.Open(ctx, c.Community)
 	if err != nil {
-		return nil, err
+		return api.AuditCheckpoint{}, err
 	}
-	// json.Marshal would escape HTML characters in the entries and so invalidate their hashes.
-	body := []byte(`{"entries":[`)
-	for i, line := range page.Entries {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		body = append(body, line...)
-	}
-	next, err := json.Marshal(page.Next)
-	return json.RawMessage(fmt.Appendf(body, `],"next":%s}`, next)), err
+	return api.AuditCheckpoint{Note: log.Note, Key: log.Key, First: log.First}, nil
 }
 
-func checkpoint(_ context.Context, log *store.Log, p *params) (any, error) {
-	return log.Status, p.finish()
-}
-
-func proof(ctx context.Context, log *store.Log, p *params) (any, error) {
-	seq := p.integer("seq", -1, 0, log.Size)
-	oldSize := p.integer("old_size", -1, 1, log.Size)
+func (s *server) proof(ctx context.Context, c httpapi.Caller, in api.ProofQuery) (proof api.AuditProof, err error) {
+	log, err := s.store.Open(ctx, c.Community)
+	if err != nil {
+		return proof, err
+	}
+	var r ranges
+	seq := r.value("seq", in.Seq, -1, 0, log.Size)
+	oldSize := r.value("old_size", in.OldSize, -1, 1, log.Size)
 	// The proof for the next entry is already known. An export with no entries needs it.
-	size := p.integer("size", -1, max(seq+1, oldSize), max(seq+1, log.Size))
-	if size < 0 || (seq < 0) == (oldSize < 0) {
-		p.fail("size and exactly one of seq and old_size are required")
+	size := r.value("size", in.Size, -1, max(seq+1, oldSize), max(seq+1, log.Size))
+	var hashes []tlog.Hash
+	switch {
+	case r.err != nil:
+		err = r.err
+	case size < 0 || (seq < 0) == (oldSize < 0):
+		err = fault.New(fault.Invalid, "size and exactly one of seq and old_size are required")
+	case seq >= 0:
+		hashes, err = tlog.ProveRecord(size, seq, log.Hashes(ctx))
+	default:
+		hashes, err = tlog.ProveTree(size, oldSize, log.Hashes(ctx))
 	}
-	if err := p.finish(); err != nil {
-		return nil, err
+	proof.Hashes = make([][]byte, len(hashes))
+	for i := range hashes {
+		proof.Hashes[i] = hashes[i][:]
 	}
-	if seq >= 0 {
-		hashes, err := tlog.ProveRecord(size, seq, log.Hashes(ctx))
-		return auditlog.Proof{Hashes: hashes}, err
+	return proof, err
+}
+
+// ranges checks optional integers whose bounds depend on the log, and keeps the first error.
+type ranges struct{ err error }
+
+func (r *ranges) value(name string, n *int64, fallback, minimum, maximum int64) int64 {
+	if n == nil {
+		return fallback
 	}
-	hashes, err := tlog.ProveTree(size, oldSize, log.Hashes(ctx))
-	return auditlog.Proof{Hashes: hashes}, err
+	if r.err == nil && (*n < minimum || *n > maximum) {
+		r.err = fault.New(fault.Invalid, fmt.Sprintf("%s must be an integer from %d to %d", name, minimum, maximum))
+	}
+	return *n
 }

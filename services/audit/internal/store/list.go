@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 )
 
@@ -84,7 +85,7 @@ ORDER BY first_seq %s OFFSET $4 LIMIT 1)`
 // List returns a page of matching entries. If there may be more, the page's Next is the From of the
 // next query, or its To if the order is descending. The work per page is limited, so a page can be
 // empty and still have a Next.
-func (l *Log) List(ctx context.Context, q Query) (auditlog.Page, error) {
+func (l *Log) List(ctx context.Context, q Query) (api.AuditPage, error) {
 	q.From = max(q.From, l.First)
 	q.To = min(q.To, l.Size)
 	q.Action = storable(q.Action)
@@ -94,18 +95,18 @@ func (l *Log) List(ctx context.Context, q Query) (auditlog.Page, error) {
 		// An action cannot have been appended before it took place.
 		older, err := l.sizeAt(ctx, q.Since.Add(-clockMargin))
 		if err != nil {
-			return auditlog.Page{}, err
+			return api.AuditPage{}, err
 		}
 		q.From = max(q.From, older)
 	}
 	rest := q
 	if q.byAction() {
 		if err := l.boundActions(ctx, &rest); err != nil {
-			return auditlog.Page{}, err
+			return api.AuditPage{}, err
 		}
 	}
 	entries, err := l.scan(ctx, &rest)
-	page := auditlog.Page{Entries: entries}
+	page := api.AuditPage{Entries: entries}
 	if q.Descending && rest.To > q.From {
 		page.Next = &rest.To
 	} else if !q.Descending && rest.From < q.To {
@@ -135,7 +136,7 @@ func (l *Log) boundActions(ctx context.Context, q *Query) error {
 func (l *Log) scan(ctx context.Context, q *Query) (lines []json.RawMessage, err error) {
 	examined := 0
 	// Without a filter, the first read fills the page.
-	for wanted := q.Limit; q.From < q.To && examined < maxScan; wanted = auditlog.MaxPageSize {
+	for wanted := q.Limit; q.From < q.To && examined < maxScan; wanted = api.MaxAuditPage {
 		entries, err := l.readBlocks(ctx, q, wanted)
 		if err != nil {
 			return nil, err

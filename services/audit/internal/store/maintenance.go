@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/mod/sumdb/note"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -95,7 +96,7 @@ func (l *Log) verify(ctx context.Context, cutoff time.Time) error {
 	}
 	expiring := !cutoff.IsZero()
 	for next := &omitted.Size; next != nil; {
-		page, err := l.List(ctx, Query{From: *next, To: l.Size, Limit: auditlog.MaxPageSize})
+		page, err := l.List(ctx, Query{From: *next, To: l.Size, Limit: api.MaxAuditPage})
 		if err != nil {
 			return err
 		}

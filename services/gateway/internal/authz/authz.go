@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -25,7 +26,7 @@ import (
 var (
 	ErrBanned    = fault.New(fault.Blocked, "you are banned from this community")
 	ErrLapsed    = fault.New(fault.Blocked, "sign in with your company account to continue")
-	ErrNotMember = fault.New(fault.Restricted, "not a relay member")
+	ErrNotMember = fault.New(fault.Restricted, "not a relay member").WithCode(errcode.MembershipRequired)
 )
 
 // Community is an immutable snapshot of the tenant that a request addresses.

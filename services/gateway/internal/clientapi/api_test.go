@@ -82,15 +82,15 @@ func TestAuth_RejectsReplayedToken(t *testing.T) {
 	status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
 	require.Equal(t, http.StatusUnauthorized, status)
 	require.JSONEq(t, `{"error":"replay detected: this authentication event was used before"}`, response)
-	gw.Moderation.WithLock(func() {
-		require.Len(t, gw.Moderation.Tokens, 1)
-		for _, token := range gw.Moderation.Tokens {
+	gw.Tokens.WithLock(func() {
+		require.Len(t, gw.Tokens.Used, 1)
+		for _, token := range gw.Tokens.Used {
 			require.EqualValues(t, gatewaytest.OpenCommunity, token.GetCommunity())
 			require.Greater(t, time.Until(token.GetExpiresAt().AsTime()), time.Minute, "the record must outlive the token")
 		}
 	})
 
-	gw.Moderation.WithLock(func() { gw.Moderation.Down = true })
+	gw.Tokens.WithLock(func() { gw.Tokens.Down = true })
 	status, response = gw.Post("alice", "/count", `[{}]`)
 	require.Equal(t, http.StatusServiceUnavailable, status, "replay protection must fail closed")
 	require.Contains(t, response, `"error"`)

@@ -100,7 +100,7 @@ func TestSubmit_RejectsMalformedEventWithoutConsumingToken(t *testing.T) {
 		require.Contains(t, response, `"invalid event JSON: `, body)
 	}
 	require.Empty(t, gw.Ingests[0].Received())
-	gw.Moderation.WithLock(func() { require.Empty(t, gw.Moderation.Tokens) })
+	gw.Tokens.WithLock(func() { require.Empty(t, gw.Tokens.Used) })
 }
 
 func TestSubmit_RejectsWebSocketOnlyKinds(t *testing.T) {

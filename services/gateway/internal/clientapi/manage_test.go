@@ -101,7 +101,7 @@ func TestManage_ForwardsChangesToIngest(t *testing.T) {
 		status, response := manage(gw, tt.body)
 		require.Equal(t, http.StatusOK, status, "%s: %s", tt.body, response)
 		require.JSONEq(t, `{"result":true}`, response)
-		got := gw.Moderation.TakeChanges()
+		got := gw.Tokens.TakeChanges()
 		require.Len(t, got, 1)
 		require.EqualValues(t, gatewaytest.OpenCommunity, got[0].GetCommunity())
 		require.Equal(t, alice[:], got[0].GetActor())
@@ -113,7 +113,7 @@ func TestManage_ForwardsChangesToIngest(t *testing.T) {
 func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
 	gw := gatewaytest.New(t)
 	owner := nostrtest.PubKey("bob")
-	gw.Moderation.AdmittedBy = owner[:]
+	gw.Tokens.AdmittedBy = owner[:]
 	status, response := manage(gw, `{"method":"unallowpubkey","params":["`+strings.Repeat("ab", 32)+`"]}`)
 	require.Equal(t, http.StatusOK, status)
 	require.JSONEq(t, `{"result":true,"admitted_by":"`+owner.String()+`"}`, response)
@@ -191,10 +191,10 @@ func TestManage_RejectsBadRequests(t *testing.T) {
 		require.Equal(t, http.StatusBadRequest, status, body)
 		require.Contains(t, response, part, body)
 	}
-	require.Empty(t, gw.Moderation.TakeChanges())
+	require.Empty(t, gw.Tokens.TakeChanges())
 
-	gw.Moderation.WithLock(func() {
-		gw.Moderation.Err = fault.New(fault.Restricted, "only owners and admins may moderate")
+	gw.Tokens.WithLock(func() {
+		gw.Tokens.Err = fault.New(fault.Restricted, "only owners and admins may moderate")
 	})
 	status, response := manage(gw, `{"method":"banpubkey","params":["`+id+`"]}`)
 	require.Equal(t, http.StatusForbidden, status)

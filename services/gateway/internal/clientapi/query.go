@@ -3,15 +3,14 @@ package clientapi
 import (
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/query"
@@ -23,32 +22,31 @@ const defaultSearchLimit = 100
 // threadWindowTimeout is the timeout that clients expect for a request with thread windows.
 const threadWindowTimeout = 8 * time.Second
 
-// Query takes an array of filters and returns an array of stored events. Plain filters run
-// together, as in a REQ. The results of each filter with extensions follow, in order.
-func (a *API) Query(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
-		body, exts, err := splitExtensions(req.Body)
-		if err != nil {
-			return nil, err
+func (a *API) query(
+	ctx context.Context, c httpapi.Caller, in api.Verbatim[[]api.Filter],
+) (out api.Verbatim[[]api.Event], err error) {
+	req := a.newRequest(ctx, c)
+	body, exts, err := splitExtensions(in)
+	if err != nil {
+		return out, err
+	}
+	filters, err := a.filters(req, body)
+	if err != nil {
+		return out, err
+	}
+	parts, err := a.split(req, filters, exts)
+	if err != nil {
+		return out, err
+	}
+	ctx, cancel := a.withWindowTimeout(ctx, exts)
+	defer cancel()
+	events := eventArray{text: []byte{'['}, maxBytes: maxResponse}
+	for _, run := range parts {
+		if err := events.collect(ctx, run); err != nil {
+			return out, err
 		}
-		filters, err := a.filters(req, body)
-		if err != nil {
-			return nil, err
-		}
-		parts, err := a.split(req, filters, exts)
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := a.withWindowTimeout(ctx, exts)
-		defer cancel()
-		events := eventArray{text: []byte{'['}, maxBytes: maxResponse}
-		for _, run := range parts {
-			if err := events.collect(ctx, run); err != nil {
-				return nil, err
-			}
-		}
-		return json.RawMessage(append(events.text, ']')), nil
-	})
+	}
+	return append(events.text, ']'), nil
 }
 
 // subquery runs one independent part of a request and calls each for every event.
@@ -164,34 +162,29 @@ func (a *API) extendedQuery(req request, f *nostr.Filter, e *extension) (subquer
 	}
 }
 
-// Count takes an array of filters and returns {"count", "hll"?}, as in NIP-45.
-func (a *API) Count(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, a.members(a.cfg.Wire.Frame), func(ctx context.Context, req request) (any, error) {
-		filters, err := a.filters(req, req.Body)
-		if err != nil {
-			return nil, err
-		}
-		n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
-		if fault.ReasonOf(err) == fault.Restricted {
-			// The filter is too broad. That is a bad request, not a lack of permission.
-			err = fault.Wrap(fault.Invalid, fault.Message(err), err)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return struct {
-			Count uint64 `json:"count"`
-			HLL   string `json:"hll,omitempty"`
-		}{n, hex.EncodeToString(hll)}, nil
-	})
+func (a *API) count(
+	ctx context.Context, c httpapi.Caller, in api.Verbatim[[]api.Filter],
+) (out api.Count, err error) {
+	req := a.newRequest(ctx, c)
+	filters, err := a.filters(req, in)
+	if err != nil {
+		return out, err
+	}
+	n, hll, err := a.Queries.Count(ctx, req.queryCaller(), filters)
+	if fault.ReasonOf(err) == fault.Restricted {
+		// The filter is too broad. That is a bad request, not a lack of permission.
+		err = fault.Wrap(fault.Invalid, fault.Message(err), err)
+	}
+	if err != nil {
+		return out, err
+	}
+	return api.Count{Count: n, HLL: hex.EncodeToString(hll)}, nil
 }
 
-// CompleteID returns {"ids"}: the readable events whose IDs start with the {prefix} wildcard.
-func (a *API) CompleteID(w http.ResponseWriter, r *http.Request) {
-	a.serve(w, r, a.members(0), func(ctx context.Context, req request) (any, error) {
-		ids, err := a.Queries.CompleteID(ctx, req.queryCaller(), strings.ToValidUTF8(r.PathValue("prefix"), "?"))
-		return map[string][]nostr.ID{"ids": ids}, err
-	})
+func (a *API) completeID(ctx context.Context, c httpapi.Caller, in api.IDPrefix) (out api.IDList, err error) {
+	req := a.newRequest(ctx, c)
+	out.IDs, err = a.Queries.CompleteID(ctx, req.queryCaller(), in.Prefix)
+	return out, err
 }
 
 // filters decodes and validates filters by the same rules as a REQ.

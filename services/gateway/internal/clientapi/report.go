@@ -3,9 +3,9 @@ package clientapi
 import (
 	"bytes"
 	"context"
-	"net/http"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -14,24 +14,11 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
-// maxBlobReport is the maximum size of a BUD-09 report in bytes.
-const maxBlobReport = 16 << 10
-
-// ReportBlob publishes a report about blobs (BUD-09), which puts it in the moderation queue. The
-// request has no token: the event's signature identifies the reporter.
-func (a *API) ReportBlob(w http.ResponseWriter, r *http.Request) {
-	policy := httpapi.Policy{MaxBody: maxBlobReport, Anonymous: true}
-	err := a.Auth.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
-		return a.reportBlob(ctx, a.newRequest(ctx, req))
-	})
-	if err != nil {
-		w.Header().Set("X-Reason", fault.Message(err))
-	}
-	a.reply(w, r, struct{}{}, err)
+func (a *API) reportBlob(ctx context.Context, c httpapi.Caller, body api.RawEvent) (api.Empty, error) {
+	return api.Empty{}, a.publishReport(ctx, a.newRequest(ctx, c), bytes.TrimSpace(body))
 }
 
-func (a *API) reportBlob(ctx context.Context, req request) error {
-	raw := bytes.TrimSpace(req.Body)
+func (a *API) publishReport(ctx context.Context, req request, raw []byte) error {
 	ev, err := wire.DecodeEvent(raw, a.cfg.Wire)
 	if err == nil {
 		err = ev.Verify()

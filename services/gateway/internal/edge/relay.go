@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
@@ -63,7 +64,7 @@ type Starter func(
 // gateway's limits, and is revalidated and drained with all the others.
 func (rl *Relay) ServeWebSocket(w http.ResponseWriter, r *http.Request, upgrader *conn.Upgrader, start Starter) {
 	if r.ContentLength != 0 {
-		httpapi.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		httpapi.Fail(w, fault.New(fault.Invalid, "a WebSocket handshake must not have a body"))
 		return
 	}
 	rl.Metrics.Upgrade(r.Context(), rl.upgrade(w, r, upgrader, start))

@@ -15,13 +15,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
-	"github.com/apiary-relay/apiary/services/gateway/internal/operatorapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
 )
 
@@ -41,8 +42,8 @@ type Router struct {
 	PathPrefix string
 	// AllowedOrigins lists the other websites that may use localhost. See [ValidOrigin].
 	AllowedOrigins []string
-	// Operator receives all requests to the operator hosts.
-	Operator *operatorapi.API
+	// OperatorHosts lists the normalized hosts of the operator API.
+	OperatorHosts []string
 	// Draining is closed when load balancers must stop sending requests. It may be nil.
 	Draining <-chan struct{}
 
@@ -51,29 +52,39 @@ type Router struct {
 	Log       *slog.Logger
 	Metrics   *metrics.Metrics
 
-	mux      http.ServeMux
-	paths    map[string]methods
-	proxyLog proxyLog
+	communities, operators table
+	proxyLog               proxyLog
 }
 
-// Handle registers h on every community's hosts. pattern is a method and an http.ServeMux path,
-// such as "GET /invite/{code}". GET also matches HEAD. The router applies the per-IP and
+// Handle registers h on every community's hosts. GET also matches HEAD. The router applies the per-IP and
 // per-community limits, adds CORS headers and answers preflight requests. Handlers can call
 // [CommunityFrom] and [httpapi.CallerFrom].
-func (rt *Router) Handle(pattern string, h http.HandlerFunc) {
-	if rt.paths == nil {
-		rt.paths = make(map[string]methods)
-		rt.mux.HandleFunc("/", notFound)
+func (rt *Router) Handle(route *api.Route, h http.Handler) { rt.communities.add(route, h, true) }
+
+// HandleOperator registers h on the operator hosts, which allow no other origins. The Caller has no
+// community, and is not authenticated yet.
+func (rt *Router) HandleOperator(route *api.Route, h http.Handler) { rt.operators.add(route, h, false) }
+
+// table holds the routes of one kind of host.
+type table struct {
+	mux   http.ServeMux
+	paths map[string]*methods
+}
+
+func (t *table) add(route *api.Route, h http.Handler, cors bool) {
+	if t.paths == nil {
+		t.paths = make(map[string]*methods)
+		t.mux.HandleFunc("/", httpapi.NotFound)
 	}
 	// The mux sees only paths. Otherwise "GET /{blob}" would capture GET requests for POST routes.
-	method, route, _ := strings.Cut(pattern, " ")
-	if rt.paths[route] == nil {
-		rt.paths[route] = methods{}
-		rt.mux.Handle(route, rt.paths[route])
+	method, path, _ := strings.Cut(route.Pattern, " ")
+	if t.paths[path] == nil {
+		t.paths[path] = &methods{handlers: map[string]http.Handler{}, cors: cors}
+		t.mux.Handle(path, t.paths[path])
 	}
-	rt.paths[route][method] = h
+	t.paths[path].handlers[method] = h
 	if method == http.MethodGet {
-		rt.paths[route][http.MethodHead] = h
+		t.paths[path].handlers[http.MethodHead] = h
 	}
 }
 
@@ -97,8 +108,8 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rt.dispatch(w, r)
 		return
 	}
-	// Without this header, net/http waits for an unused body before it responds. Packages httpauth and
-	// httpproxy remove it once they have read the body.
+	// Without this header, net/http waits for an unused body before it responds. Package httpapi
+	// removes it once it has read the body.
 	w.Header().Set("Connection", "close")
 	rt.dispatch(w, r)
 	if w.Header().Get("Connection") == "close" {
@@ -119,7 +130,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 	r = rt.stripPrefix(r)
 	host, err := rt.host(r)
 	if err != nil || path.Clean("/"+r.URL.Path) != r.URL.Path { // the mux would redirect an unclean path
-		notFound(w, r)
+		httpapi.NotFound(w, r)
 		return
 	}
 	caller := httpapi.Caller{Scheme: "http", Host: host, PathPrefix: rt.PathPrefix, IP: clientAddr(r, rt.TrustedProxies)}
@@ -134,13 +145,15 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer slot.Release()
-	if rt.Operator.OwnsHost(host) {
-		rt.Operator.ServeHTTP(w, r.WithContext(httpapi.WithCaller(ctx, caller)))
+	if tenant.Matches(rt.OperatorHosts, host) {
+		caller.Hosts = rt.OperatorHosts // a token signed for a community's host is not valid here
+		rt.operators.mux.ServeHTTP(w, r.WithContext(httpapi.WithCaller(ctx, caller)))
 		return
 	}
 	if !rt.allowsOrigin(r, host) {
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
-		httpapi.Error(w, http.StatusForbidden, "this website may not use localhost; add it to --gateway.allowed-origins")
+		httpapi.Fail(w, fault.New(fault.Restricted,
+			"this website may not use localhost; add it to --gateway.allowed-origins"))
 		return
 	}
 
@@ -151,7 +164,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		c = &Community{}
 	case errors.Is(err, ErrNoCommunity):
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeUnknownHost)
-		notFound(w, r)
+		httpapi.NotFound(w, r)
 		return
 	case err != nil:
 		rt.Log.LogAttrs(ctx, slog.LevelWarn, "community lookup failed", slog.Any(telemetry.KeyError, err))
@@ -160,7 +173,7 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		return
 	case c.Blocks(caller.IP):
 		rt.Metrics.Upgrade(ctx, metrics.OutcomeBlocked)
-		httpapi.Error(w, http.StatusForbidden, "forbidden")
+		httpapi.Fail(w, fault.New(fault.Blocked, "forbidden"))
 		return
 	}
 	// Anyone can exhaust this quota, so it must not keep members from connecting.
@@ -171,10 +184,11 @@ func (rt *Router) dispatch(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	caller.Community = tenant.ID(c.ID)
+	caller.CommunityUUID = c.UUID
 	caller.Hosts = c.Hosts
 	caller.Closed = c.Closed
 	ctx = context.WithValue(httpapi.WithCaller(ctx, caller), lookupKey{}, lookup{c, mark})
-	rt.mux.ServeHTTP(w, r.WithContext(ctx))
+	rt.communities.mux.ServeHTTP(w, r.WithContext(ctx))
 }
 
 // serveProbe answers a load balancer's health check, and reports whether r was one. The paths are
@@ -223,35 +237,40 @@ func (rt *Router) host(r *http.Request) (string, error) {
 }
 
 // methods holds the handlers of one path, by HTTP method.
-type methods map[string]http.HandlerFunc
+type methods struct {
+	handlers map[string]http.Handler
+	cors     bool
+}
 
-func (m methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (m *methods) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for name, valid := range wildcards {
 		if v := r.PathValue(name); v != "" && !valid.MatchString(v) {
-			notFound(w, r)
+			httpapi.NotFound(w, r)
 			return
 		}
 	}
-	// dispatch has checked the origin, and no route uses cookies. "*" does not cover Authorization.
 	h := w.Header()
-	h.Set("Access-Control-Allow-Origin", "*")
-	h.Set("Access-Control-Allow-Headers", "*, Authorization")
-	h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE, OPTIONS")
-	h.Set("Access-Control-Expose-Headers", "*")
-	switch handler := m[r.Method]; {
+	if m.cors {
+		// dispatch has checked the origin, and no route uses cookies. "*" does not cover Authorization.
+		h.Set("Access-Control-Allow-Origin", "*")
+		h.Set("Access-Control-Allow-Headers", "*, Authorization")
+		h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE, PATCH, OPTIONS")
+		h.Set("Access-Control-Expose-Headers", "*")
+	}
+	switch handler := m.handlers[r.Method]; {
 	case handler != nil:
-		handler(w, r)
-	case r.Method == http.MethodOptions:
+		handler.ServeHTTP(w, r)
+	case r.Method == http.MethodOptions && m.cors:
 		h.Set("Access-Control-Max-Age", "86400")
 		w.WriteHeader(http.StatusNoContent)
 	default:
-		h.Set("Allow", strings.Join(slices.Sorted(maps.Keys(m)), ", ")+", OPTIONS")
-		httpapi.Error(w, http.StatusMethodNotAllowed, "method not allowed")
+		allowed := slices.Sorted(maps.Keys(m.handlers))
+		if m.cors {
+			allowed = append(allowed, http.MethodOptions)
+		}
+		h.Set("Allow", strings.Join(allowed, ", "))
+		httpapi.Fail(w, httpapi.Reject(errcode.MethodNotAllowed, "method not allowed"))
 	}
-}
-
-func notFound(w http.ResponseWriter, _ *http.Request) {
-	httpapi.Error(w, http.StatusNotFound, "not found")
 }
 
 // rateLimited responds with err and lets browsers read the Retry-After header.

@@ -52,14 +52,13 @@ type Harness struct {
 	memory  *rpc.Memory
 	stops   map[string]func()
 
-	Ingests         []*Ingest
-	Fanouts         []*Fanout
-	Search          *Search
-	ModerationLists *ModerationLists
+	Ingests []*Ingest
+	Fanouts []*Fanout
+	Search  *Search
 	// All ingest replicas share the next three fakes.
-	Moderation *Moderation
-	Agents     *Agents
-	Presence   *Presence
+	Tokens   *Tokens
+	Agents   *Agents
+	Presence *Presence
 
 	control revalidate.Bus // nil unless the Option from NewControl is used
 	meter   metric.Meter
@@ -116,9 +115,8 @@ func New(tb testing.TB, opts ...Option) *Harness {
 	tb.Helper()
 	h := &Harness{
 		TB: tb, memory: rpc.NewMemory(), stops: make(map[string]func()),
-		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Moderation: &Moderation{}, Agents: &Agents{},
-		Presence:        &Presence{Sessions: make(chan *ingestv1.Session, 16)},
-		ModerationLists: &ModerationLists{ReportRequests: make(chan *searchv1.ListReportsRequest, 16)},
+		Ingests: []*Ingest{{}}, Fanouts: []*Fanout{newFanout()}, Tokens: &Tokens{}, Agents: &Agents{},
+		Presence: &Presence{Sessions: make(chan *ingestv1.Session, 16)},
 		Search: &Search{Hosts: map[string]*searchv1.ResolveCommunityResponse{
 			OpenHost: {
 				Community: OpenCommunity, Name: "Open", Description: "For everybody", Icon: "https://open.example/icon.png",
@@ -145,7 +143,6 @@ func New(tb testing.TB, opts ...Option) *Harness {
 	deps.Fanout = h.peers(targets)
 	deps.Search = h.peers([]string{h.serve("search-0", func(r grpc.ServiceRegistrar) {
 		searchv1.RegisterSearchServiceServer(r, h.Search)
-		searchv1.RegisterModerationServiceServer(r, h.ModerationLists)
 	})})
 
 	if h.backend != nil {
@@ -173,7 +170,7 @@ func New(tb testing.TB, opts ...Option) *Harness {
 func (h *Harness) StartIngest(i int) string {
 	return h.serve(fmt.Sprintf("ingest-%d", i), func(r grpc.ServiceRegistrar) {
 		ingestv1.RegisterIngestServiceServer(r, h.Ingests[i])
-		ingestv1.RegisterModerationServiceServer(r, h.Moderation)
+		ingestv1.RegisterTokenServiceServer(r, h.Tokens)
 		ingestv1.RegisterOverlayServiceServer(r, overlays{})
 		ingestv1.RegisterAgentServiceServer(r, h.Agents)
 		ingestv1.RegisterPresenceServiceServer(r, h.Presence)

@@ -112,33 +112,17 @@ func (p *Presence) ReportSessions(
 	return &ingestv1.ReportSessionsResponse{}, nil
 }
 
-// Moderation is a fake moderation service. It records changes and rejects reused tokens. Access its
-// fields inside WithLock.
-type Moderation struct {
-	ingestv1.UnimplementedModerationServiceServer
+// Tokens is a fake token service that rejects reused NIP-98 tokens. Access its fields inside WithLock.
+type Tokens struct {
+	ingestv1.UnimplementedTokenServiceServer
 
-	mu      sync.Mutex
-	Down    bool
-	Err     error // returned by Moderate
-	Tokens  map[string]*ingestv1.ConsumeTokenRequest
-	changes []*ingestv1.ModerateRequest
-
-	AdmittedBy []byte
+	mu   sync.Mutex
+	Down bool
+	Used map[string]*ingestv1.ConsumeTokenRequest
 }
 
-// Moderate implements ingestv1.ModerationServiceServer.
-func (m *Moderation) Moderate(_ context.Context, req *ingestv1.ModerateRequest) (*ingestv1.ModerateResponse, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.Err != nil {
-		return nil, m.Err
-	}
-	m.changes = append(m.changes, proto.CloneOf(req))
-	return &ingestv1.ModerateResponse{AdmittedBy: m.AdmittedBy}, nil
-}
-
-// ConsumeToken implements ingestv1.ModerationServiceServer.
-func (m *Moderation) ConsumeToken(
+// ConsumeToken implements ingestv1.TokenServiceServer.
+func (m *Tokens) ConsumeToken(
 	_ context.Context, req *ingestv1.ConsumeTokenRequest,
 ) (*ingestv1.ConsumeTokenResponse, error) {
 	m.mu.Lock()
@@ -147,30 +131,21 @@ func (m *Moderation) ConsumeToken(
 		return nil, fault.New(fault.Overloaded, "")
 	}
 	id := string(req.GetEventId())
-	if m.Tokens[id] != nil {
+	if m.Used[id] != nil {
 		return nil, fault.New(fault.Restricted, "")
 	}
-	if m.Tokens == nil {
-		m.Tokens = make(map[string]*ingestv1.ConsumeTokenRequest)
+	if m.Used == nil {
+		m.Used = make(map[string]*ingestv1.ConsumeTokenRequest)
 	}
-	m.Tokens[id] = proto.CloneOf(req)
+	m.Used[id] = proto.CloneOf(req)
 	return &ingestv1.ConsumeTokenResponse{}, nil
 }
 
 // WithLock calls f with the fake locked.
-func (m *Moderation) WithLock(f func()) {
+func (m *Tokens) WithLock(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
-}
-
-// TakeChanges returns and clears the recorded Moderate requests.
-func (m *Moderation) TakeChanges() []*ingestv1.ModerateRequest {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	all := m.changes
-	m.changes = nil
-	return all
 }
 
 // Agents is a fake agent service that records attestations.

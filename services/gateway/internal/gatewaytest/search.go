@@ -4,10 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -31,8 +29,7 @@ type Search struct {
 	ResolveCalls   int
 	OnQuery        func(*searchv1.QueryRequest, func(*searchv1.QueryResponse) error) error
 	OnCount        func(*searchv1.CountRequest) (uint64, error)
-	HLL            []byte // returned with every count
-	OnList         func(*searchv1.ListModerationRequest) []*searchv1.ModerationEntry
+	HLL            []byte        // returned with every count
 	MinACLVersion  uint64        // from the last CheckAccess request
 	ChannelVersion func() uint64 // channel ACL version returned by CheckAccess
 	Truncated      bool          // marks query responses as truncated
@@ -170,18 +167,6 @@ func (s *Search) Queries() []*searchv1.QueryRequest {
 	return append([]*searchv1.QueryRequest(nil), s.queries...)
 }
 
-// ListModeration implements searchv1.SearchServiceServer.
-func (s *Search) ListModeration(
-	_ context.Context, req *searchv1.ListModerationRequest,
-) (*searchv1.ListModerationResponse, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.OnList == nil {
-		return nil, fault.New(fault.Restricted, "")
-	}
-	return &searchv1.ListModerationResponse{Entries: s.OnList(req)}, nil
-}
-
 // QueryThread implements searchv1.SearchServiceServer.
 func (s *Search) QueryThread(
 	_ context.Context, req *searchv1.QueryThreadRequest,
@@ -244,50 +229,6 @@ func (n *Names) WithLock(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
-}
-
-// ModerationLists is a fake that serves fixed moderation lists. Only alice is a moderator.
-type ModerationLists struct {
-	searchv1.UnimplementedModerationServiceServer
-	ReportRequests chan *searchv1.ListReportsRequest
-}
-
-// ListReports implements searchv1.ModerationServiceServer.
-func (l *ModerationLists) ListReports(
-	_ context.Context, req *searchv1.ListReportsRequest,
-) (*searchv1.ListReportsResponse, error) {
-	l.ReportRequests <- req
-	report := func(tags ...nostr.Tag) []byte { return (&nostr.Event{Tags: tags, Content: "why"}).AppendJSON(nil) }
-	return &searchv1.ListReportsResponse{Reports: []*searchv1.ReportEntry{
-		{
-			Event: report(nostr.Tag{"p", "aa"}, nostr.Tag{"e", "bb", "spam"}), Channel: "hall",
-			Status: searchv1.ReportStatus_REPORT_STATUS_OPEN,
-		},
-		{
-			Event: report(nostr.Tag{"p", "aa"}), Status: searchv1.ReportStatus_REPORT_STATUS_ESCALATED, Action: "escalate",
-			DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
-		},
-	}}, requireModerator(req.GetActor())
-}
-
-// ListActions implements searchv1.ModerationServiceServer.
-func (*ModerationLists) ListActions(
-	_ context.Context, req *searchv1.ListActionsRequest,
-) (*searchv1.ListActionsResponse, error) {
-	return &searchv1.ListActionsResponse{}, requireModerator(req.GetActor())
-}
-
-// ListRestrictions implements searchv1.ModerationServiceServer.
-func (*ModerationLists) ListRestrictions(
-	_ context.Context, req *searchv1.ListRestrictionsRequest,
-) (*searchv1.ListRestrictionsResponse, error) {
-	return &searchv1.ListRestrictionsResponse{Restrictions: []*searchv1.RestrictionEntry{
-		{Pubkey: []byte{2}, Banned: true, DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0))},
-		{
-			Pubkey: []byte{3}, Reason: "loud", DecidedBy: []byte{1}, DecideTime: timestamppb.New(time.Unix(7, 0)),
-			ExpireTime: timestamppb.New(time.Unix(9, 0)),
-		},
-	}}, requireModerator(req.GetActor())
 }
 
 func requireModerator(actor []byte) error {

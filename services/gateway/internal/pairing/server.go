@@ -70,7 +70,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller := httpapi.CallerFrom(r.Context())
 	client := s.limiter.Client(caller.IP, time.Now())
 	if r.ContentLength != 0 {
-		httpapi.Error(w, http.StatusBadRequest, "a WebSocket handshake must not have a body")
+		httpapi.Fail(w, fault.New(fault.Invalid, "a WebSocket handshake must not have a body"))
 		return
 	}
 	connection, err := s.acquire(caller.Payer())

@@ -2,7 +2,6 @@ package query
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -17,8 +16,8 @@ const maxRelatedBytes = 4 << 20
 // valid.
 func (e *Executor) Timeline(
 	ctx context.Context, c Caller, req api.HistoryRequest,
-) (api.HistoryPage[json.RawMessage], error) {
-	page := api.HistoryPage[json.RawMessage]{Messages: []json.RawMessage{}, Related: []json.RawMessage{}}
+) (api.HistoryPage, error) {
+	page := api.HistoryPage{Messages: []api.RawEvent{}, Related: []api.RawEvent{}}
 	r := e.newPageReader(c, func(raw []byte) error {
 		page.Messages = append(page.Messages, raw)
 		return nil

@@ -8,13 +8,15 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -80,17 +82,18 @@ func (s *Session) sendInvite(
 		if !s.client.AllowInviteAttempt(nostr.PubKey(key), time.Now()) {
 			continue
 		}
-		resp, err := s.srv.Invites.MintInvite(ctx, &ingestv1.MintInviteRequest{Community: s.community.ID, Actor: key})
+		caller := httpapi.Caller{Community: tenant.ID(s.community.ID), PubKey: nostr.PubKey(key)}
+		raw, err := api.CreateInviteEvent.Call(ctx, httpapi.Client{Transport: s.srv.Ingest, Caller: caller}, api.Empty{})
 		if err != nil {
 			s.srv.Log.LogAttrs(ctx, slog.LevelDebug, "invite creation failed", slog.Any(telemetry.KeyError, err))
 			continue
 		}
-		ev, err := wire.DecodeEvent(resp.GetEvent(), s.srv.cfg.Wire)
+		ev, err := wire.DecodeEvent(raw, s.srv.cfg.Wire)
 		if err == nil && slices.ContainsFunc(filters, func(pb *commonv1.Filter) bool {
 			f, err := nostrpb.FilterFromProto(pb)
 			return err == nil && f.Match(ev)
 		}) && s.conn.WaitWritable(ctx) == nil {
-			sub.send(hub.Stored(sub.prefix, resp.GetEvent()))
+			sub.send(hub.Stored(sub.prefix, raw))
 		}
 		return
 	}

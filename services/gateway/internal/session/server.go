@@ -2,6 +2,7 @@ package session
 
 import (
 	"log/slog"
+	"net/http"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/accesslog"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
@@ -68,7 +68,8 @@ type Deps struct {
 	Live        *live.Live
 	Cursors     *cursor.Issuer
 	Roster      *presence.Roster
-	Invites     ingestv1.InviteServiceClient
+	// Ingest creates invites for NIP-43 requests.
+	Ingest http.RoundTripper
 	// Revalidate schedules a new access check for a session. It must not block.
 	Revalidate func(*Session)
 }

@@ -102,7 +102,7 @@ func (a *App) Invite(next http.HandlerFunc) http.HandlerFunc {
 func (a *App) ServeAsset(w http.ResponseWriter, r *http.Request) {
 	name := "assets/" + r.PathValue("file")
 	if !a.has(name) {
-		httpapi.Error(w, http.StatusNotFound, "not found")
+		httpapi.NotFound(w, r)
 		return
 	}
 	h := w.Header()
@@ -122,7 +122,7 @@ func (a *App) ServeAsset(w http.ResponseWriter, r *http.Request) {
 func (a *App) File(name, contentType string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !a.has(name) {
-			httpapi.Error(w, http.StatusNotFound, "not found")
+			httpapi.NotFound(w, r)
 			return
 		}
 		h := w.Header()

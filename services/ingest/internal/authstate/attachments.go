@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// Index: media's communities_pkey.
+	// Index: communities_pkey.
 	sqlAnyAttachments = `
 SELECT q.n FROM unnest($1::bigint[]) WITH ORDINALITY AS q (id, n)
-WHERE EXISTS (SELECT FROM media.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`
+WHERE EXISTS (SELECT FROM ingest.communities c WHERE c.id = q.id AND c.attachments = 'any' OFFSET 0)`
 
 	// Indexes: events_id.
 	sqlEditedMessages = `

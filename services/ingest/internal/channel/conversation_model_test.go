@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -39,7 +39,7 @@ func TestConversation_MatchesModel(t *testing.T) {
 	hosts := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		hosts++
-		f.Community = f.NewCommunity("host-"+strconv.Itoa(hosts)+".example", communities.AccessClosed)
+		f.Community = f.NewCommunity("host-"+strconv.Itoa(hosts)+".example", api.AccessClosed)
 		for _, name := range names {
 			f.PutMember(f.Community, name, policy.RoleMember)
 		}

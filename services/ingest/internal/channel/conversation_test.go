@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -88,7 +88,7 @@ func TestOpenConversation_OnePerParticipantSet(t *testing.T) {
 
 	// The same participants get a different conversation in another community.
 	here := f.Community
-	f.Community = f.NewCommunity("two.example", communities.AccessOpen)
+	f.Community = f.NewCommunity("two.example", api.AccessOpen)
 	require.NotEqual(t, both, f.open("alice", "bob"))
 	f.Community = here
 	require.Equal(t, 3, f.Count(`SELECT count(*) FROM ingest.channels WHERE type = 'dm'`))
@@ -174,7 +174,7 @@ func TestConversation_HasFixedParticipants(t *testing.T) {
 
 func TestOpenConversation_ChecksParticipants(t *testing.T) {
 	f := newCommandFixture(t)
-	f.Community = f.NewCommunity("closed.example", communities.AccessClosed)
+	f.Community = f.NewCommunity("closed.example", api.AccessClosed)
 	f.PutMember(f.Community, "alice", policy.RoleMember)
 	f.PutMember(f.Community, "bob", policy.RoleMember)
 	try := func(by string, with ...string) policy.Verdict {

@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -78,7 +78,7 @@ WHERE c.h = 'c' AND c.name = 'C' AND c.about = 'a' AND c.picture = 'p' AND c.vis
 	require.Equal(t, "channel already exists",
 		f.Submit(f.Candidate("bob", storetest.CreateGroup(nostrtest.Channel("c"))...)).Message)
 	// Channel IDs are unique per community.
-	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", communities.AccessOpen), "alice",
+	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice",
 		storetest.CreateGroup(nostrtest.Channel("c"))...))
 }
 

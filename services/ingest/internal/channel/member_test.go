@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -74,7 +74,7 @@ func TestPutUser_PrivateChannel(t *testing.T) {
 
 func TestPutUser_RequiresCommunityMembership(t *testing.T) {
 	h := newChannelFixture(t)
-	closed := h.NewCommunity("closed.example", communities.AccessClosed)
+	closed := h.NewCommunity("closed.example", api.AccessClosed)
 	do := func(author string, kind nostr.Kind, opts ...nostrtest.Option) policy.Verdict {
 		h.serial++
 		return h.Submit(h.Command(closed, author, kind,

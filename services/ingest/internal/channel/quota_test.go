@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -76,7 +76,7 @@ SELECT count(*) FROM ingest.channel_members WHERE channel_id NOT IN (SELECT id F
 		require.Equal(t, full, v)
 	}
 	f.open("alice", "bob") // conversations have their own quota
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	require.True(t, f.Submit(f.Command(other, "alice", nostr.KindCreateGroup, nostrtest.Channel("hall"),
 		nostrtest.Tag("name", "x"))).Accepted())
 }

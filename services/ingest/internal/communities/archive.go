@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -33,7 +33,7 @@ var ErrMoved = errors.New("the community has moved to another cell")
 func (s *Store) ArchiveCommunity(
 	ctx context.Context, id int64, owner *nostr.PubKey,
 ) (c Community, version uint64, err error) {
-	version, err = s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	version, err = s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, owner); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (s *Store) ArchiveCommunity(
 
 // UnarchiveCommunity undoes ArchiveCommunity. It can return ErrMoved.
 func (s *Store) UnarchiveCommunity(ctx context.Context, id int64, owner *nostr.PubKey) (Community, error) {
-	if _, err := s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	if _, err := s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, owner); err != nil || !tx.CommunityState().Archived {
 			return err
 		}

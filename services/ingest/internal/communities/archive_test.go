@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -21,7 +21,7 @@ import (
 
 func TestArchiveCommunity_RejectsWritesUntilUnarchived(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	other := f.NewCommunity("other.example", communities.AccessOpen)
+	other := f.NewCommunity("other.example", api.AccessOpen)
 	owner := nostrtest.PubKey("owner")
 	f.MustAccept(f.Candidate("alice", nostrtest.Content("before")))
 	before := f.Count(`SELECT acl_version FROM ingest.communities WHERE name = 'one.example'`)

@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -55,8 +56,7 @@ type Spec struct {
 	Host              string
 	Aliases           []string
 	Name, Description string
-	// Access is AccessOpen or AccessClosed.
-	Access string
+	Access            api.Access
 	// Owner, if not nil, becomes the first member.
 	Owner    *nostr.PubKey
 	Existing Existing
@@ -132,8 +132,9 @@ func (s *Store) insertCommunity(ctx context.Context, c Spec, hosts []string) (id
 		if err := tx.Enter(ctx, id); err != nil {
 			return err
 		}
-		tx.Actor = rpc.Operator(ctx)
-		tx.Audit(audit.CommunityCreated, audit.Community().With("hosts", strings.Join(hosts, ",")).With("access", c.Access))
+		tx.Actor = httpapi.CallerFrom(ctx).PubKey
+		tx.Audit(audit.CommunityCreated,
+			audit.Community().With("hosts", strings.Join(hosts, ",")).With("access", string(c.Access)))
 		if c.Owner == nil {
 			return nil
 		}

@@ -9,9 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -134,7 +134,7 @@ func (s *Store) deletion(ctx context.Context, requestID string, community int64)
 // requestDeletion records the deletion. It returns txn.ErrConflict if a concurrent call took the
 // community or the request ID.
 func (s *Store) requestDeletion(ctx context.Context, id int64, owner nostr.PubKey, requestID string) error {
-	_, err := s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	_, err := s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		if err := requireOwner(ctx, tx, &owner); err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -118,7 +118,7 @@ func (s *Store) Host(ctx context.Context, host string) (c *Community, retired bo
 // AddHost adds an alias and reports whether it was new. It can return a *HostError and
 // ErrTooManyHosts.
 func (s *Store) AddHost(ctx context.Context, community int64, host string) (added bool, err error) {
-	_, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		var hosts int
 		if err := tx.Conn.QueryRow(ctx, sqlCountHosts, community).Scan(&hosts); err != nil {
 			return fmt.Errorf("count hosts: %w", err)
@@ -159,7 +159,7 @@ func (s *Store) RemoveHost(ctx context.Context, community int64, host string) er
 	case records[host].primary:
 		return ErrPrimaryHost
 	}
-	_, err = s.db.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	_, err = s.db.Modify(ctx, community, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlRemoveAlias, host, community)
 		switch {
 		case err != nil:
@@ -182,7 +182,7 @@ func (s *Store) ReleaseHost(ctx context.Context, host string) (released bool, er
 		released = tag.RowsAffected() > 0
 		if released {
 			// The community no longer exists, so the record is relay-wide.
-			tx.Actor = rpc.Operator(ctx)
+			tx.Actor = httpapi.CallerFrom(ctx).PubKey
 			tx.Audit(audit.HostReleased, audit.Host(host))
 		}
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -15,10 +16,10 @@ import (
 
 func TestHosts_AddRemoveAndLimit(t *testing.T) {
 	f := storetest.New(t)
-	f.NewCommunity("other.example", communities.AccessOpen)
+	f.NewCommunity("other.example", api.AccessOpen)
 	created, err := f.Communities.CreateCommunity(t.Context(), communities.Spec{
 		Host: "three.example", Aliases: []string{"drei.example", "three.example"}, Name: "Three", Description: "The third.",
-		Access: communities.AccessOpen,
+		Access: api.AccessOpen,
 	})
 	require.NoError(t, err)
 	require.Equal(t, []string{"three.example", "drei.example"}, created.Hosts)
@@ -37,7 +38,7 @@ func TestHosts_AddRemoveAndLimit(t *testing.T) {
 	require.ErrorAs(t, err, &taken)
 	require.False(t, taken.Retired)
 	_, err = f.Communities.CreateCommunity(t.Context(),
-		communities.Spec{Host: "four.example", Aliases: []string{"trois.example"}, Access: communities.AccessOpen})
+		communities.Spec{Host: "four.example", Aliases: []string{"trois.example"}, Access: api.AccessOpen})
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, "trois.example", taken.Host)
 
@@ -76,7 +77,7 @@ func TestCreateCommunity_ConcurrentRequestsCreateOnce(t *testing.T) {
 	for range 8 {
 		group.Go(func() error {
 			c, err := f.Communities.CreateCommunity(t.Context(),
-				communities.Spec{Host: "new.example", Name: "New", Access: communities.AccessOpen})
+				communities.Spec{Host: "new.example", Name: "New", Access: api.AccessOpen})
 			mu.Lock()
 			defer mu.Unlock()
 			ids[c.ID] = true

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -69,7 +69,7 @@ func (s *Store) TransferCommunity(
 func (s *Store) transfer(
 	ctx context.Context, id int64, newOwner nostr.PubKey, oldOwner *nostr.PubKey, demoteTo policy.Role,
 ) (result Transfer, err error) {
-	_, err = s.db.Modify(ctx, id, rpc.Operator(ctx), func(tx *txn.Tx) error {
+	_, err = s.db.Modify(ctx, id, httpapi.CallerFrom(ctx).PubKey, func(tx *txn.Tx) error {
 		result = Transfer{}
 		role, err := tx.Role(ctx, newOwner)
 		if err != nil || role == policy.RoleOwner {

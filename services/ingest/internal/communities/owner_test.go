@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -40,22 +41,22 @@ SELECT coalesce((SELECT role FROM ingest.community_members WHERE pubkey = '\x%s'
 
 	// RotateOwner transfers an existing community and demotes the previous owner to admin.
 	created, err := f.Communities.CreateCommunity(t.Context(), communities.Spec{
-		Host: "one.example", Access: communities.AccessOpen, Owner: &carol, Existing: communities.RotateOwner,
+		Host: "one.example", Access: api.AccessOpen, Owner: &carol, Existing: communities.RotateOwner,
 	})
 	require.NoError(t, err)
 	require.False(t, created.Created)
 	require.Equal(t, &carol, created.Owner)
 	require.Equal(t, []string{"owner", "admin"}, []string{role(carol), role(bob)})
 	_, err = f.Communities.CreateCommunity(t.Context(), communities.Spec{
-		Host: "one.example", Access: communities.AccessOpen, Owner: &carol, Existing: communities.RejectExisting,
+		Host: "one.example", Access: api.AccessOpen, Owner: &carol, Existing: communities.RejectExisting,
 	})
 	require.ErrorIs(t, err, communities.ErrCommunityExists)
 	created, err = f.Communities.CreateCommunity(t.Context(),
-		communities.Spec{Host: "one.example", Name: "other", Access: communities.AccessClosed, Owner: &bob})
+		communities.Spec{Host: "one.example", Name: "other", Access: api.AccessClosed, Owner: &bob})
 	require.NoError(t, err)
 	require.Equal(t, []string{"name", "access", "owner"}, created.Differences)
 	created, err = f.Communities.CreateCommunity(t.Context(),
-		communities.Spec{Host: "one.example", Name: "one.example", Access: communities.AccessOpen, Owner: &carol})
+		communities.Spec{Host: "one.example", Name: "one.example", Access: api.AccessOpen, Owner: &carol})
 	require.NoError(t, err)
 	require.Empty(t, created.Differences)
 
@@ -78,7 +79,7 @@ SELECT coalesce((SELECT role FROM ingest.community_members WHERE pubkey = '\x%s'
 	require.Equal(t, "owner", role(carol), "an ownerless community can be transferred")
 	disown()
 	_, err = f.Communities.CreateCommunity(t.Context(), communities.Spec{
-		Host: "one.example", Access: communities.AccessOpen, Owner: &carol, Existing: communities.RotateOwner,
+		Host: "one.example", Access: api.AccessOpen, Owner: &carol, Existing: communities.RotateOwner,
 	})
 	require.NoError(t, err)
 	require.Equal(t, "owner", role(carol), "RotateOwner assigns an ownerless community")
@@ -93,7 +94,7 @@ func TestOwnerQuota_ExactUnderConcurrency(t *testing.T) {
 	for n := range 8 {
 		group.Go(func() error {
 			_, err := f.Communities.CreateCommunity(t.Context(),
-				communities.Spec{Host: fmt.Sprintf("n%d.example", n), Access: communities.AccessOpen, Owner: &alice})
+				communities.Spec{Host: fmt.Sprintf("n%d.example", n), Access: api.AccessOpen, Owner: &alice})
 			var quotaErr *communities.OwnerQuotaError
 			if errors.As(err, &quotaErr) {
 				rejected.Add(1)
@@ -110,7 +111,7 @@ func TestOwnerQuota_ExactUnderConcurrency(t *testing.T) {
 	_, err = f.Communities.PutMember(t.Context(), f.Community, alice, policy.RoleOwner)
 	require.ErrorAs(t, err, &quotaErr)
 	_, err = f.Communities.CreateCommunity(t.Context(), communities.Spec{
-		Host: "one.example", Access: communities.AccessOpen, Owner: &alice, Existing: communities.RotateOwner,
+		Host: "one.example", Access: api.AccessOpen, Owner: &alice, Existing: communities.RotateOwner,
 	})
 	require.ErrorAs(t, err, &quotaErr)
 	owned, err := f.Communities.ListOwned(t.Context(), alice)

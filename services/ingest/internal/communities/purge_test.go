@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -169,7 +170,7 @@ func purge(f *storetest.Fixture, replica string, limit int) (steps int) {
 // This test fails if a new table with a community_id column is not purged.
 func TestPurgeCommunity_EmptiesEveryTable(t *testing.T) {
 	f := storetest.New(t)
-	other := f.NewCommunity("other.example", communities.AccessClosed)
+	other := f.NewCommunity("other.example", api.AccessClosed)
 	const rows = 5
 	for _, community := range []int64{f.Community, other} {
 		// Other tables refer to these.
@@ -291,7 +292,7 @@ func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
 	require.ErrorIs(t, remove(ref, owner, "request-2"), txn.ErrNoCommunity)
 
 	// The host is unavailable until it is released.
-	spec := communities.Spec{Host: "one.example", Access: communities.AccessOpen}
+	spec := communities.Spec{Host: "one.example", Access: api.AccessOpen}
 	var taken *communities.HostError
 	_, err = f.Communities.CreateCommunity(t.Context(), spec)
 	require.ErrorAs(t, err, &taken)
@@ -303,7 +304,7 @@ func TestDeleteCommunity_IdempotentAndRetiresHosts(t *testing.T) {
 	require.ErrorAs(t, err, &taken)
 	spec.Owner, spec.Existing = nil, communities.KeepExisting
 	_, err = f.Communities.CreateCommunity(t.Context(),
-		communities.Spec{Host: "new.example", Aliases: []string{"one.example"}, Access: communities.AccessOpen})
+		communities.Spec{Host: "new.example", Aliases: []string{"one.example"}, Access: api.AccessOpen})
 	require.ErrorAs(t, err, &taken)
 	require.Equal(t, 0, f.Count(`SELECT count(*) FROM ingest.communities`), "failed creations must leave no rows")
 	for _, want := range []bool{true, false} {

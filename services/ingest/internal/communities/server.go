@@ -2,21 +2,23 @@ package communities
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	"github.com/apiary-relay/apiary/pkg/quota"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Server implements ingestv1.DirectoryServiceServer. It is safe for concurrent use.
+const maxRequestIDBytes = 128
+
+// Server serves the operator's operations on communities. It is safe for concurrent use.
 type Server struct {
-	ingestv1.UnimplementedDirectoryServiceServer
 	Store *Store
 	// Announce notifies gateways that a community was archived. It must not block.
 	Announce func(context.Context, txn.Revocation) error
@@ -24,339 +26,261 @@ type Server struct {
 	WakePurge func()
 }
 
-// CreateCommunity creates a community for a host, or returns the existing one.
-func (s *Server) CreateCommunity(
-	ctx context.Context, req *ingestv1.CreateCommunityRequest,
-) (*ingestv1.CreateCommunityResponse, error) {
-	c, err := parseSpec(req)
-	if err != nil {
-		return nil, err
-	}
-	result, err := s.Store.CreateCommunity(ctx, c)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.CreateCommunityResponse{
-		Community: result.ID, Created: result.Created, Uuid: result.UUID, Owner: keyBytes(result.Owner),
-		Differences:            result.Differences,
-		MaxCommunitiesPerOwner: uint32(s.Store.maxOwned),
-	}, nil
+// Handle registers the operations.
+func (s *Server) Handle(m *httpapi.Mux) {
+	handle(m, api.ListCommunities, s.list)
+	handle(m, api.ListOwnedCommunities, s.listOwned)
+	handle(m, api.CheckHost, s.checkHost)
+	handle(m, api.CreateCommunity, s.create)
+	handle(m, api.ArchiveCommunity, s.archive)
+	handle(m, api.UnarchiveCommunity, s.unarchive)
+	handle(m, api.TransferCommunity, s.transfer)
+	handle(m, api.DeleteCommunity, s.delete)
+	handle(m, api.ReconnectClients, s.reconnect)
+	handle(m, api.AddAlias, s.addAlias)
+	handle(m, api.RemoveAlias, s.removeAlias)
+	handle(m, api.ReleaseHost, s.release)
+	handle(m, api.ListCommunityMembers, s.listMembers)
+	handle(m, api.PutCommunityMember, s.putMember)
+	handle(m, api.RemoveCommunityMember, s.removeMember)
+	handle(m, api.InviteOwner, s.inviteOwner)
 }
 
-// UpdateCommunity changes the settings that are set in the request.
-func (s *Server) UpdateCommunity(
-	ctx context.Context, req *ingestv1.UpdateCommunityRequest,
-) (*ingestv1.UpdateCommunityResponse, error) {
-	community, err := s.community(ctx, req.GetHost())
-	if err != nil {
-		return nil, err
-	}
-	if err := checkProfile(req.GetName(), req.GetDescription()); err != nil {
-		return nil, err
-	}
-	for name, value := range req.GetQuotas() {
-		if err := quota.Check(name, value); err != nil {
-			return nil, fault.New(fault.Invalid, err.Error())
-		}
-	}
-	change := Update{Name: req.Name, Description: req.Description, Quotas: req.GetQuotas()}
-	switch req.GetAccess() {
-	case ingestv1.Access_ACCESS_UNSPECIFIED:
-	case ingestv1.Access_ACCESS_OPEN:
-		change.Access = new(AccessOpen)
-	case ingestv1.Access_ACCESS_CLOSED:
-		change.Access = new(AccessClosed)
-	case ingestv1.Access_ACCESS_PUBLIC:
-		change.Access = new(AccessPublic)
-	default:
-		return nil, fault.New(fault.Invalid, "access must be open, closed or public")
-	}
-	switch req.GetUnknownKinds() {
-	case ingestv1.UnknownKinds_UNKNOWN_KINDS_UNSPECIFIED:
-	case ingestv1.UnknownKinds_UNKNOWN_KINDS_ALLOW:
-		change.UnknownKinds = new(UnknownKindsAllow)
-	case ingestv1.UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY:
-		change.UnknownKinds = new(UnknownKindsRegistryOnly)
-	default:
-		return nil, fault.New(fault.Invalid, "unknown_kinds must be allow or registry-only")
-	}
-	switch req.GetAgents() {
-	case ingestv1.Agents_AGENTS_UNSPECIFIED:
-	case ingestv1.Agents_AGENTS_ADMIT:
-		change.Agents = new(AgentsAdmit)
-	case ingestv1.Agents_AGENTS_REFUSE:
-		change.Agents = new(AgentsRefuse)
-	default:
-		return nil, fault.New(fault.Invalid, "agents must be admit or refuse")
-	}
-	version, err := s.Store.UpdateCommunity(ctx, community, change)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.UpdateCommunityResponse{AclVersion: version}, nil
+// handle registers fn, and explains the store's errors to the operator.
+func handle[In, Out any](m *httpapi.Mux, op api.Operation[In, Out], fn func(context.Context, In) (Out, error)) {
+	httpapi.Handle(m, op, func(ctx context.Context, _ httpapi.Caller, in In) (Out, error) {
+		out, err := fn(ctx, in)
+		return out, explain(err)
+	})
 }
 
-// PutMember adds a member or changes a member's role.
-func (s *Server) PutMember(ctx context.Context, req *ingestv1.PutMemberRequest) (*ingestv1.PutMemberResponse, error) {
-	community, pubkey, err := s.member(ctx, req.GetHost(), req.GetPubkey())
+func (s *Server) create(ctx context.Context, in api.CommunityRequest) (out api.CreatedCommunity, err error) {
+	spec, err := parseSpec(ctx, in)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	role := policy.Role(req.GetRole())
-	switch role {
-	case policy.RoleOwner, policy.RoleAdmin, policy.RoleMember, policy.RoleGuest:
-	default:
-		return nil, fault.New(fault.Invalid, "role must be owner, admin, member or guest")
-	}
-	version, err := s.Store.PutMember(ctx, community, pubkey, role)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.PutMemberResponse{AclVersion: version}, nil
+	result, err := s.Store.CreateCommunity(ctx, spec)
+	return api.CreatedCommunity{
+		CommunityID: result.UUID, Host: in.Host, Status: either(result.Created, "created", "existed"),
+		Owner: result.Owner, MaxCommunities: s.Store.maxOwned, Differences: result.Differences,
+	}, err
 }
 
-// InviteOwner creates a single-use invite for the owner role.
-func (s *Server) InviteOwner(
-	ctx context.Context, req *ingestv1.InviteOwnerRequest,
-) (*ingestv1.InviteOwnerResponse, error) {
-	community, err := s.community(ctx, req.GetHost())
-	if err != nil {
-		return nil, err
+func either(condition bool, yes, no string) string {
+	if condition {
+		return yes
 	}
-	code, err := s.Store.InviteOwner(ctx, community)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.InviteOwnerResponse{Code: code}, nil
+	return no
 }
 
-// RemoveMember removes a user from the community and its channels.
-func (s *Server) RemoveMember(
-	ctx context.Context, req *ingestv1.RemoveMemberRequest,
-) (*ingestv1.RemoveMemberResponse, error) {
-	community, pubkey, err := s.member(ctx, req.GetHost(), req.GetPubkey())
+func (s *Server) checkHost(ctx context.Context, in api.HostQuery) (out api.Availability, err error) {
+	host, err := parseHost(in.Host)
 	if err != nil {
-		return nil, err
-	}
-	result, err := s.Store.RemoveMember(ctx, community, pubkey)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.RemoveMemberResponse{
-		AclVersion: result.ACLVersion, Removed: result.Removed, AdmittedBy: keyBytes(result.AdmittedBy),
-	}, nil
-}
-
-// GetHost reports whether a host is available for a new community.
-func (s *Server) GetHost(ctx context.Context, req *ingestv1.GetHostRequest) (*ingestv1.GetHostResponse, error) {
-	host, err := parseHost(req.GetHost())
-	if err != nil {
-		return nil, err
+		return out, err
 	}
 	c, retired, err := s.Store.Host(ctx, host)
-	if err != nil {
-		return nil, rpcError(err)
+	out = api.Availability{
+		Host: in.Host, Normalized: host, Available: c == nil && !retired && checkNewHost(ctx, host) == nil, Retired: retired,
 	}
-	_, parseErr := parseNewHost(host)
-	resp := &ingestv1.GetHostResponse{Host: host, Available: c == nil && !retired && parseErr == nil, Retired: retired}
 	if c != nil {
-		resp.Uuid = c.UUID
-		resp.Quotas = c.Quotas
+		out.CommunityID = &c.UUID
 	}
-	return resp, nil
+	return out, err
 }
 
-// ListOwned lists the communities that a user owns.
-func (s *Server) ListOwned(ctx context.Context, req *ingestv1.ListOwnedRequest) (*ingestv1.ListOwnedResponse, error) {
-	owner, err := nostrpb.Fixed[nostr.PubKey](req.GetOwner(), "owner")
+func (s *Server) listOwned(ctx context.Context, in api.OwnerQuery) (out api.OwnedCommunities, err error) {
+	owner, err := parseKey(in.Owner, "owner_pubkey")
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	list, err := s.Store.ListOwned(ctx, owner)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	resp := &ingestv1.ListOwnedResponse{MaxCommunitiesPerOwner: uint32(s.Store.maxOwned)}
-	for i := range list {
-		c := &list[i]
-		resp.Communities = append(resp.Communities, &ingestv1.OwnedCommunity{
-			Uuid: c.UUID, Host: c.Host(), CreateTime: timestamppb.New(c.Created), ArchiveTime: archiveTime(c),
+	out = api.OwnedCommunities{Owner: owner, MaxCommunities: s.Store.maxOwned, Communities: []api.OwnedCommunity{}}
+	for _, c := range list {
+		out.Communities = append(out.Communities, api.OwnedCommunity{
+			CommunityID: c.UUID, Host: c.Host(), CreatedAt: c.Created.Unix(), ArchivedAt: unixSeconds(c.Archived),
 		})
 	}
-	return resp, nil
+	return out, err
 }
 
-func archiveTime(c *Community) *timestamppb.Timestamp {
-	if c.Archived == nil {
+func unixSeconds(t *time.Time) *int64 {
+	if t == nil {
 		return nil
 	}
-	return timestamppb.New(*c.Archived)
+	return new(t.Unix())
 }
 
-// ArchiveCommunity stops serving a community.
-func (s *Server) ArchiveCommunity(
-	ctx context.Context, req *ingestv1.ArchiveCommunityRequest,
-) (*ingestv1.ArchiveCommunityResponse, error) {
-	owner, err := optionalKey(req.GetOwner(), "owner")
+// resolveOwned returns a community and its expected owner, which is nil if any owner will do.
+func (s *Server) resolveOwned(ctx context.Context, in api.OwnedRef) (int64, *nostr.PubKey, error) {
+	owner, err := parseExpectedOwner(in.Owner, "owner_pubkey", in.AnyOwner)
 	if err != nil {
-		return nil, err
+		return 0, nil, err
 	}
-	id, err := s.find(ctx, req.GetCommunity())
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
+	return id, owner, err
+}
+
+func (s *Server) archive(ctx context.Context, in api.OwnedRef) (out api.Archived, err error) {
+	id, owner, err := s.resolveOwned(ctx, in)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	c, version, err := s.Store.ArchiveCommunity(ctx, id, owner)
 	if err != nil {
-		return nil, rpcError(err)
+		return out, err
 	}
+	out = api.Archived{CommunityID: c.UUID, Host: c.Host(), ArchivedAt: unixSeconds(c.Archived), Status: "archived"}
 	// If the announcement is lost, the gateways' periodic revalidation closes the connections.
-	announceErr := s.Announce(ctx, txn.Revocation{Community: id, All: true, ACLVersion: version})
-	return &ingestv1.ArchiveCommunityResponse{
-		Uuid: c.UUID, Host: c.Host(), ArchiveTime: archiveTime(&c), Announced: announceErr == nil,
-	}, nil
+	if err := s.Announce(ctx, txn.Revocation{Community: id, All: true, ACLVersion: version}); err != nil {
+		return out, &httpapi.DetailedError{
+			Cause: fault.New(fault.Overloaded, "the community is archived; open connections end within 30 seconds"),
+			Details: api.ErrorDetails{
+				Propagation: "pending", CommunityID: out.CommunityID, Host: out.Host, ArchivedAt: out.ArchivedAt,
+				Status: out.Status,
+			},
+		}
+	}
+	return out, nil
 }
 
-// ReconnectClients asks a community's clients to connect again.
-func (s *Server) ReconnectClients(
-	ctx context.Context, req *ingestv1.ReconnectClientsRequest,
-) (*ingestv1.ReconnectClientsResponse, error) {
-	id, err := s.find(ctx, req.GetCommunity())
+func (s *Server) unarchive(ctx context.Context, in api.OwnedRef) (out api.Archived, err error) {
+	id, owner, err := s.resolveOwned(ctx, in)
 	if err != nil {
-		return nil, err
-	}
-	if err := s.Announce(ctx, txn.Revocation{Community: id, Reconnect: true}); err != nil {
-		return nil, fault.Wrap(fault.Overloaded, "cannot reach the gateways, because NATS is unavailable", err)
-	}
-	return &ingestv1.ReconnectClientsResponse{}, nil
-}
-
-// UnarchiveCommunity undoes ArchiveCommunity.
-func (s *Server) UnarchiveCommunity(
-	ctx context.Context, req *ingestv1.UnarchiveCommunityRequest,
-) (*ingestv1.UnarchiveCommunityResponse, error) {
-	owner, err := optionalKey(req.GetOwner(), "owner")
-	if err != nil {
-		return nil, err
-	}
-	id, err := s.find(ctx, req.GetCommunity())
-	if err != nil {
-		return nil, err
+		return out, err
 	}
 	c, err := s.Store.UnarchiveCommunity(ctx, id, owner)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.UnarchiveCommunityResponse{Uuid: c.UUID, Host: c.Host()}, nil
+	return api.Archived{CommunityID: c.UUID, Host: c.Host(), Status: "unarchived"}, err
 }
 
-// TransferCommunity transfers a community to a new owner.
-func (s *Server) TransferCommunity(
-	ctx context.Context, req *ingestv1.TransferCommunityRequest,
-) (*ingestv1.TransferCommunityResponse, error) {
-	to, err := nostrpb.Fixed[nostr.PubKey](req.GetNewOwner(), "new_owner")
+func (s *Server) reconnect(ctx context.Context, in api.CommunityRef) (out api.Empty, err error) {
+	id, err := s.Store.Resolve(ctx, in)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	expected, err := optionalKey(req.GetExpectedOwner(), "expected_owner")
-	if err != nil {
-		return nil, err
+	if err := s.Announce(ctx, txn.Revocation{Community: id, Reconnect: true}); err != nil {
+		return out, fault.Wrap(fault.Overloaded, "cannot reach the gateways, because NATS is unavailable", err)
 	}
-	id, err := s.find(ctx, req.GetCommunity())
+	return out, nil
+}
+
+func (s *Server) transfer(ctx context.Context, in api.TransferRequest) (out api.Transferred, err error) {
+	to, err := parseKey(in.NewOwner, "new_owner_pubkey")
 	if err != nil {
-		return nil, err
+		return out, err
+	}
+	expected, err := parseExpectedOwner(in.ExpectedOwner, "expected_owner_pubkey", in.AnyOwner)
+	if err != nil {
+		return out, err
+	}
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
+	if err != nil {
+		return out, err
 	}
 	result, err := s.Store.TransferCommunity(ctx, id, to, expected)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.TransferCommunityResponse{
-		Uuid: result.UUID, Transferred: result.Changed, PreviousOwner: keyBytes(result.Previous),
-	}, nil
+	return api.Transferred{
+		CommunityID: result.UUID, NewOwner: to, Status: either(result.Changed, "transferred", "already_owner"),
+		Previous: result.Previous,
+	}, err
 }
 
-// DeleteCommunity starts the deletion of an archived community, or reports its progress.
-func (s *Server) DeleteCommunity(
-	ctx context.Context, req *ingestv1.DeleteCommunityRequest,
-) (*ingestv1.DeleteCommunityResponse, error) {
-	owner, err := nostrpb.Fixed[nostr.PubKey](req.GetOwner(), "owner")
+func (s *Server) delete(ctx context.Context, in api.DeletionRequest) (out api.Deletion, err error) {
+	owner, err := parseExpectedOwner(in.Owner, "owner_pubkey", false)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	ref, err := parseRef(req.GetCommunity())
-	if err != nil {
-		return nil, err
+	ref, err := parseRef(in.CommunityRef)
+	switch {
+	case err != nil:
+		return out, err
+	case in.RequestID == "":
+		return out, fault.New(fault.Invalid, "request_id is required")
+	case len(in.RequestID) > maxRequestIDBytes || strings.ContainsRune(in.RequestID, 0):
+		return out, fault.New(fault.Invalid, fmt.Sprintf("request_id must be text of at most %d bytes", maxRequestIDBytes))
 	}
-	if req.GetRequestId() == "" {
-		return nil, fault.New(fault.Invalid, "request_id is required")
-	}
-	if err := checkText("request_id", req.GetRequestId(), maxRequestIDBytes); err != nil {
-		return nil, err
-	}
-	d, err := s.Store.DeleteCommunity(ctx, ref, owner, req.GetRequestId())
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	resp := &ingestv1.DeleteCommunityResponse{
-		Uuid: d.UUID, Host: d.Host(), RequestTime: timestamppb.New(d.Requested), Removed: d.Removed,
+	d, err := s.Store.DeleteCommunity(ctx, ref, *owner, in.RequestID)
+	out = api.Deletion{
+		CommunityID: d.UUID, Host: d.Host(), RequestID: in.RequestID, RequestedAt: d.Requested.Unix(), Removed: d.Removed,
 	}
 	switch {
+	case err != nil:
 	case d.Finished:
-		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_DELETED
+		out.Stage = "deleted"
 	case d.Started:
-		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_PURGING
+		out.Stage = "purging"
 	default:
-		resp.Stage = ingestv1.DeletionStage_DELETION_STAGE_REQUESTED
+		out.Stage = "requested"
 		s.WakePurge()
 	}
-	return resp, nil
+	return out, err
 }
 
-// PutHost adds an alias to a community.
-func (s *Server) PutHost(ctx context.Context, req *ingestv1.PutHostRequest) (*ingestv1.PutHostResponse, error) {
-	alias, err := parseNewHost(req.GetAlias())
-	if err != nil {
-		return nil, err
+func (s *Server) addAlias(ctx context.Context, in api.AliasRequest) (out api.Alias, err error) {
+	if err := checkNewHost(ctx, in.Alias); err != nil {
+		return out, err
 	}
-	id, err := s.find(ctx, req.GetCommunity())
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	added, err := s.Store.AddHost(ctx, id, alias)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.PutHostResponse{Added: added}, nil
+	added, err := s.Store.AddHost(ctx, id, in.Alias)
+	return api.Alias{Alias: in.Alias, Status: either(added, "added", "existed")}, err
 }
 
-// RemoveHost removes an alias from a community.
-func (s *Server) RemoveHost(
-	ctx context.Context, req *ingestv1.RemoveHostRequest,
-) (*ingestv1.RemoveHostResponse, error) {
-	alias, err := parseHost(req.GetAlias())
+func (s *Server) removeAlias(ctx context.Context, in api.AliasRequest) (out api.Alias, err error) {
+	alias, err := parseHost(in.Alias)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	id, err := s.find(ctx, req.GetCommunity())
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
-	if err := s.Store.RemoveHost(ctx, id, alias); err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.RemoveHostResponse{}, nil
+	return api.Alias{Alias: in.Alias, Status: "removed"}, s.Store.RemoveHost(ctx, id, alias)
 }
 
-// ReleaseHost makes a deleted community's host available for reuse.
-func (s *Server) ReleaseHost(
-	ctx context.Context, req *ingestv1.ReleaseHostRequest,
-) (*ingestv1.ReleaseHostResponse, error) {
-	host, err := parseHost(req.GetHost())
+func (s *Server) release(ctx context.Context, in api.HostRequest) (out api.Released, err error) {
+	host, err := parseHost(in.Host)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	released, err := s.Store.ReleaseHost(ctx, host)
+	return api.Released{Host: in.Host, Status: either(released, "released", "free")}, err
+}
+
+func (s *Server) resolveMember(ctx context.Context, in api.MemberRef) (int64, nostr.PubKey, error) {
+	key, err := parseKey(in.PubKey, "pubkey")
 	if err != nil {
-		return nil, rpcError(err)
+		return 0, key, err
 	}
-	return &ingestv1.ReleaseHostResponse{Released: released}, nil
+	id, err := s.Store.Resolve(ctx, in.CommunityRef)
+	return id, key, err
+}
+
+func (s *Server) putMember(ctx context.Context, in api.MemberRequest) (out api.Empty, err error) {
+	role := policy.Role(in.Role)
+	if !slices.Contains([]policy.Role{policy.RoleOwner, policy.RoleAdmin, policy.RoleMember, policy.RoleGuest}, role) {
+		return out, fault.New(fault.Invalid, "role must be owner, admin, member or guest")
+	}
+	id, key, err := s.resolveMember(ctx, in.MemberRef)
+	if err == nil {
+		_, err = s.Store.PutMember(ctx, id, key, role)
+	}
+	return out, err
+}
+
+func (s *Server) removeMember(ctx context.Context, in api.MemberRef) (out api.Removal, err error) {
+	id, key, err := s.resolveMember(ctx, in)
+	if err != nil {
+		return out, err
+	}
+	result, err := s.Store.RemoveMember(ctx, id, key)
+	return api.Removal{Removed: result.Removed, AdmittedBy: result.AdmittedBy}, err
+}
+
+func (s *Server) inviteOwner(ctx context.Context, in api.CommunityRef) (out api.OwnerInvite, err error) {
+	id, err := s.Store.Resolve(ctx, in)
+	if err == nil {
+		out.Code, err = s.Store.InviteOwner(ctx, id)
+	}
+	return out, err
 }

@@ -1,6 +1,5 @@
-// Package communities implements the operator's API for communities: creation, settings, hosts,
-// members, transfer, archival and deletion. Audit records name the key from rpc.Operator as the
-// actor.
+// Package communities implements the operator's API for communities: creation, hosts, members, transfer,
+// archival and deletion. Audit records name the key of the httpapi.Caller in the context as the actor.
 package communities
 
 import (
@@ -11,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -22,7 +22,7 @@ const (
 SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
     ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
     (SELECT m.pubkey FROM ingest.community_members m
-        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1), c.quotas
+        WHERE m.community_id = c.id AND m.role = 'owner' ORDER BY m.added_at, m.pubkey LIMIT 1)
 FROM ingest.communities c WHERE c.id = $1`
 
 	// Index: communities_uuid_key.
@@ -31,7 +31,7 @@ FROM ingest.communities c WHERE c.id = $1`
 	// Indexes: community_members_owner, communities_pkey.
 	sqlOwned = `
 SELECT c.id, c.uuid::text, c.name, c.description, c.access, c.created_at, c.archived_at, false,
-    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey, c.quotas
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id AND h.is_primary), m.pubkey
 FROM ingest.community_members m
 JOIN ingest.communities c ON c.id = m.community_id AND c.deleting_at IS NULL
 WHERE m.pubkey = $1 AND m.role = 'owner'
@@ -58,9 +58,8 @@ type Community struct {
 	ID                int64
 	UUID              string
 	Name, Description string
-	// Access is AccessOpen or AccessClosed.
-	Access  string
-	Created time.Time
+	Access            api.Access
+	Created           time.Time
 	// Archived is nil unless the community is archived.
 	Archived *time.Time
 	// Deleting is true while the community is being purged.
@@ -70,8 +69,6 @@ type Community struct {
 	Hosts []string
 	// Owner is the longest-serving owner, or nil if there is none.
 	Owner *nostr.PubKey
-	// Quotas holds the overrides of the default quotas.
-	Quotas map[string]int64
 }
 
 // Host returns the primary host.
@@ -113,7 +110,7 @@ func lookupError(err error, op string) error {
 func scanCommunity(row pgx.CollectableRow) (c Community, err error) {
 	var owner []byte
 	err = row.Scan(&c.ID, &c.UUID, &c.Name, &c.Description, &c.Access, &c.Created, &c.Archived, &c.Deleting,
-		&c.Hosts, &owner, &c.Quotas)
+		&c.Hosts, &owner)
 	if len(owner) == len(nostr.PubKey{}) {
 		c.Owner = new(nostr.PubKey(owner))
 	}

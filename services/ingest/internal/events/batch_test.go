@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -117,7 +117,7 @@ func TestCommit_DetectsDuplicates(t *testing.T) {
 	f.RequireStored(first, second)
 
 	// Duplicates are detected per community.
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(f.CandidateIn(other, "alice", nostrtest.Content("1")))
 }
 
@@ -149,7 +149,7 @@ func TestCommit_KeepsNewestReplaceable(t *testing.T) {
 	// Kind, author and community are all part of the address.
 	others := []*policy.Candidate{
 		f.Candidate("alice", nostrtest.Kind(10003)), f.Candidate("bob", nostrtest.Kind(10002)),
-		f.CandidateIn(f.NewCommunity("two.example", communities.AccessOpen), "alice", nostrtest.Kind(10002)),
+		f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice", nostrtest.Kind(10002)),
 	}
 	verdicts, _ := f.Commit(others...)
 	require.Equal(t, []policy.Verdict{{}, {}, {}}, verdicts)
@@ -172,7 +172,7 @@ func TestCommit_KeepsNewestPerAddress(t *testing.T) {
 
 func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
 	f := storetest.New(t)
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	f.MustAccept(
 		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("private"), nostrtest.Tag("private"))...),
 		f.Candidate("owner", storetest.CreateGroup(nostrtest.Channel("open"))...),

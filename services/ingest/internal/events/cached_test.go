@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -62,7 +62,7 @@ func TestCache_SeesChangesByAnotherReplica(t *testing.T) {
 			f.MustAccept(f.Candidate("bob", nostrtest.Kind(62), nostrtest.Tag("relay", "ALL_RELAYS")))
 		},
 	} {
-		f.Community = f.NewCommunity(name+".example", communities.AccessClosed)
+		f.Community = f.NewCommunity(name+".example", api.AccessClosed)
 		writer.Community = f.Community
 		f.PutMember(f.Community, "bob", policy.RoleMember)
 		f.CreateChannel("c", nostrtest.Tag("private"))
@@ -143,7 +143,7 @@ func (*countingTracer) TraceBatchEnd(context.Context, *pgx.Conn, pgx.TraceBatchE
 func TestStore_CountsOfStatements(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("c")
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	counter := &countingTracer{}
 	cfg := f.Events.Pool.Config()
 	cfg.MaxConns = 1

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -145,7 +145,7 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 	}()
 	f.AwaitWaiters(1)
 	// Other communities are not blocked.
-	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", communities.AccessOpen), "alice"))
+	f.MustAccept(f.CandidateIn(f.NewCommunity("two.example", api.AccessOpen), "alice"))
 	release()
 	require.NoError(t, <-done)
 	f.RequireStored(f.CandidateIn(2, "alice"))
@@ -155,7 +155,7 @@ func TestDeletion_WaitsForBatchesInFlight(t *testing.T) {
 // version v must have committed before version v+1 did.
 func TestCommit_NeverUsesStaleACLVersion(t *testing.T) {
 	f := storetest.New(t)
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	_, err := f.Communities.PutMember(t.Context(), closed, nostrtest.PubKey("alice"), "member")
 	require.NoError(t, err)
 

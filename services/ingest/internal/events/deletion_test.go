@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -36,7 +36,7 @@ func TestDeletion_ByID(t *testing.T) {
 	f.RequireStored(kept, other, request)
 
 	// The tombstone does not apply to other communities.
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(f.CandidateIn(second, "alice", nostrtest.Content("mine"), nostrtest.Tag("t", "x"),
 		nostrtest.Tag("r", padded("http://"))))
 }
@@ -142,7 +142,7 @@ func TestDeletion_ByGiftWrapRecipient(t *testing.T) {
 	require.Equal(t, policy.Duplicate, f.Submit(kept))
 	require.Equal(t, policy.Duplicate, f.Submit(note))
 
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(f.CandidateIn(second, "one-time", nostrtest.Kind(1059), nostrtest.Content("mine"),
 		nostrtest.Tag("p", nostrtest.PubKey("alice").String())))
 }

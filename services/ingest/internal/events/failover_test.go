@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
@@ -41,7 +42,7 @@ func TestStore_RetriesWaitForSynchronousStandby(t *testing.T) {
 		},
 		"create community": func() error {
 			_, err := f.Communities.CreateCommunity(t.Context(),
-				communities.Spec{Host: "two.example", Access: communities.AccessOpen})
+				communities.Spec{Host: "two.example", Access: api.AccessOpen})
 			return err
 		},
 	} {
@@ -58,5 +59,5 @@ func TestCreateCommunity_DoesNotReuseIDsAfterRestore(t *testing.T) {
 	f := storetest.New(t)
 	_, err := f.Admin.Exec(t.Context(), `TRUNCATE ingest.communities RESTART IDENTITY CASCADE`)
 	require.NoError(t, err)
-	require.Greater(t, f.NewCommunity("two.example", communities.AccessOpen), f.Community)
+	require.Greater(t, f.NewCommunity("two.example", api.AccessOpen), f.Community)
 }

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -18,7 +18,7 @@ func TestRemind_BacklogDelaysNoOtherCommunity(t *testing.T) {
 		f.MustAccept(newReminder(f, strconv.Itoa(i), due.Add(-time.Minute)))
 	}
 	r := newReminder(f, "tea", due)
-	r.Community = f.NewCommunity("two.example", communities.AccessOpen)
+	r.Community = f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(r)
 	_, _, err := f.Events.Remind(t.Context(), due, 2)
 	require.NoError(t, err)
@@ -27,7 +27,7 @@ func TestRemind_BacklogDelaysNoOtherCommunity(t *testing.T) {
 
 func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 	f := storetest.New(t)
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	at := func(seconds int64) nostrtest.Option {
 		return storetest.Expiration(time.Unix(nostrtest.Epoch+seconds, 0))
 	}
@@ -41,7 +41,7 @@ func TestSweepExpired_FailureStopsNoOtherCommunity(t *testing.T) {
 
 func TestSweepVanished_FailureStopsNoOtherCommunity(t *testing.T) {
 	f := storetest.New(t)
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(f.Candidate("alice"), f.CandidateIn(other, "alice"))
 	_, err := f.Admin.Exec(t.Context(), `
 INSERT INTO ingest.vanished (community_id, pubkey, until, request_id)

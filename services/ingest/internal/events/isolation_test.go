@@ -5,14 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
 func TestTryCommit_SkipsLockedCommunity(t *testing.T) {
 	f := storetest.New(t)
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	batch := []*policy.Candidate{f.Candidate("alice"), f.Candidate("bob"), f.CandidateIn(other, "alice")}
 	release := f.HoldLock(f.Community)
 	result, err := f.Events.TryCommit(t.Context(), batch)

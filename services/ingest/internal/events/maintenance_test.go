@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -23,7 +23,7 @@ func TestCommit_ReplacesVersionsOfAnyAge(t *testing.T) {
 
 func TestSweepExpired_ErasesInPages(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	at := func(second string) nostrtest.Option { return nostrtest.Tag("expiration", second) }
 	kept := f.Candidate("alice", nostrtest.Content("kept"))
 	later := f.Candidate("alice", at("1700000100"))

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -62,7 +62,7 @@ func TestReaction_RequiresTargetInChannel(t *testing.T) {
 	f.CreateChannel("general")
 	f.CreateChannel("other")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	present, elsewhere, hidden := f.Chat("alice", "general", "present"), f.Chat("alice", "other", "elsewhere"),
 		f.Chat("owner", "secret", "hidden")
 	deleted, expired, vanished := f.Chat("alice", "general", "deleted"), f.Chat("alice", "general", "expired"),

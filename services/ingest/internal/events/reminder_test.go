@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -158,7 +158,7 @@ func TestCommit_SchedulesOnlyFutureReminders(t *testing.T) {
 	require.Zero(t, scheduledReminders(f))
 	r := newReminder(f, "cake", due)
 	there := *r
-	there.Community = f.NewCommunity("two.example", communities.AccessOpen)
+	there.Community = f.NewCommunity("two.example", api.AccessOpen)
 	f.MustAccept(r, &there)
 	require.Len(t, remind(f, due), 2)
 }

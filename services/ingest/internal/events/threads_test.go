@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -118,7 +118,7 @@ func TestReply_RejectsInvalidAncestry(t *testing.T) {
 	f.CreateChannel("general")
 	f.CreateChannel("other")
 	f.CreateChannel("secret", nostrtest.Tag("private"))
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	first, another, elsewhere, hidden := f.Chat("alice", "general", "1"), f.Chat("alice", "general", "2"),
 		f.Chat("alice", "other", "3"), f.Chat("owner", "secret", "4")
 	deleted, note, foreign := f.Chat("alice", "general", "5"), f.Candidate("alice"), f.CandidateIn(second, "alice")

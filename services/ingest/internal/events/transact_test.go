@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -56,7 +56,7 @@ func TestEmit_RollsBackOverBudget(t *testing.T) {
 
 func TestTransact_LeavesConnectionsForBatches(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	other := f.NewCommunity("two.example", communities.AccessOpen)
+	other := f.NewCommunity("two.example", api.AccessOpen)
 	release := f.HoldLock(f.Community)
 	maxConns := int(f.Events.Pool.Config().MaxConns)
 	var waiting sync.WaitGroup

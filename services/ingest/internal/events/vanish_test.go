@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -22,7 +23,7 @@ func vanish(created int64, opts ...nostrtest.Option) []nostrtest.Option {
 
 func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	const at = nostrtest.Epoch + 10
 	note := f.Candidate("alice", nostrtest.Tag("t", "x"), nostrtest.CreatedAt(at))
 	profile := f.Candidate("alice", nostrtest.Kind(0), nostrtest.Content("{}"))
@@ -68,7 +69,7 @@ func TestVanish_ErasesAndBlocksEvents(t *testing.T) {
 
 func TestVanish_RequiresMatchingRelay(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("one.example:3000", communities.AccessOpen)
+	second := f.NewCommunity("one.example:3000", api.AccessOpen)
 	request := func(community int64, relays ...string) *policy.Candidate {
 		opts := []nostrtest.Option{nostrtest.Kind(62)}
 		for _, r := range relays {
@@ -108,7 +109,7 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.Moderate(moderation.AllowKind(9))
 	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(60))}))
 	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Access: new(communities.AccessClosed)})
+		communities.Update{Access: new(api.AccessClosed)})
 	require.NoError(t, err)
 	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -84,9 +85,10 @@ var (
 	ErrExists = fault.New(fault.Exists, "a group with this handle already exists")
 
 	errNotFound      = fault.New(fault.NotFound, "group not found")
-	errTooManyGroups = fault.New(fault.Restricted, fmt.Sprintf("too many groups (maximum %d)", api.MaxGroups))
-	errGroupFull     = fault.New(fault.Restricted,
-		fmt.Sprintf("too many members in one group (maximum %d)", api.MaxGroupMembers))
+	errTooManyGroups = fault.New(fault.Restricted, fmt.Sprintf("too many groups (maximum %d)", api.MaxGroups)).
+				WithCode(errcode.LimitReached)
+	errGroupFull = fault.New(fault.Restricted,
+		fmt.Sprintf("too many members in one group (maximum %d)", api.MaxGroupMembers)).WithCode(errcode.LimitReached)
 )
 
 func object(handle string) audit.Object { return audit.Object{Type: "group", ID: handle} }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -36,20 +38,21 @@ ON CONFLICT DO NOTHING`
 )
 
 var (
-	errNoChannel    = fault.New(fault.NotFound, "channel not found")
-	errMayNotLink   = fault.New(fault.Restricted, "guests and timed-out users cannot change a channel's groups")
-	errNotManager   = fault.New(fault.Restricted, "only a channel's owners and admins can change its groups")
-	errArchived     = fault.New(fault.Invalid, "the channel is archived")
+	errNoChannel  = fault.New(fault.NotFound, "channel not found")
+	errMayNotLink = fault.New(fault.Restricted, "guests and timed-out users cannot change a channel's groups")
+	errNotManager = fault.New(fault.Restricted, "only a channel's owners and admins can change its groups").
+			WithCode(errcode.ChannelAdminRequired)
+	errArchived     = fault.New(fault.Invalid, "the channel is archived").WithCode(errcode.Conflict)
 	errTooManyLinks = fault.New(fault.Restricted, fmt.Sprintf(
 		"too many links (maximum %d groups per channel and %d channels per group)",
-		api.MaxGroupsPerChannel, api.MaxGroupChannels))
+		api.MaxGroupsPerChannel, api.MaxGroupChannels)).WithCode(errcode.LimitReached)
 )
 
 // Link adds a group's present and future members to a channel that the caller manages.
-func (s *Store) Link(ctx context.Context, c Caller, handle, h string) error {
-	return s.manage(ctx, c, handle, h, func(tx *txn.Tx, ch *channel.Channel) error {
+func (s *Store) Link(ctx context.Context, c httpapi.Caller, in api.GroupLink) (api.Empty, error) {
+	return api.Empty{}, s.manage(ctx, c, in.Handle, in.Channel, func(tx *txn.Tx, ch *channel.Channel) error {
 		var ofChannel, ofGroup int
-		switch err := tx.Conn.QueryRow(ctx, sqlCountLinks, tx.Community, ch.ID, handle).Scan(&ofChannel, &ofGroup); {
+		switch err := tx.Conn.QueryRow(ctx, sqlCountLinks, tx.Community, ch.ID, in.Handle).Scan(&ofChannel, &ofGroup); {
 		case err != nil:
 			return fmt.Errorf("count links: %w", err)
 		case ch.Archived:
@@ -57,20 +60,20 @@ func (s *Store) Link(ctx context.Context, c Caller, handle, h string) error {
 		case ofChannel >= api.MaxGroupsPerChannel, ofGroup >= api.MaxGroupChannels:
 			return errTooManyLinks
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlLink, tx.Community, ch.ID, handle, tx.Actor[:])
+		tag, err := tx.Conn.Exec(ctx, sqlLink, tx.Community, ch.ID, in.Handle, tx.Actor[:])
 		if err == nil && tag.RowsAffected() > 0 {
-			tx.Audit(audit.GroupLinked, object(handle).In(h))
+			tx.Audit(audit.GroupLinked, object(in.Handle).In(in.Channel))
 		}
 		return err
 	})
 }
 
 // Unlink undoes Link, and removes the members who were in the channel only through the group.
-func (s *Store) Unlink(ctx context.Context, c Caller, handle, h string) error {
-	return s.manage(ctx, c, handle, h, func(tx *txn.Tx, ch *channel.Channel) error {
-		tag, err := tx.Conn.Exec(ctx, sqlUnlink, tx.Community, ch.ID, handle)
+func (s *Store) Unlink(ctx context.Context, c httpapi.Caller, in api.GroupLink) (api.Empty, error) {
+	return api.Empty{}, s.manage(ctx, c, in.Handle, in.Channel, func(tx *txn.Tx, ch *channel.Channel) error {
+		tag, err := tx.Conn.Exec(ctx, sqlUnlink, tx.Community, ch.ID, in.Handle)
 		if err == nil && tag.RowsAffected() > 0 {
-			tx.Audit(audit.GroupUnlinked, object(handle).In(h))
+			tx.Audit(audit.GroupUnlinked, object(in.Handle).In(in.Channel))
 		}
 		return err
 	})
@@ -79,9 +82,9 @@ func (s *Store) Unlink(ctx context.Context, c Caller, handle, h string) error {
 // manage runs fn under the community lock if the group exists and the caller manages channel h, and
 // then updates the channel.
 func (s *Store) manage(
-	ctx context.Context, c Caller, handle, h string, fn func(*txn.Tx, *channel.Channel) error,
+	ctx context.Context, c httpapi.Caller, handle, h string, fn func(*txn.Tx, *channel.Channel) error,
 ) error {
-	_, err := s.DB.ModifyActive(ctx, c.Community, c.Key, func(tx *txn.Tx) error {
+	_, err := s.DB.ModifyActive(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
 		var allowed bool
 		if err := tx.Conn.QueryRow(ctx, sqlMayLink, tx.Community, tx.Actor[:]).Scan(&allowed); err != nil {
 			return fmt.Errorf("check caller: %w", err)
@@ -108,5 +111,5 @@ func (s *Store) manage(
 	if err != nil {
 		return err
 	}
-	return s.Settle(ctx, c.Community)
+	return s.Settle(ctx, int64(c.Community))
 }

@@ -3,15 +3,15 @@ package groups
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -56,10 +56,11 @@ WHERE ` + access.RoleOf("$1", "q.pubkey") + ` = '' OR ` + access.OwnerOf("$1", "
 )
 
 var (
-	errNotModerator = fault.New(fault.Restricted, "only the community's owners and admins can change groups")
-	errNotOwner     = fault.New(fault.Restricted, "only an owner can create or delete the identity provider's groups")
-	errManaged      = fault.New(fault.Invalid, "the identity provider manages this group; change it there")
-	errGuest        = fault.New(fault.Restricted, "guests cannot see the members of a group")
+	errNotOwner = fault.New(fault.Restricted, "only an owner can create or delete the identity provider's groups").
+			WithCode(errcode.OwnerRequired)
+	errManaged = fault.New(fault.Invalid, "the identity provider manages this group; change it there").
+			WithCode(errcode.Conflict)
+	errGuest = fault.New(fault.Restricted, "guests cannot see the members of a group")
 )
 
 // Store serves users' requests about groups, and updates linked channels. Errors that a user can
@@ -72,17 +73,10 @@ type Store struct {
 	Observe func(ctx context.Context, added, removed int)
 }
 
-// Caller is the user who makes a request.
-type Caller struct {
-	Community int64
-	Key       nostr.PubKey
-}
-
-// List returns the groups that the caller can see. If channel is not empty, it returns only those
-// that are linked to that channel.
-func (s *Store) List(ctx context.Context, c Caller, channel string) (list api.GroupList, err error) {
-	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) (err error) {
-		list.Groups, err = listGroups(ctx, r, "", channel)
+// List implements api.ListGroups.
+func (s *Store) List(ctx context.Context, c httpapi.Caller, in api.GroupQuery) (list api.GroupList, err error) {
+	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) (err error) {
+		list.Groups, err = listGroups(ctx, r, "", in.Channel)
 		return err
 	})
 	return list, err
@@ -98,8 +92,9 @@ func listGroups(ctx context.Context, r txn.Reader, handle, channel string) ([]ap
 }
 
 // Get returns a group with its members and channels. It refuses guests.
-func (s *Store) Get(ctx context.Context, c Caller, handle string) (d api.GroupDetails, err error) {
-	err = s.DB.Precheck(ctx, c.Community, c.Key, func(r txn.Reader) error {
+func (s *Store) Get(ctx context.Context, c httpapi.Caller, in api.GroupRef) (d api.GroupDetails, err error) {
+	handle := in.Handle
+	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
 		if role, err := r.Role(ctx, r.Actor); err != nil || role == policy.RoleGuest {
 			return cmp.Or[error](err, errGuest)
 		}
@@ -117,17 +112,14 @@ func (s *Store) Get(ctx context.Context, c Caller, handle string) (d api.GroupDe
 }
 
 // Create creates a group for a moderator.
-func (s *Store) Create(ctx context.Context, c Caller, req api.GroupRequest) error {
-	if err := req.Validate(); err != nil {
-		return fault.New(fault.Invalid, err.Error())
-	}
+func (s *Store) Create(ctx context.Context, c httpapi.Caller, req api.GroupRequest) (api.GroupDetails, error) {
 	g := api.Group{
 		Handle: req.Handle, Name: cmp.Or(req.Name, req.Handle), Source: api.SourceManual, Claim: req.Claim,
 	}
 	if req.Claim != "" {
 		g.Source = api.SourceClaim
 	}
-	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+	err := s.moderate(ctx, c, func(tx *txn.Tx) error {
 		if err := authorizeSource(ctx, tx, g.Source); err != nil {
 			return err
 		}
@@ -136,6 +128,10 @@ func (s *Store) Create(ctx context.Context, c Caller, req api.GroupRequest) erro
 		}
 		return addClaimants(ctx, tx, g.Handle, g.Claim)
 	})
+	if err != nil {
+		return api.GroupDetails{}, err
+	}
+	return s.Get(ctx, c, api.GroupRef{Handle: req.Handle})
 }
 
 // authorizeSource leaves the provider's groups to owners. An admin could otherwise publish any
@@ -149,11 +145,9 @@ func authorizeSource(ctx context.Context, tx *txn.Tx, source api.GroupSource) er
 }
 
 // Update renames a group or changes its members for a moderator. It applies all of u or nothing.
-func (s *Store) Update(ctx context.Context, c Caller, handle string, u api.GroupUpdate) error {
-	if err := u.Validate(); err != nil {
-		return fault.New(fault.Invalid, err.Error())
-	}
-	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+func (s *Store) Update(ctx context.Context, c httpapi.Caller, u api.GroupUpdate) (api.Empty, error) {
+	handle := u.Handle
+	return api.Empty{}, s.moderate(ctx, c, func(tx *txn.Tx) error {
 		switch source, err := sourceOf(ctx, tx.Reader, handle); {
 		case err != nil:
 			return err
@@ -179,8 +173,9 @@ func (s *Store) Update(ctx context.Context, c Caller, handle string, u api.Group
 }
 
 // Delete deletes a group for a moderator.
-func (s *Store) Delete(ctx context.Context, c Caller, handle string) error {
-	return s.moderate(ctx, c, func(tx *txn.Tx) error {
+func (s *Store) Delete(ctx context.Context, c httpapi.Caller, in api.GroupRef) (api.Empty, error) {
+	handle := in.Handle
+	return api.Empty{}, s.moderate(ctx, c, func(tx *txn.Tx) error {
 		source, err := sourceOf(ctx, tx.Reader, handle)
 		if err != nil {
 			return err
@@ -194,12 +189,9 @@ func (s *Store) Delete(ctx context.Context, c Caller, handle string) error {
 
 // moderate runs fn under the community lock if the caller is a moderator, and then updates the
 // channels.
-func (s *Store) moderate(ctx context.Context, c Caller, fn func(*txn.Tx) error) error {
-	switch _, err := membership.AsModerator(ctx, s.DB, c.Community, c.Key, fn); {
-	case errors.Is(err, membership.ErrNotModerator):
-		return errNotModerator
-	case err != nil:
+func (s *Store) moderate(ctx context.Context, c httpapi.Caller, fn func(*txn.Tx) error) error {
+	if _, err := membership.AsModerator(ctx, s.DB, int64(c.Community), c.PubKey, fn); err != nil {
 		return err
 	}
-	return s.Settle(ctx, c.Community)
+	return s.Settle(ctx, int64(c.Community))
 }

@@ -3,7 +3,7 @@ package importer
 import (
 	"context"
 
-	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -26,7 +26,7 @@ func (s *HistoryServer) ImportAuthors(
 		authors[i] = identity.Author{PubKey: key, Email: req.GetAuthors()[i].GetEmail()}
 	}
 	var added, claimed int
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		added, claimed, err = s.Identities.Import(ctx, tx, authors)
 		return err
 	})

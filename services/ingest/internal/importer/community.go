@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -17,6 +18,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 // handler applies one type of record.
@@ -164,7 +167,12 @@ func applyArchived(ctx context.Context, c *change) error {
 }
 
 func applyIcon(ctx context.Context, c *change) error {
-	return membership.ImportIcon(ctx, c.tx, c.GetText())
+	change := api.Settings{Icon: new(c.GetText())}
+	if err := change.Validate(); err != nil {
+		return &txn.RejectedError{Verdict: policy.Invalid("the icon is not a valid URL or is too large")}
+	}
+	c.tx.Audit(audit.CommunityUpdated, settings.Object(change))
+	return settings.Apply(ctx, c.tx, api.Operator, change)
 }
 
 // removedFromCommunity reports whether the record's key was imported as a member and no longer is one.

@@ -13,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -84,7 +83,7 @@ func (s *HistoryServer) ExportEvents(
 	ctx context.Context, req *ingestv1.ExportEventsRequest,
 ) (*ingestv1.ExportEventsResponse, error) {
 	if len(req.GetAfterId()) == 0 {
-		if _, err := s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) error {
+		if _, err := s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) error {
 			tx.Audit(audit.HistoryExported, audit.Community())
 			return nil
 		}); err != nil {

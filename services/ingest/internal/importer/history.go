@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
@@ -92,7 +91,7 @@ func (s *HistoryServer) ImportChannel(
 	if !v.Accepted() {
 		return &ingestv1.ImportChannelResponse{Rejection: v.Message}, nil
 	}
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		resp = &ingestv1.ImportChannelResponse{}
 		resp.Channel, resp.Created, err = source.Import(ctx, tx)
 		if err != nil || !resp.GetCreated() {
@@ -143,7 +142,7 @@ func (s *HistoryServer) ImportMembers(
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.Store.Modify(ctx, req.GetCommunity(), rpc.Operator(ctx), func(tx *txn.Tx) error {
+	_, err = s.Store.Modify(ctx, req.GetCommunity(), nostr.PubKey{}, func(tx *txn.Tx) error {
 		resp = &ingestv1.ImportMembersResponse{}
 		for i, key := range keys {
 			role, roleErr := tx.Role(ctx, key)

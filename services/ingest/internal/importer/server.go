@@ -17,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/pkg/rpc"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -117,7 +116,7 @@ func (s *Server) ApplyRecords(
 		for end < len(records) && handlers[records[start].GetType()].silent && handlers[records[end].GetType()].silent {
 			end++
 		}
-		if _, err := s.DB.Modify(ctx, from.community, rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+		if _, err := s.DB.Modify(ctx, from.community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 			for i := start; i < end && err == nil; i++ {
 				resp.Rejections[i], err = apply(ctx, &change{Record: records[i], tx: tx, from: from})
 			}
@@ -193,7 +192,7 @@ func (s *Server) EraseEvents(
 	resp := &importerv1.EraseEventsResponse{}
 	for _, id := range req.GetIds() {
 		var found bool
-		if _, err := s.DB.Modify(ctx, from.community, rpc.Operator(ctx), func(tx *txn.Tx) (err error) {
+		if _, err := s.DB.Modify(ctx, from.community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 			found, err = erase(ctx, tx, from, id)
 			return err
 		}); err != nil {

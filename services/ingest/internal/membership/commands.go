@@ -17,9 +17,8 @@ var (
 	// Left is the OK response to a leave request.
 	Left = policy.Verdict{Message: "info: you have left this relay"}
 
-	notOwner     = policy.Invalid("actor not authorized: must be owner")
-	notModerator = policy.Invalid("actor not authorized: must be admin or owner")
-	notAMember   = policy.Invalid("target is not a relay member")
+	notOwner   = policy.Invalid("actor not authorized: must be owner")
+	notAMember = policy.Invalid("target is not a relay member")
 )
 
 // parseRole parses the role tag, which is required if fallback is empty.
@@ -98,7 +97,7 @@ func parseAddMember(c *policy.Candidate) (*AddMember, policy.Verdict) {
 func (a *AddMember) authorize(actor policy.Role) policy.Verdict {
 	switch {
 	case !actor.Moderates():
-		return notModerator
+		return NotModerator
 	case a.Role == policy.RoleAdmin && actor != policy.RoleOwner:
 		return policy.Invalid("actor not authorized: only an owner can grant the admin role")
 	}
@@ -153,7 +152,7 @@ func parseRemoveMember(c *policy.Candidate) (*RemoveMember, policy.Verdict) {
 func (r *RemoveMember) authorize(author nostr.PubKey, actor, target policy.Role) policy.Verdict {
 	switch {
 	case !actor.Moderates():
-		return notModerator
+		return NotModerator
 	case author == r.Target:
 		return policy.Invalid("actor not authorized: cannot remove yourself")
 	case target == "":
@@ -279,3 +278,6 @@ func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 	}
 	return Left, Remove(ctx, tx, tx.Actor)
 }
+
+// NotModerator rejects a command that needs an owner or admin. Buzz defines its text.
+var NotModerator = policy.Invalid("actor not authorized: must be admin or owner")

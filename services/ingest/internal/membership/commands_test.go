@@ -5,12 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -70,7 +70,7 @@ func TestAddMember_AtomicAndIdempotent(t *testing.T) {
 
 func TestCommands_EnforceRoles(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	for name, role := range map[string]policy.Role{
 		"other": policy.RoleOwner, "admin": policy.RoleAdmin, "admin2": policy.RoleAdmin, "member": policy.RoleMember,
 	} {
@@ -80,14 +80,14 @@ func TestCommands_EnforceRoles(t *testing.T) {
 	ok := policy.Verdict{}
 	role := func(r string) nostrtest.Option { return nostrtest.Tag("role", r) }
 	replies := func(value string) nostrtest.Option { return nostrtest.Tag("thread_replies_in_channel", value) }
-	notModerator := invalid("actor not authorized: must be admin or owner")
+	NotModerator := invalid("actor not authorized: must be admin or owner")
 	for _, c := range []struct {
 		name, by string
 		kind     nostr.Kind
 		opts     []nostrtest.Option
 		want     policy.Verdict
 	}{
-		{"member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, notModerator},
+		{"member adds", "member", 9030, []nostrtest.Option{storetest.P("x")}, NotModerator},
 		{"non-member adds", "outsider", 9030, []nostrtest.Option{storetest.P("x")}, policy.NotMember},
 		{
 			"admin adds an admin", "admin", 9030,
@@ -97,7 +97,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{"admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
 		{"owner adds an admin", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("admin")}, ok},
 		{"adding again keeps the role", "owner", 9030, []nostrtest.Option{storetest.P("two")}, ok},
-		{"member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, notModerator},
+		{"member removes", "member", 9031, []nostrtest.Option{storetest.P("one")}, NotModerator},
 		{
 			"admin removes an admin", "admin", 9031,
 			[]nostrtest.Option{storetest.P("admin2")},
@@ -159,7 +159,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		},
 		{"admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
 		{"admin sets thread display", "admin", 9033, []nostrtest.Option{replies("off")}, ok},
-		{"member sets thread display", "one", 9033, []nostrtest.Option{replies("false")}, notModerator},
+		{"member sets thread display", "one", 9033, []nostrtest.Option{replies("false")}, NotModerator},
 		{"non-member leaves", "outsider", 28936, []nostrtest.Option{nostrtest.Tag("-")}, policy.NotMember},
 		{"owner leaves", "owner", 28936, []nostrtest.Option{nostrtest.Tag("-")}, invalid("relay owner cannot leave")},
 		{"member leaves", "one", 28936, []nostrtest.Option{nostrtest.Tag("-")}, membership.Left},

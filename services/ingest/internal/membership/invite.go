@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -69,7 +71,8 @@ var (
 	ErrInviteUsedUp   = errors.New("invite has no uses left")
 	ErrAlreadyMember  = errors.New("user is already a member")
 	ErrPolicyRequired = errors.New("join policy not accepted")
-	ErrTooManyInvites = errors.New("too many open invites")
+	ErrTooManyInvites = fault.New(fault.Restricted, fmt.Sprintf("at most %d invites can be open", MaxInvites)).
+				WithCode(errcode.LimitReached)
 )
 
 // Invite is a newly created invite.

@@ -3,18 +3,16 @@ package membership
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -41,55 +39,39 @@ WHERE community_id = $1 AND role <> 'owner' AND substring(code_hash FOR octet_le
 
 var errNoSuchInvite = fault.New(fault.NotFound, "invite not found")
 
-// ListInvites returns the invites that can still be claimed.
-func (s *InviteServer) ListInvites(
-	ctx context.Context, req *ingestv1.ListInvitesRequest,
-) (*ingestv1.ListInvitesResponse, error) {
-	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
-	if err != nil {
-		return nil, err
-	}
-	resp := &ingestv1.ListInvitesResponse{}
-	err = s.Store.db.Precheck(ctx, req.GetCommunity(), actor, func(r txn.Reader) error {
+// ListInvites implements api.ListInvites.
+func (s *Store) ListInvites(ctx context.Context, c httpapi.Caller, _ api.Empty) (list api.InviteList, err error) {
+	err = s.db.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
 		err := requireModerator(ctx, r)
 		if err != nil {
 			return err
 		}
 		rows, _ := r.Conn.Query(ctx, sqlListInvites, r.Community) // CollectRows reports the error
-		resp.Invites, err = pgx.CollectRows(rows, scanOpenInvite)
+		list.Invites, err = pgx.CollectRows(rows, scanOpenInvite)
 		return err
 	})
-	if err != nil {
-		return nil, inviteError(err)
-	}
-	return resp, nil
+	return list, err
 }
 
-func scanOpenInvite(row pgx.CollectableRow) (*ingestv1.OpenInvite, error) {
-	invite := &ingestv1.OpenInvite{}
-	var hash []byte
+func scanOpenInvite(row pgx.CollectableRow) (invite api.Invite, err error) {
+	var hash, creator []byte
 	var expiresAt time.Time
-	if err := row.Scan(&hash, &invite.Role, &invite.CreatedBy, &expiresAt, &invite.Uses, &invite.MaxUses); err != nil {
-		return nil, fmt.Errorf("read invite: %w", err)
+	if err := row.Scan(&hash, &invite.Role, &creator, &expiresAt, &invite.Uses, &invite.MaxUses); err != nil {
+		return invite, fmt.Errorf("read invite: %w", err)
 	}
-	invite.Id = hex.EncodeToString(hash[:inviteIDBytes])
-	invite.ExpiresAt = timestamppb.New(expiresAt)
+	invite.ID = hex.EncodeToString(hash[:inviteIDBytes])
+	invite.CreatedBy = nostr.PubKey(creator)
+	invite.ExpiresAt = expiresAt.Unix()
 	return invite, nil
 }
 
-// RevokeInvite deletes an invite. Those who have claimed it remain members.
-func (s *InviteServer) RevokeInvite(
-	ctx context.Context, req *ingestv1.RevokeInviteRequest,
-) (*ingestv1.RevokeInviteResponse, error) {
-	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
-	if err != nil {
-		return nil, err
-	}
-	id, err := hex.DecodeString(req.GetId())
+// RevokeInvite implements api.RevokeInvite.
+func (s *Store) RevokeInvite(ctx context.Context, c httpapi.Caller, in api.InviteRef) (out api.Empty, err error) {
+	id, err := hex.DecodeString(in.ID)
 	if err != nil || len(id) != inviteIDBytes {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("an invite ID has %d hex digits", 2*inviteIDBytes))
+		return out, fault.New(fault.Invalid, fmt.Sprintf("an invite ID has %d hex digits", 2*inviteIDBytes))
 	}
-	_, err = AsModerator(ctx, s.Store.db, req.GetCommunity(), actor, func(tx *txn.Tx) error {
+	_, err = AsModerator(ctx, s.db, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
 		tag, err := tx.Conn.Exec(ctx, sqlRevokeInvite, tx.Community, id)
 		if err != nil {
 			return fmt.Errorf("revoke invite: %w", err)
@@ -100,11 +82,5 @@ func (s *InviteServer) RevokeInvite(
 		tx.Audit(audit.InviteRevoked, audit.Object{Type: "invite", ID: hex.EncodeToString(id)})
 		return nil
 	})
-	switch {
-	case errors.Is(err, errNoSuchInvite):
-		return nil, errNoSuchInvite
-	case err != nil:
-		return nil, inviteError(err)
-	}
-	return &ingestv1.RevokeInviteResponse{}, nil
+	return out, err
 }

@@ -5,142 +5,143 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"net/url"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	defaultInviteTTL = 72 * time.Hour
-	minInviteTTL     = time.Second
-	maxInviteTTL     = 30 * 24 * time.Hour
-	maxUses          = 10_000
-	maxCodeBytes     = 256
-)
+const maxCodeBytes = 256
 
-// InviteServer implements ingestv1.InviteServiceServer. It is safe for concurrent use.
-type InviteServer struct {
-	ingestv1.UnimplementedInviteServiceServer
-	Store *Store
+// Handle registers the operations on invites and on the join policy.
+func (s *Store) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.CreateInvite, s.createInvite)
+	httpapi.Handle(m, api.CreateInviteEvent, s.createInviteEvent)
+	httpapi.Handle(m, api.ListInvites, s.ListInvites)
+	httpapi.Handle(m, api.RevokeInvite, s.RevokeInvite)
+	httpapi.Handle(m, api.ClaimInvite, s.claimInvite)
+	httpapi.Handle(m, api.GetJoinPolicy, s.getJoinPolicy)
+	httpapi.Handle(m, api.AcceptJoinPolicy, s.acceptJoinPolicy)
+	var p JoinPolicy
+	if s.joinPolicy != nil {
+		p = *s.joinPolicy
+	}
+	m.HandleRaw(policyPage("Terms", p.Terms), api.GetTerms, api.GetBuzzTerms)
+	m.HandleRaw(policyPage("Privacy", p.Privacy), api.GetPrivacy, api.GetBuzzPrivacy)
 }
 
-// MintInvite creates an invite code.
-func (s *InviteServer) MintInvite(
-	ctx context.Context, req *ingestv1.MintInviteRequest,
-) (*ingestv1.MintInviteResponse, error) {
-	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
-	if err != nil {
-		return nil, err
+// buzzError returns an error whose message is its code, as Buzz's clients expect.
+func buzzError(reason fault.Reason, code errcode.Code) *fault.Error {
+	return fault.New(reason, string(code)).WithCode(code)
+}
+
+var errNoJoinPolicy = buzzError(fault.NotFound, errcode.JoinPolicyNotConfigured)
+
+func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.InviteRequest) (api.NewInvite, error) {
+	ttl := api.DefaultInviteTTL
+	if in.TTLSeconds != nil {
+		ttl = time.Duration(*in.TTLSeconds) * time.Second
 	}
-	ttl := defaultInviteTTL
-	if d := req.GetTtl(); d != nil {
-		ttl = d.AsDuration()
-		if !d.IsValid() || ttl < minInviteTTL || ttl > maxInviteTTL {
-			return nil, fault.New(fault.Invalid,
-				fmt.Sprintf("invite TTL must be between %d and %d seconds", minInviteTTL/time.Second, maxInviteTTL/time.Second))
+	uses := 0
+	if in.MaxUses != nil {
+		uses = int(*in.MaxUses)
+	}
+	role := cmp.Or(policy.Role(in.Role), policy.RoleMember)
+	invite, err := s.MintInvite(ctx, int64(c.Community), c.PubKey, role, ttl, uses)
+	return api.NewInvite{
+		Code: invite.Code, ExpiresAt: invite.ExpiresAt.Unix(), MaxUses: in.MaxUses, UsesRemaining: in.MaxUses,
+		URL: c.SignedOrigin().String() + c.PathPrefix + "/invite/" + url.PathEscape(invite.Code),
+	}, err
+}
+
+func (s *Store) createInviteEvent(ctx context.Context, c httpapi.Caller, _ api.Empty) (api.RawEvent, error) {
+	invite, err := s.MintInvite(ctx, int64(c.Community), c.PubKey, policy.RoleMember, api.DefaultInviteTTL, 0)
+	switch {
+	case err != nil:
+		return nil, err
+	case invite.Event == nil:
+		return nil, fault.New(fault.Unsupported, "the relay has no key")
+	}
+	return invite.Event.AppendJSON(nil), nil
+}
+
+func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim) (api.Claimed, error) {
+	out := api.Claimed{Status: "joined", CommunityID: c.CommunityUUID, Host: c.SignedOrigin().Host}
+	if len(in.Code) > maxCodeBytes {
+		return out, buzzError(fault.Restricted, errcode.InviteInvalid)
+	}
+	role, err := s.ClaimInvite(ctx,
+		Claim{Community: int64(c.Community), PubKey: c.PubKey, Code: in.Code, Receipt: in.Receipt})
+	out.Role = string(role)
+	switch {
+	case errors.Is(err, ErrAlreadyMember):
+		out.Status = "already_member"
+		return out, nil
+	case errors.Is(err, ErrInviteInvalid):
+		return out, buzzError(fault.Restricted, errcode.InviteInvalid)
+	case errors.Is(err, ErrInviteExpired):
+		return out, buzzError(fault.Restricted, errcode.InviteExpired)
+	case errors.Is(err, ErrInviteUsedUp):
+		return out, buzzError(fault.Restricted, errcode.InviteExhausted)
+	case errors.Is(err, ErrPolicyRequired):
+		return out, buzzError(fault.Restricted, errcode.JoinPolicyRequired)
+	case errors.Is(err, ErrBanned):
+		return out, fault.Wrap(fault.Blocked, policy.Banned.Message, err)
+	}
+	return out, err
+}
+
+func (s *Store) getJoinPolicy(context.Context, httpapi.Caller, api.Empty) (out api.JoinPolicyResponse, err error) {
+	if p := s.joinPolicy; p != nil {
+		out.Policy = &api.JoinPolicy{Terms: p.Terms, Privacy: p.Privacy, RequiresAge: p.Age, Version: p.Version()}
+	}
+	return out, nil
+}
+
+// acceptJoinPolicy does not validate the code, because unauthenticated callers could use that to probe
+// for valid ones.
+func (s *Store) acceptJoinPolicy(
+	_ context.Context, c httpapi.Caller, in api.PolicyAcceptance,
+) (out api.PolicyReceipt, err error) {
+	switch {
+	case s.joinPolicy == nil:
+		return out, errNoJoinPolicy
+	case in.Code == "" || len(in.Code) > maxCodeBytes:
+		return out, fault.New(fault.Invalid, fmt.Sprintf("code must have 1 to %d bytes", maxCodeBytes))
+	}
+	receipt, problem := s.joinPolicy.Accept(int64(c.Community), in.Code, in.Version, in.AgeConfirmed)
+	if problem != "" {
+		return out, &httpapi.DetailedError{
+			Cause: buzzError(fault.Invalid, errcode.JoinPolicyNotAccepted), Details: api.ErrorDetails{Reason: problem},
 		}
 	}
-	if req.GetMaxUses() > maxUses {
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("max_uses must be at most %d", maxUses))
-	}
-	role := cmp.Or(policy.Role(req.GetRole()), policy.RoleMember)
-	if role != policy.RoleMember && role != policy.RoleGuest {
-		return nil, fault.New(fault.Invalid, "an invite's role must be member or guest")
-	}
-	invite, err := s.Store.MintInvite(ctx, req.GetCommunity(), actor, role, ttl, int(req.GetMaxUses()))
-	if err != nil {
-		return nil, inviteError(err)
-	}
-	resp := &ingestv1.MintInviteResponse{Code: invite.Code, ExpiresAt: timestamppb.New(invite.ExpiresAt)}
-	if invite.Event != nil {
-		resp.Event = invite.Event.AppendJSON(nil)
-	}
-	return resp, nil
+	return api.PolicyReceipt{Receipt: receipt}, nil
 }
 
-// ClaimInvite adds a member. An unusable code is reported in the response, not as an error.
-func (s *InviteServer) ClaimInvite(
-	ctx context.Context, req *ingestv1.ClaimInviteRequest,
-) (*ingestv1.ClaimInviteResponse, error) {
-	pubkey, err := nostrpb.Fixed[nostr.PubKey](req.GetPubkey(), "pubkey")
-	if err != nil {
-		return nil, err
+// policyPage serves unrendered Markdown as an HTML page.
+func policyPage(title, text string) httpapi.RawHandler {
+	page := fmt.Sprintf(`<!doctype html>
+<meta charset="utf-8">
+<title>%s</title>
+<pre style="white-space: pre-wrap">%s</pre>
+`, title, html.EscapeString(text))
+	return func(w http.ResponseWriter, _ *http.Request) error {
+		if text == "" {
+			return errNoJoinPolicy
+		}
+		h := w.Header()
+		h.Set("Content-Type", "text/html; charset=utf-8")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
+		h.Set("Cache-Control", "no-cache")
+		_, _ = io.WriteString(w, page) // fails only if the client has disconnected
+		return nil
 	}
-	if len(req.GetCode()) > maxCodeBytes {
-		return &ingestv1.ClaimInviteResponse{Outcome: ingestv1.ClaimOutcome_CLAIM_OUTCOME_INVALID}, nil
-	}
-	role, err := s.Store.ClaimInvite(ctx, Claim{
-		Community: req.GetCommunity(), PubKey: pubkey, Code: req.GetCode(), Receipt: req.GetPolicyReceipt(),
-	})
-	resp := &ingestv1.ClaimInviteResponse{Role: string(role)}
-	switch {
-	case err == nil:
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_JOINED
-	case errors.Is(err, ErrAlreadyMember):
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_ALREADY_MEMBER
-	case errors.Is(err, ErrInviteInvalid):
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_INVALID
-	case errors.Is(err, ErrInviteExpired):
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_EXPIRED
-	case errors.Is(err, ErrInviteUsedUp):
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_USED_UP
-	case errors.Is(err, ErrPolicyRequired):
-		resp.Outcome = ingestv1.ClaimOutcome_CLAIM_OUTCOME_POLICY_REQUIRED
-	default:
-		return nil, inviteError(err)
-	}
-	return resp, nil
-}
-
-// GetJoinPolicy returns the join policy, if one is configured.
-func (s *InviteServer) GetJoinPolicy(
-	context.Context, *ingestv1.GetJoinPolicyRequest,
-) (*ingestv1.GetJoinPolicyResponse, error) {
-	p := s.Store.joinPolicy
-	if p == nil {
-		return &ingestv1.GetJoinPolicyResponse{}, nil
-	}
-	return &ingestv1.GetJoinPolicyResponse{Policy: &ingestv1.JoinPolicy{
-		TermsMarkdown: p.Terms, PrivacyMarkdown: p.Privacy, AgeAttestationRequired: p.Age,
-		Version: p.Version(),
-	}}, nil
-}
-
-// AcceptJoinPolicy issues a receipt. It does not validate the code, because unauthenticated callers
-// could use that to probe for valid ones.
-func (s *InviteServer) AcceptJoinPolicy(
-	_ context.Context, req *ingestv1.AcceptJoinPolicyRequest,
-) (*ingestv1.AcceptJoinPolicyResponse, error) {
-	switch {
-	case s.Store.joinPolicy == nil:
-		return nil, fault.New(fault.NotFound, "join_policy_not_configured")
-	case req.GetCode() == "" || len(req.GetCode()) > maxCodeBytes:
-		return nil, fault.New(fault.Invalid, fmt.Sprintf("code must have 1 to %d bytes", maxCodeBytes))
-	}
-	receipt, problem := s.Store.joinPolicy.Accept(req.GetCommunity(), req.GetCode(), req.GetVersion(),
-		req.GetAgeConfirmed())
-	if problem != "" {
-		return nil, fault.New(fault.Invalid, "join_policy_not_accepted: "+problem)
-	}
-	return &ingestv1.AcceptJoinPolicyResponse{Receipt: receipt}, nil
-}
-
-// inviteError converts a store error to a client-facing fault.
-func inviteError(err error) error {
-	switch {
-	case errors.Is(err, ErrNotModerator):
-		return fault.Wrap(fault.Restricted, "only relay owners and admins can manage invites", err)
-	case errors.Is(err, ErrTooManyInvites):
-		return fault.Wrap(fault.Restricted, fmt.Sprintf("at most %d invites can be open", MaxInvites), err)
-	case errors.Is(err, ErrBanned):
-		return fault.Wrap(fault.Blocked, policy.Banned.Message, err)
-	}
-	return txn.RPCError(err, "handle invites")
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -22,7 +22,7 @@ import (
 
 func TestInvite_Lifecycle(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	f.PutMember(closed, "member", policy.RoleMember)
 	owner := nostrtest.PubKey("owner")
 	mint := func(ttl time.Duration, uses int) membership.Invite {
@@ -185,7 +185,7 @@ func TestInvite_RevokedWithCreatorRole(t *testing.T) {
 
 func TestJoin_ReplayReflectsCurrentMembership(t *testing.T) {
 	f := storetest.New(t).WithKey()
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
 	join := f.Command(closed, "bob", nostr.KindRelayJoinRequest, nostrtest.Tag("claim", invite.Code))

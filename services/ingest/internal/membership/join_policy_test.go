@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -18,8 +18,8 @@ func TestJoinPolicy_RequiredToClaimInvite(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	joinPolicy := membership.NewJoinPolicy("Be kind.", "", false, []byte("secret"))
 	f.Configure(func(c *storetest.Config) { c.JoinPolicy = joinPolicy })
-	closed, other := f.NewCommunity("closed.example", communities.AccessClosed),
-		f.NewCommunity("other.example", communities.AccessClosed)
+	closed, other := f.NewCommunity("closed.example", api.AccessClosed),
+		f.NewCommunity("other.example", api.AccessClosed)
 	invite, err := f.Members.MintInvite(t.Context(), closed, nostrtest.PubKey("owner"), policy.RoleMember, time.Hour, 2)
 	require.NoError(t, err)
 	claim := func(name, code, receipt string) error {

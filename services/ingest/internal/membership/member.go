@@ -8,6 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -54,7 +56,8 @@ WHERE a.community_id = $1 AND a.pubkey = $2 AND ` + access.Admitted("$1", "$2")
 
 var (
 	// ErrNotModerator means that the actor is not an owner or admin of the community, or is banned.
-	ErrNotModerator = errors.New("actor is not a moderator")
+	ErrNotModerator = fault.New(fault.Restricted, "only relay owners and admins can do this").
+			WithCode(errcode.ModeratorRequired)
 	// ErrBanned means that the user is banned from the community.
 	ErrBanned = errors.New("user is banned")
 )

@@ -30,7 +30,6 @@ func (s *Store) Register(r *command.Registry) {
 	command.Register(r, addMemberHandler)
 	command.Register(r, removeMemberHandler)
 	command.Register(r, changeRoleHandler)
-	command.Register(r, setProfileHandler)
 	command.Register(r, s.joinHandler())
 	command.Register(r, leaveHandler)
 }

@@ -2,14 +2,16 @@ package moderation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -18,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -52,13 +55,6 @@ ON CONFLICT DO NOTHING`
 
 	// Index: blocked_networks_pkey.
 	sqlUnblockNetwork = `DELETE FROM ingest.blocked_networks WHERE community_id = $1 AND network = $2`
-
-	// A NULL argument leaves its column unchanged. Index: communities_pkey.
-	sqlUpdateSettings = `
-UPDATE ingest.communities
-SET name = coalesce($2, name), description = coalesce($3, description), icon = coalesce($4, icon),
-    min_pow = coalesce($5, min_pow)
-WHERE id = $1`
 )
 
 // MaxNetworks is the maximum number of blocked networks per community. Every gateway keeps them in
@@ -66,7 +62,8 @@ WHERE id = $1`
 const MaxNetworks = 1024
 
 // ErrTooManyNetworks means that the community already blocks MaxNetworks networks.
-var ErrTooManyNetworks = errors.New("too many blocked networks")
+var ErrTooManyNetworks = fault.New(fault.Restricted, fmt.Sprintf("at most %d networks can be blocked", MaxNetworks)).
+	WithCode(errcode.LimitReached)
 
 // OwnerBanned rejects allowing an agent that would remain banned through its owner.
 var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first")
@@ -312,25 +309,13 @@ func UnblockNetwork(network netip.Prefix) Change {
 	}
 }
 
-// Settings holds the community settings that moderators can change. Nil fields are left unchanged.
-type Settings struct {
-	// Name, About and Icon appear in the NIP-11 document.
-	Name, About, Icon *string
-	// MinPow is the minimum proof-of-work difficulty in bits (NIP-13), from 0 to 64.
-	MinPow *int16
-}
-
-// UpdateSettings changes the community's settings.
-func UpdateSettings(s Settings) Change {
-	object := audit.Community().With("setting", "profile")
-	if s.MinPow != nil {
-		object = audit.Community().With("min_pow", strconv.Itoa(int(*s.MinPow)))
-	}
+// UpdateSettings changes settings that any moderator may change.
+func UpdateSettings(change api.Settings) Change {
 	return Change{
 		entry:  modlog.Entry{Action: modlog.Describe},
-		action: audit.CommunityUpdated, object: object,
+		action: audit.CommunityUpdated, object: settings.Object(change),
 		apply: func(ctx context.Context, tx *changeTx) error {
-			return tx.Exec(ctx, "update settings", sqlUpdateSettings, tx.Community, s.Name, s.About, s.Icon, s.MinPow)
+			return settings.Apply(ctx, tx.Tx, api.Moderator, change)
 		},
 	}
 }

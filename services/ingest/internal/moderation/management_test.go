@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
@@ -42,7 +42,7 @@ WHERE actor = $1 AND command_id IS NULL AND reason = 'because'`,
 
 func TestModerate_RequiresModerator(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	for name, role := range map[string]policy.Role{"admin": "admin", "member": "member"} {
 		_, err := f.Communities.PutMember(t.Context(), f.Community, nostrtest.PubKey(name), role)
 		require.NoError(t, err)
@@ -176,7 +176,7 @@ func TestBanPubKey_WaitsForBatchesInFlight(t *testing.T) {
 
 func TestBanEvent_ErasesAndBlocksEvent(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	bad := f.Candidate("bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
 	kept, elsewhere := f.Candidate("bob"),
 		f.CandidateIn(second, "bob", nostrtest.Kind(30023), nostrtest.Tag("d", "x"), nostrtest.Tag("t", "x"))
@@ -230,7 +230,7 @@ WHERE c.h = 'hive' AND ingest.unpack(e.body)::jsonb ->> 'content' = $1`,
 
 func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	reaction := func(community int64, content string) *policy.Candidate {
 		return f.CandidateIn(community, "bob", nostrtest.Kind(7), nostrtest.Content(content))
 	}

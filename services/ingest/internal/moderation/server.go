@@ -2,173 +2,155 @@ package moderation
 
 import (
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
+	"math"
 	"net/netip"
-	"net/url"
 	"strings"
-	"time"
-	"unicode/utf8"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
-	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
-	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-const (
-	maxNameBytes        = 256
-	maxDescriptionBytes = 4096
-	maxIconBytes        = 2048
-	maxPowBits          = 64
-	maxTokenTTL         = time.Hour
-)
+// Handle registers the NIP-86 methods that change a community.
+func (s *Store) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ApplyManagement, s.manage) }
 
-// Server implements ingestv1.ModerationServiceServer. It is safe for concurrent use.
-type Server struct {
-	ingestv1.UnimplementedModerationServiceServer
-	Store *Store
-	// Now is the clock used to validate token expirations.
-	Now func() time.Time
+func (s *Store) manage(
+	ctx context.Context, c httpapi.Caller, body api.Verbatim[api.ManagementCall],
+) (out api.ManagementResult, err error) {
+	var call api.ManagementCall
+	if err := json.Unmarshal(body, &call); err != nil {
+		return out, fault.Wrap(fault.Invalid, "the body must be an object with a method and an array of params", err)
+	}
+	p := &params{method: call.Method, rest: call.Params, address: c.IP}
+	change := p.change()
+	reason := p.reason()
+	if p.err != nil {
+		return out, p.err
+	}
+	result, err := s.Moderate(ctx, Request{Community: int64(c.Community), Actor: c.PubKey, Reason: reason}, change)
+	return api.ManagementResult{Result: json.RawMessage("true"), AdmittedBy: result.AdmittedBy}, err
 }
 
-// Moderate applies one NIP-86 change.
-func (s *Server) Moderate(ctx context.Context, req *ingestv1.ModerateRequest) (*ingestv1.ModerateResponse, error) {
-	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
-	if err != nil {
-		return nil, err
-	}
-	if err := checkText(req.GetReason(), "reason", maxReasonBytes); err != nil {
-		return nil, err
-	}
-	change, err := parseChange(req)
-	if err != nil {
-		return nil, err
-	}
-	caller := Request{Community: req.GetCommunity(), Actor: actor, Reason: req.GetReason()}
-	result, err := s.Store.Moderate(ctx, caller, change)
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	resp := &ingestv1.ModerateResponse{AclVersion: result.ACLVersion}
-	if result.AdmittedBy != nil {
-		resp.AdmittedBy = result.AdmittedBy[:]
-	}
-	return resp, nil
+// params reads the parameters of a NIP-86 call in order, and keeps the first error.
+type params struct {
+	method  string
+	rest    []json.RawMessage
+	address netip.Addr // the caller's
+	err     error
 }
 
-// maxRequestID is the maximum length of ConsumeToken's idempotency key, in bytes.
-const maxRequestID = 64
-
-// ConsumeToken marks a NIP-98 token as used.
-func (s *Server) ConsumeToken(
-	ctx context.Context, req *ingestv1.ConsumeTokenRequest,
-) (*ingestv1.ConsumeTokenResponse, error) {
-	id, err := nostrpb.Fixed[nostr.ID](req.GetEventId(), "event_id")
-	if err != nil {
-		return nil, err
-	}
-	expires := req.GetExpiresAt()
-	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
-		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
-	}
-	if len(req.GetRequestId()) > maxRequestID {
-		return nil, fault.New(fault.Invalid, "request_id is too long")
-	}
-	err = tokens.Consume(ctx, s.Store.db.DB, req.GetCommunity(), id, expires.AsTime(), req.GetRequestId())
-	if err != nil {
-		return nil, rpcError(err)
-	}
-	return &ingestv1.ConsumeTokenResponse{}, nil
-}
-
-func parseChange(req *ingestv1.ModerateRequest) (Change, error) {
-	switch c := req.GetChange().(type) {
-	case *ingestv1.ModerateRequest_BanPubkey:
-		return parseKeyChange(c.BanPubkey, "ban_pubkey", BanPubKey)
-	case *ingestv1.ModerateRequest_UnbanPubkey:
-		return parseKeyChange(c.UnbanPubkey, "unban_pubkey", UnbanPubKey)
-	case *ingestv1.ModerateRequest_AllowPubkey:
-		return parseKeyChange(c.AllowPubkey, "allow_pubkey", AllowPubKey)
-	case *ingestv1.ModerateRequest_UnallowPubkey:
-		return parseKeyChange(c.UnallowPubkey, "unallow_pubkey", UnallowPubKey)
-	case *ingestv1.ModerateRequest_AssignRole:
-		return parseKeyChange(c.AssignRole.GetPubkey(), "pubkey", func(key nostr.PubKey) Change {
-			return AssignRole(key, policy.Role(c.AssignRole.GetRole()))
-		})
-	case *ingestv1.ModerateRequest_BanEvent:
-		return parseKeyChange(c.BanEvent, "ban_event", BanEvent)
-	case *ingestv1.ModerateRequest_AllowEvent:
-		return parseKeyChange(c.AllowEvent, "allow_event", AllowEvent)
-	case *ingestv1.ModerateRequest_AllowKind:
-		return parseKindChange(c.AllowKind, AllowKind)
-	case *ingestv1.ModerateRequest_DisallowKind:
-		return parseKindChange(c.DisallowKind, DisallowKind)
-	case *ingestv1.ModerateRequest_BlockIp:
-		return parseNetworkChange(c.BlockIp, BlockNetwork)
-	case *ingestv1.ModerateRequest_UnblockIp:
-		return parseNetworkChange(c.UnblockIp, UnblockNetwork)
-	}
-	settings, err := parseSettings(req)
-	if err != nil {
-		return Change{}, err
-	}
-	return UpdateSettings(settings), nil
-}
-
-func parseSettings(req *ingestv1.ModerateRequest) (settings Settings, err error) {
-	switch c := req.GetChange().(type) {
-	case *ingestv1.ModerateRequest_Name:
-		settings.Name = &c.Name
-		err = checkText(c.Name, "name", maxNameBytes)
-	case *ingestv1.ModerateRequest_Description:
-		settings.About = &c.Description
-		err = checkText(c.Description, "description", maxDescriptionBytes)
-	case *ingestv1.ModerateRequest_Icon:
-		settings.Icon = &c.Icon
-		err = checkIcon(c.Icon)
-	case *ingestv1.ModerateRequest_MinPow:
-		if c.MinPow > maxPowBits {
-			return settings, fault.New(fault.Invalid, fmt.Sprintf("min_pow must be at most %d bits", maxPowBits))
+// change reads the parameters of one of api.ManagementChanges, up to the optional reason.
+func (p *params) change() Change {
+	switch p.method {
+	case "banpubkey":
+		return BanPubKey(p.key())
+	case "unbanpubkey":
+		return UnbanPubKey(p.key())
+	case "allowpubkey":
+		return AllowPubKey(p.key())
+	case "unallowpubkey":
+		return UnallowPubKey(p.key())
+	case "assignrole":
+		if len(p.rest) == 1 {
+			p.fail("assignrole requires a key and a role")
 		}
-		settings.MinPow = new(int16(c.MinPow))
-	default:
-		return settings, fault.New(fault.Invalid, "change is required")
+		return AssignRole(p.key(), policy.Role(p.text()))
+	case "banevent":
+		return BanEvent(p.key())
+	case "allowevent":
+		return AllowEvent(p.key())
+	case "allowkind":
+		return AllowKind(nostr.Kind(p.number("a kind", math.MaxUint16)))
+	case "disallowkind":
+		return DisallowKind(nostr.Kind(p.number("a kind", math.MaxUint16)))
+	case "blockip":
+		network := p.network()
+		if network.Contains(p.address) {
+			p.fail("the network contains your own address, " + p.address.String() + ", so you could not unblock it")
+		}
+		return BlockNetwork(network)
+	case "unblockip":
+		return UnblockNetwork(p.network())
+	case "changerelayname":
+		return UpdateSettings(api.Settings{Name: new(p.text())})
+	case "changerelaydescription":
+		return UpdateSettings(api.Settings{Description: new(p.text())})
+	case "changerelayicon":
+		return UpdateSettings(api.Settings{Icon: new(p.text())})
+	case "changerelayminpow":
+		return UpdateSettings(api.Settings{MinPow: new(p.number("a difficulty", api.MaxPowBits))})
 	}
-	return settings, err
+	p.fail("unknown method: see supportedmethods")
+	return Change{}
 }
 
-func parseKeyChange[K ~[32]byte](b []byte, field string, change func(K) Change) (Change, error) {
-	k, err := nostrpb.Fixed[K](b, field)
+func (p *params) fail(message string) {
+	if p.err == nil {
+		p.err = fault.New(fault.Invalid, message)
+	}
+}
+
+// next decodes the next parameter into v, and reports whether it has that type.
+func (p *params) next(v any) bool {
+	if len(p.rest) == 0 {
+		p.fail(p.method + " requires a parameter")
+		return false
+	}
+	param := p.rest[0]
+	p.rest = p.rest[1:]
+	return string(param) != "null" && json.Unmarshal(param, v) == nil
+}
+
+func (p *params) text() (text string) {
+	if !p.next(&text) {
+		p.fail("a parameter must be a string")
+	}
+	return text
+}
+
+func (p *params) reason() string {
+	if len(p.rest) == 0 || string(p.rest[0]) == "null" {
+		return ""
+	}
+	reason := p.text()
+	if len(reason) > maxReasonBytes || strings.ContainsRune(reason, 0) {
+		p.fail(fmt.Sprintf("reason must be text of at most %d bytes", maxReasonBytes))
+	}
+	return reason
+}
+
+// key reads a public key or an event ID.
+func (p *params) key() [32]byte {
+	id, err := nostr.ParseID(p.text())
 	if err != nil {
-		return Change{}, err
+		p.fail("a key or id must be 64 lowercase hexadecimal digits")
 	}
-	return change(k), nil
+	return id
 }
 
-func parseKindChange(kind uint32, change func(nostr.Kind) Change) (Change, error) {
-	if kind > 65535 {
-		return Change{}, fault.New(fault.Invalid, "kind must be at most 65535")
+func (p *params) number(noun string, maximum int) (n int) {
+	if !p.next(&n) || n < 0 || n > maximum {
+		p.fail(fmt.Sprintf("%s must be a number from 0 to %d", noun, maximum))
 	}
-	return change(nostr.Kind(kind)), nil
+	return n
 }
 
-func parseNetworkChange(text string, change func(netip.Prefix) Change) (Change, error) {
-	network, err := parseNetwork(text)
+func (p *params) network() netip.Prefix {
+	network, err := parseNetwork(p.text())
 	if err != nil {
-		return Change{}, err
+		p.fail(fault.Message(err))
 	}
-	return change(network), nil
+	return network
 }
 
 // parseNetwork parses an IP address or CIDR prefix into canonical form: masked, with IPv4-mapped
 // addresses converted to IPv4. It rejects /0, which would lock out the moderators too.
 func parseNetwork(text string) (netip.Prefix, error) {
-	malformed := fault.New(fault.Invalid, "ip must be an address or a network in CIDR form")
+	malformed := fault.New(fault.Invalid, "the parameter must be an IP address or network, such as 2001:db8::/32")
 	network, err := netip.ParsePrefix(text)
 	if err != nil {
 		addr, err := netip.ParseAddr(text)
@@ -187,40 +169,4 @@ func parseNetwork(text string) (netip.Prefix, error) {
 		return netip.Prefix{}, fault.New(fault.Invalid, "ip must not be a /0 network")
 	}
 	return network.Masked(), nil
-}
-
-func checkText(text, field string, limit int) error {
-	if len(text) > limit || strings.ContainsRune(text, 0) || !utf8.ValidString(text) {
-		return fault.New(fault.Invalid, fmt.Sprintf("%s must be text of at most %d bytes", field, limit))
-	}
-	return nil
-}
-
-// checkIcon accepts an http or https URL, or "" for no icon.
-func checkIcon(icon string) error {
-	if err := checkText(icon, "icon", maxIconBytes); err != nil || icon == "" {
-		return err
-	}
-	if u, err := url.Parse(icon); err != nil || (u.Scheme != "https" && u.Scheme != "http") || u.Host == "" {
-		return fault.New(fault.Invalid, "icon must be an http or https URL")
-	}
-	return nil
-}
-
-// rpcError converts a store error to a client-facing fault.
-func rpcError(err error) error {
-	var rejected *txn.RejectedError
-	switch {
-	case errors.As(err, &rejected):
-		return fault.Wrap(rejected.Verdict.Reason, rejected.Verdict.Message, err)
-	case errors.Is(err, membership.ErrNotModerator):
-		return fault.Wrap(fault.Restricted, "only owners and admins may do this", err)
-	case errors.Is(err, ErrTooManyNetworks):
-		return fault.Wrap(fault.Restricted, fmt.Sprintf("at most %d networks can be blocked", MaxNetworks), err)
-	case errors.Is(err, tokens.ErrReplayed):
-		return fault.Wrap(fault.Restricted, "token was already used", err)
-	case errors.Is(err, txn.ErrNoCommunity):
-		return fault.Wrap(fault.NotFound, "no such community", err)
-	}
-	return txn.RPCError(err, "moderate")
 }

@@ -1,6 +1,5 @@
 // Package moderation implements bans, timeouts, report resolution (NIP-56) and the NIP-86
-// management calls. It also provides replay protection for the NIP-98 tokens that authenticate HTTP
-// requests.
+// management calls.
 //
 // A function that takes a txn.Tx requires the community lock. Moderation works without a
 // relay key, but removed members are then not announced.

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -80,7 +80,7 @@ func Append(ctx context.Context, tx *txn.Tx, e Entry) error {
 }
 
 // Prune deletes up to limit entries older than before and returns the number deleted. It keeps each
-// community's newest tenant.MaxModerationList entries.
+// community's newest api.MaxModerationLimit entries.
 func Prune(ctx context.Context, db txn.DB, before time.Time, limit int) (int, error) {
-	return db.Prune(ctx, "prune moderation log", sqlPrune, before, limit, tenant.MaxModerationList)
+	return db.Prune(ctx, "prune moderation log", sqlPrune, before, limit, api.MaxModerationLimit)
 }

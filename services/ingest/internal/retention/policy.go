@@ -6,20 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/retention"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -31,22 +30,16 @@ SELECT extract(epoch FROM now())::bigint, retention_days, (
     FROM ingest.channels WHERE community_id = $1 AND (retention_days IS NOT NULL OR h = $2))
 FROM ingest.communities WHERE id = $1`
 
-	// The delay gives the operator time to correct a mistake.
-	sqlSetPeriod = `
-WITH channel AS (UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2)
-UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour',
-    retention_days = CASE WHEN $2 = '' THEN greatest($3, 0) ELSE retention_days END
-WHERE id = $1`
+	// Index: channels_h_key.
+	sqlSetChannelPeriod = `UPDATE ingest.channels SET retention_days = nullif($3, -1) WHERE community_id = $1 AND h = $2`
 )
 
 // never is the cutoff of history that is kept forever.
 const never = math.MinInt64
 
-// Server implements ingestv1.RetentionServiceServer and the sweep. It is safe for concurrent use,
+// Server implements the operator's operations on retention, and the sweep. It is safe for concurrent use,
 // also by multiple replicas.
 type Server struct {
-	ingestv1.UnimplementedRetentionServiceServer
-
 	DB          *events.Store
 	Communities *communities.Store
 }
@@ -119,58 +112,80 @@ func (p *policy) expires(e *event) bool {
 	return sentAt < p.cutoff(e.channel) && !retention.Keeps(e.kind)
 }
 
-// UpdateRetention implements ingestv1.RetentionServiceServer.
-func (s *Server) UpdateRetention(
-	ctx context.Context, req *ingestv1.UpdateRetentionRequest,
-) (*ingestv1.UpdateRetentionResponse, error) {
-	p, err := s.update(ctx, req)
-	if errors.Is(err, txn.ErrNoCommunity) {
-		return nil, fault.New(fault.NotFound, "no community has this host")
-	} else if err != nil {
-		return nil, err
-	}
-	resp := &ingestv1.UpdateRetentionResponse{Days: p.days, ChannelDays: map[string]int32{}}
-	for _, c := range p.channels {
-		if c.Days != retention.Default {
-			resp.ChannelDays[c.H] = c.Days
-		}
-	}
-	if req.GetDryRun() {
-		found, err := s.survey(ctx, p)
-		if err != nil {
-			return nil, err
-		}
-		resp.Events = found.events
-		resp.Files = int64(len(found.files))
-		for _, f := range found.files {
-			resp.FileBytes += f.size
-		}
-	}
-	return resp, nil
+// Handle registers the operator's operations. A community's own period is one of its settings.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetRetention, s.Get)
+	httpapi.Handle(m, api.SetChannelRetention, s.SetChannel)
+	httpapi.Handle(m, api.PreviewRetention, s.Preview)
 }
 
-func (s *Server) update(ctx context.Context, req *ingestv1.UpdateRetentionRequest) (*policy, error) {
-	host, err := tenant.NormalizeHost(req.GetHost())
+// Get implements api.GetRetention.
+func (s *Server) Get(ctx context.Context, _ httpapi.Caller, in api.HostQuery) (api.Retention, error) {
+	p, err := s.propose(ctx, api.RetentionChange{Host: in.Host})
 	if err != nil {
-		return nil, fault.Wrap(fault.Invalid, "invalid hostname", err)
+		return api.Retention{}, err
 	}
-	community, err := s.Communities.CommunityByHost(ctx, host)
+	return p.describe(), nil
+}
+
+// SetChannel implements api.SetChannelRetention.
+func (s *Server) SetChannel(ctx context.Context, c httpapi.Caller, in api.RetentionChange) (api.Retention, error) {
+	if in.Channel == "" || in.Days == nil {
+		return api.Retention{}, fault.New(fault.Invalid, "channel and days are required")
+	}
+	p, err := s.propose(ctx, in)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	_, err = s.DB.Modify(ctx, p.community, c.PubKey, func(tx *txn.Tx) error {
+		if err := tx.Exec(ctx, "set retention", sqlSetChannelPeriod, p.community, in.Channel, *in.Days); err != nil {
+			return err
+		}
+		return settings.ScheduleSweep(ctx, tx, in.Channel, int(*in.Days))
+	})
+	return p.describe(), err
+}
+
+// Preview implements api.PreviewRetention.
+func (s *Server) Preview(ctx context.Context, _ httpapi.Caller, in api.RetentionChange) (api.Retention, error) {
+	p, err := s.propose(ctx, in)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	found, err := s.survey(ctx, p)
+	if err != nil {
+		return api.Retention{}, err
+	}
+	out := p.describe()
+	out.Expired = &api.Expired{Events: found.events, Files: int64(len(found.files))}
+	for _, f := range found.files {
+		out.Expired.FileBytes += f.size
+	}
+	return out, nil
+}
+
+// propose returns the policy that a change would give, without saving it.
+func (s *Server) propose(ctx context.Context, in api.RetentionChange) (*policy, error) {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
 	if err != nil {
 		return nil, err
 	}
-	channel := req.GetChannel()
-	days := req.GetDays()
-	p, err := readPolicy(ctx, s.DB.Pool, community, channel)
-	if err != nil || req.Days == nil {
+	if in.Channel != "" && !nostr.ValidChannelID(in.Channel) {
+		return nil, fault.New(fault.Invalid, "channel must be a channel ID")
+	}
+	p, err := readPolicy(ctx, s.DB.Pool, community, in.Channel)
+	if err != nil || in.Days == nil {
 		return p, err
 	}
-	if err := p.set(channel, days); err != nil || req.GetDryRun() {
-		return p, err
+	return p, p.set(in.Channel, *in.Days)
+}
+
+func (p *policy) describe() api.Retention {
+	out := api.Retention{Days: p.days, Channels: map[string]int32{}}
+	for _, c := range p.channels {
+		if c.Days != retention.Default {
+			out.Channels[c.H] = c.Days
+		}
 	}
-	_, err = s.DB.Modify(ctx, community, rpc.Operator(ctx), func(tx *txn.Tx) error {
-		tx.Audit(audit.RetentionUpdated, audit.Community().In(channel).With("days", strconv.Itoa(int(days))))
-		_, err := tx.Conn.Exec(ctx, sqlSetPeriod, community, channel, days)
-		return err
-	})
-	return p, err
+	return out
 }

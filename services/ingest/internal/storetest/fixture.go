@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -22,6 +23,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -63,7 +65,7 @@ func New(tb testing.TB) *Fixture {
 	tb.Helper()
 	f := &Fixture{T: tb, pool: pgtest.NewAs(tb, "apiary_ingest"), Admin: pgtest.New(tb)}
 	f.build()
-	f.Community = f.NewCommunity("one.example", communities.AccessOpen)
+	f.Community = f.NewCommunity("one.example", api.AccessOpen)
 	return f
 }
 
@@ -85,6 +87,7 @@ func (f *Fixture) build() {
 func register(r *command.Registry, channels *channel.Store, members *membership.Store, repositories *repos.Store) {
 	channels.Register(r)
 	members.Register(r)
+	settings.Register(r)
 	moderation.Register(r)
 	repositories.Register(r)
 	workflows.Register(r)

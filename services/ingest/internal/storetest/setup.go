@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -19,7 +20,7 @@ import (
 )
 
 // NewCommunity creates a community owned by "owner" and returns its ID.
-func (f *Fixture) NewCommunity(host, access string) int64 {
+func (f *Fixture) NewCommunity(host string, access api.Access) int64 {
 	f.T.Helper()
 	owner := nostrtest.PubKey("owner")
 	c, err := f.Communities.CreateCommunity(f.T.Context(),
@@ -33,7 +34,7 @@ func (f *Fixture) NewCommunity(host, access string) int64 {
 // members "bob" and "carol".
 func (f *Fixture) NewClosedCommunity() int64 {
 	f.T.Helper()
-	closed := f.NewCommunity("closed.example", communities.AccessClosed)
+	closed := f.NewCommunity("closed.example", api.AccessClosed)
 	f.PutMember(closed, "admin", policy.RoleAdmin)
 	f.PutMember(closed, "second", policy.RoleAdmin)
 	f.PutMember(closed, "bob", policy.RoleMember)

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/postgres"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -75,4 +78,36 @@ func (s *Server) PruneConsumed(ctx context.Context, before time.Time, limit int)
 // PruneConsumedByOperators is like PruneConsumed, but for operator requests.
 func (s *Server) PruneConsumedByOperators(ctx context.Context, before time.Time, limit int) (int, error) {
 	return s.DB.Prune(ctx, "prune operator tokens", sqlPruneOperatorTokens, before, limit)
+}
+
+// Limits of a ConsumeToken request.
+const (
+	maxTokenTTL       = time.Hour
+	maxRequestIDBytes = 64
+)
+
+// ConsumeToken marks a NIP-98 token as used.
+func (s *Server) ConsumeToken(
+	ctx context.Context, req *ingestv1.ConsumeTokenRequest,
+) (*ingestv1.ConsumeTokenResponse, error) {
+	id, err := nostrpb.Fixed[nostr.ID](req.GetEventId(), "event_id")
+	if err != nil {
+		return nil, err
+	}
+	expires := req.GetExpiresAt()
+	if !expires.IsValid() || expires.AsTime().After(s.Now().Add(maxTokenTTL)) {
+		return nil, fault.New(fault.Invalid, "expires_at must be within an hour")
+	}
+	if len(req.GetRequestId()) > maxRequestIDBytes {
+		return nil, fault.New(fault.Invalid, "request_id is too long")
+	}
+	switch err := Consume(ctx, s.DB.DB, req.GetCommunity(), id, expires.AsTime(), req.GetRequestId()); {
+	case errors.Is(err, ErrReplayed):
+		return nil, fault.Wrap(fault.Restricted, "token was already used", err)
+	case errors.Is(err, txn.ErrNoCommunity):
+		return nil, fault.Wrap(fault.NotFound, "no such community", err)
+	case err != nil:
+		return nil, txn.RPCError(err, "record the token")
+	}
+	return &ingestv1.ConsumeTokenResponse{}, nil
 }

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -16,7 +16,7 @@ import (
 
 func TestConsume_RejectsReplay(t *testing.T) {
 	f := storetest.New(t)
-	second := f.NewCommunity("two.example", communities.AccessOpen)
+	second := f.NewCommunity("two.example", api.AccessOpen)
 	at := time.Unix(nostrtest.Epoch, 0)
 	for i, community := range []int64{f.Community, second} {
 		require.NoError(t, tokens.Consume(t.Context(), f.Events.DB, community, nostr.ID{1},

@@ -18,9 +18,10 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -82,12 +83,28 @@ USING (
 WHERE t.community_id = q.community_id AND t.id = q.id`
 )
 
-var errNotFound = fault.New(fault.NotFound, "API token not found")
+var (
+	errNotFound = fault.New(fault.NotFound, "API token not found")
+	errTooMany  = fault.New(fault.Restricted,
+		fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer)).WithCode(errcode.LimitReached)
+	errNotIssuer = fault.New(fault.Restricted,
+		"only owners and admins may list another user's API tokens").WithCode(errcode.ModeratorRequired)
+)
 
-// Server implements ingestv1.TokenServiceServer. It is safe for concurrent use.
+// Server serves the operations on API tokens, and implements ingestv1.TokenServiceServer. It is safe for
+// concurrent use.
 type Server struct {
 	ingestv1.UnimplementedTokenServiceServer
 	DB *events.Store
+	// Now is the clock that validates the expiration of a used NIP-98 token.
+	Now func() time.Time
+}
+
+// Handle registers the operations on API tokens.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.CreateToken, s.CreateToken)
+	httpapi.Handle(m, api.ListTokens, s.ListTokens)
+	httpapi.Handle(m, api.RevokeToken, s.RevokeToken)
 }
 
 // digest returns a secret's public ID and its hash. Secrets have 128 random bits, so a fast hash is
@@ -99,51 +116,44 @@ func digest(secret string) (id string, hash []byte) {
 
 func object(id string) audit.Object { return audit.Object{Type: "token", ID: id} }
 
-func scan(row pgx.Row) (*ingestv1.Token, error) {
-	var t ingestv1.Token
+func scan(row pgx.Row) (t api.Token, err error) {
+	var issuer []byte
 	var created, expires, used time.Time
-	err := row.Scan(&t.Id, &t.Name, &t.Issuer, &t.Scopes, &t.Channels, &created, &expires, &used)
+	err = row.Scan(&t.ID, &t.Name, &issuer, &t.Scopes, &t.Channels, &created, &expires, &used)
+	copy(t.Issuer[:], issuer)
 	t.CreatedAt = created.Unix()
 	t.ExpiresAt = expires.Unix()
 	t.LastUsedAt = used.Unix()
-	return &t, err
+	return t, err
 }
 
 func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
 
-// CreateToken creates a token and returns its secret.
-func (s *Server) CreateToken(
-	ctx context.Context, req *ingestv1.CreateTokenRequest,
-) (*ingestv1.CreateTokenResponse, error) {
-	r := api.TokenRequest{
-		Name: req.GetName(), TTLSeconds: cmp.Or(req.GetTtlSeconds(), int64(api.DefaultTokenTTL/time.Second)),
-		Grant: api.Grant{Scopes: distinct(req.GetScopes()), Channels: distinct(req.GetChannels())},
-	}
-	if err := r.Validate(); err != nil {
-		return nil, fault.New(fault.Invalid, err.Error())
-	}
-	resp := &ingestv1.CreateTokenResponse{}
-	err := s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) error {
-		channels, err := resolveChannels(ctx, tx, r.Channels)
+// CreateToken implements api.CreateToken.
+func (s *Server) CreateToken(ctx context.Context, c httpapi.Caller, in api.TokenRequest) (t api.Token, err error) {
+	scopes := distinct(in.Scopes)
+	ttl := cmp.Or(float64(in.TTLSeconds), api.DefaultTokenTTL.Seconds())
+	_, err = s.DB.Modify(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
+		channels, err := resolveChannels(ctx, tx, distinct(in.Channels))
 		if err != nil {
 			return err
 		}
 		if err := tx.Exec(ctx, "delete unusable tokens", sqlDeleteUnusable, tx.Community, tx.Actor[:]); err != nil {
 			return err
 		}
-		resp.Secret = api.TokenPrefix + rand.Text()
-		id, hash := digest(resp.GetSecret())
-		resp.Token, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
-			tx.Community, tx.Actor[:], id, hash, r.Name, r.Scopes, channels, float64(r.TTLSeconds), MaxPerIssuer))
+		secret := api.TokenPrefix + rand.Text()
+		id, hash := digest(secret)
+		t, err = scan(tx.Conn.QueryRow(ctx, sqlInsert,
+			tx.Community, tx.Actor[:], id, hash, in.Name, scopes, channels, ttl, MaxPerIssuer))
 		if errors.Is(err, pgx.ErrNoRows) {
-			return fault.New(fault.Restricted, fmt.Sprintf("too many API tokens (maximum %d); revoke one first", MaxPerIssuer))
+			return errTooMany
 		}
+		t.Secret = secret
 		// Channel IDs are omitted: the log's readers may not know that a private channel exists.
-		tx.Audit(audit.TokenCreated,
-			object(id).Until(resp.GetToken().GetExpiresAt()).With("scopes", strings.Join(r.Scopes, ",")))
+		tx.Audit(audit.TokenCreated, object(id).Until(t.ExpiresAt).With("scopes", strings.Join(scopes, ",")))
 		return err
 	})
-	return resp, err
+	return t, err
 }
 
 // resolveChannels returns the surrogate keys for a list of distinct h values. It fails in the same way
@@ -158,85 +168,62 @@ func resolveChannels(ctx context.Context, tx *txn.Tx, names []string) (keys []in
 	return keys, nil
 }
 
-// RevokeToken deletes a token.
-func (s *Server) RevokeToken(
-	ctx context.Context, req *ingestv1.RevokeTokenRequest,
-) (*ingestv1.RevokeTokenResponse, error) {
-	if _, err := hex.DecodeString(req.GetId()); err != nil {
-		return nil, errNotFound
-	}
-	return &ingestv1.RevokeTokenResponse{}, s.modify(ctx, req.GetCommunity(), req.GetActor(), func(tx *txn.Tx) error {
+// RevokeToken implements api.RevokeToken.
+func (s *Server) RevokeToken(ctx context.Context, c httpapi.Caller, in api.TokenRef) (out api.Empty, err error) {
+	_, err = s.DB.Modify(ctx, int64(c.Community), c.PubKey, func(tx *txn.Tx) error {
 		role, err := tx.Role(ctx, tx.Actor)
 		if err != nil {
 			return err
 		}
-		tag, err := tx.Conn.Exec(ctx, sqlDelete, tx.Community, req.GetId(), tx.Actor[:], role.Moderates())
+		tag, err := tx.Conn.Exec(ctx, sqlDelete, tx.Community, in.ID, tx.Actor[:], role.Moderates())
 		if err != nil || tag.RowsAffected() == 0 {
 			return cmp.Or[error](err, errNotFound)
 		}
-		tx.Audit(audit.TokenRevoked, object(req.GetId()))
+		tx.Audit(audit.TokenRevoked, object(in.ID))
 		return nil
 	})
+	return out, err
 }
 
-// modify runs fn under the community lock, on behalf of an actor.
-func (s *Server) modify(ctx context.Context, community int64, rawActor []byte, fn func(*txn.Tx) error) error {
-	actor, err := nostrpb.Fixed[nostr.PubKey](rawActor, "actor")
-	if err != nil {
-		return err
-	}
-	_, err = s.DB.Modify(ctx, community, actor, fn)
-	if errors.Is(err, txn.ErrNoCommunity) {
-		return fault.Wrap(fault.NotFound, "", err)
-	}
-	return txn.RPCError(err, "change API tokens")
-}
-
-// ListTokens returns a user's unexpired tokens, oldest first.
-func (s *Server) ListTokens(
-	ctx context.Context, req *ingestv1.ListTokensRequest,
-) (*ingestv1.ListTokensResponse, error) {
-	actor, err := nostrpb.Fixed[nostr.PubKey](req.GetActor(), "actor")
-	if err != nil {
-		return nil, err
-	}
-	own := slices.Equal(req.GetIssuer(), actor[:])
-	resp := &ingestv1.ListTokensResponse{}
-	err = s.DB.Precheck(ctx, req.GetCommunity(), actor, func(r txn.Reader) error {
-		role, err := r.Role(ctx, actor)
+// ListTokens implements api.ListTokens.
+func (s *Server) ListTokens(ctx context.Context, c httpapi.Caller, in api.TokenQuery) (list api.TokenList, err error) {
+	issuer := cmp.Or(in.Issuer, c.PubKey)
+	err = s.DB.Precheck(ctx, int64(c.Community), c.PubKey, func(r txn.Reader) error {
+		role, err := r.Role(ctx, c.PubKey)
 		if err != nil {
 			return err
 		}
-		if !own && !role.Moderates() {
-			return fault.New(fault.Restricted, "only owners and admins may list another user's API tokens")
+		if issuer != c.PubKey && !role.Moderates() {
+			return errNotIssuer
 		}
-		rows, _ := r.Conn.Query(ctx, sqlList, r.Community, req.GetIssuer()) // CollectRows returns the error
-		resp.Tokens, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (*ingestv1.Token, error) {
+		rows, _ := r.Conn.Query(ctx, sqlList, r.Community, issuer[:]) // CollectRows returns the error
+		list.Tokens, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (api.Token, error) {
 			t, err := scan(row)
-			if !own {
-				t.Channels = nil // they may be hidden from the actor
+			if issuer != c.PubKey {
+				t.Channels = nil // they may be hidden from the caller
 			}
 			return t, err
 		})
 		return err
 	})
-	return resp, txn.RPCError(err, "list API tokens")
+	return list, err
 }
 
-// VerifyToken returns the token that a secret belongs to and records its use.
+// VerifyToken returns what a secret permits, and records its use.
 func (s *Server) VerifyToken(
 	ctx context.Context, req *ingestv1.VerifyTokenRequest,
 ) (*ingestv1.VerifyTokenResponse, error) {
 	id, hash := digest(string(req.GetSecret()))
-	resp := &ingestv1.VerifyTokenResponse{}
+	var t api.Token
 	err := s.DB.Precheck(ctx, req.GetCommunity(), nostr.PubKey{}, func(r txn.Reader) (err error) {
-		resp.Token, err = scan(r.Conn.QueryRow(ctx, sqlVerify, r.Community, id, hash))
+		t, err = scan(r.Conn.QueryRow(ctx, sqlVerify, r.Community, id, hash))
 		return err
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, fault.New(fault.AuthRequired, "the API token is invalid, expired or revoked")
 	}
-	return resp, txn.RPCError(err, "verify the API token")
+	return &ingestv1.VerifyTokenResponse{Issuer: t.Issuer[:], Scopes: t.Scopes, Channels: t.Channels},
+		txn.RPCError(err, "verify the API token")
 }
 
 // Prune deletes up to limit tokens that expired before the given time and returns their number.

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -46,12 +47,12 @@ FOR UPDATE OF a`
 // decision is the payload of kinds 46030 and 46031.
 type decision struct {
 	ref     nostr.ID
-	outcome workflow.Status
+	outcome api.RunStatus
 
 	run, channel string // set during execution for the audit record
 }
 
-func decideHandler(kind nostr.Kind, outcome workflow.Status, action audit.Action) command.Handler[*decision] {
+func decideHandler(kind nostr.Kind, outcome api.RunStatus, action audit.Action) command.Handler[*decision] {
 	return command.Handler[*decision]{
 		Kind:    kind,
 		Rules:   rules,
@@ -64,7 +65,7 @@ func decideHandler(kind nostr.Kind, outcome workflow.Status, action audit.Action
 	}
 }
 
-func parseDecision(ev *nostr.Event, outcome workflow.Status) (*decision, policy.Verdict) {
+func parseDecision(ev *nostr.Event, outcome api.RunStatus) (*decision, policy.Verdict) {
 	ref, err := nostr.ParseID(ev.DTag())
 	if err != nil {
 		return nil, policy.Invalid("the d tag must be an approval reference (64 hex digits)")
@@ -79,7 +80,7 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 	var (
 		approver workflow.Approver
 		role     string
-		status   workflow.Status
+		status   api.RunStatus
 		excluded bool
 		inGroup  bool
 	)
@@ -92,9 +93,9 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
 	case !approver.Allows(tx.Actor, role), approver.Group() != "" && !inGroup:
 		return policy.Restricted("not the designated approver for this request"), nil
-	case status != workflow.Pending:
+	case status != api.StatusPending:
 		return policy.Invalid("approval already " + string(status)), nil
-	case excluded && d.outcome == workflow.Granted: // denying it withdraws the request
+	case excluded && d.outcome == api.StatusGranted: // denying it withdraws the request
 		return policy.Restricted("you started this run, so someone else must approve it"), nil
 	}
 	return policy.Response(map[string]any{"status": d.outcome, "run_id": d.run}),

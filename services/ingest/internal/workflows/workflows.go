@@ -6,8 +6,8 @@ package workflows
 import (
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -20,8 +20,8 @@ var rules = policy.CommandRules{Scope: ":workflow", NeedsKey: true}
 func Register(r *command.Registry) {
 	command.Register(r, saveHandler)
 	command.Register(r, triggerHandler)
-	command.Register(r, decideHandler(nostr.KindGrantApproval, workflow.Granted, audit.ApprovalGranted))
-	command.Register(r, decideHandler(nostr.KindDenyApproval, workflow.Denied, audit.ApprovalDenied))
+	command.Register(r, decideHandler(nostr.KindGrantApproval, api.StatusGranted, audit.ApprovalGranted))
+	command.Register(r, decideHandler(nostr.KindDenyApproval, api.StatusDenied, audit.ApprovalDenied))
 }
 
 // parseID accepts only the canonical form, so that one workflow cannot have two addresses.

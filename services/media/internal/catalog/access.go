@@ -11,8 +11,8 @@ import (
 // Both statements use primary keys only.
 var (
 	sqlPublic = `
-SELECT CASE m.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
-FROM ingest.communities c LEFT JOIN media.communities m USING (id) WHERE c.id = $1 AND c.archived_at IS NULL`
+SELECT CASE c.downloads WHEN 'public' THEN true WHEN 'members' THEN false ELSE c.access <> 'closed' END
+FROM ingest.communities c WHERE c.id = $1 AND c.archived_at IS NULL`
 
 	sqlAccess = `
 SELECT c.access = 'closed' AS closed, ` + access.RoleOf("$1", "$2") + ` AS role,

@@ -2,31 +2,20 @@ package catalog
 
 import (
 	"context"
-	"maps"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
-	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/quota"
 	"github.com/apiary-relay/apiary/pkg/tenant"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 const (
 	// The aggregates supply defaults for a community that has no row yet.
-	sqlUsage    = `SELECT coalesce(max(blobs), 0), coalesce(max(bytes), 0) FROM media.communities WHERE id = $1`
-	sqlSettings = `
-SELECT coalesce(max(downloads), 'auto'), coalesce(max(attachments), 'local') FROM media.communities WHERE id = $1`
+	sqlUsage = `SELECT coalesce(max(blobs), 0), coalesce(max(bytes), 0) FROM media.communities WHERE id = $1`
 
 	sqlTopKeys = `
 SELECT pubkey, blobs, bytes FROM media.key_usage WHERE community_id = $1 ORDER BY bytes DESC, pubkey LIMIT 100`
-
-	sqlUpdateSettings = `
-UPDATE media.communities
-SET downloads = coalesce(nullif($2, ''), downloads), attachments = coalesce(nullif($3, ''), attachments)
-WHERE id = $1`
 )
 
 // communityQuota returns the operator's override of CommunityQuota, or else that default.
@@ -64,26 +53,6 @@ func (c *Catalog) Totals(ctx context.Context) (bytes, garbage int64, err error) 
 		`SELECT coalesce(sum(bytes), 0), (SELECT count(*) FROM media.garbage) FROM media.communities`).
 		Scan(&bytes, &garbage)
 	return bytes, garbage, err
-}
-
-// Settings returns a community's media policy.
-func (c *Catalog) Settings(ctx context.Context, community tenant.ID) (s blossom.Settings, err error) {
-	err = c.DB.QueryRow(ctx, sqlSettings, community).Scan(&s.Downloads, &s.Attachments)
-	return s, err
-}
-
-// UpdateSettings applies the non-empty fields of s on behalf of a moderator.
-func (c *Catalog) UpdateSettings(ctx context.Context, u User, s blossom.Settings) error {
-	record := &busv1.AuditRecord{
-		Community: int64(u.Community), Actor: u.PubKey[:], Action: "community.updated", ObjectType: "community",
-		Details: map[string]string{"downloads": s.Downloads, "attachments": s.Attachments},
-	}
-	maps.DeleteFunc(record.Details, func(_, value string) bool { return value == "" })
-	err := c.change(ctx, u, record, sqlUpdateSettings, u.Community, s.Downloads, s.Attachments)
-	if postgres.IsCheckViolation(err) {
-		return fault.New(fault.Invalid, "downloads must be auto, members or public, and attachments must be local or any")
-	}
-	return err
 }
 
 // Block removes a blob on behalf of a moderator and prevents it from being uploaded again. The blob

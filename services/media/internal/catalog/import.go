@@ -18,17 +18,11 @@ import (
 const (
 	sqlHasUpload = `SELECT EXISTS (SELECT FROM media.uploads` + whereUpload + `)`
 
-	sqlRequireMembers = `UPDATE media.communities SET downloads = 'members' WHERE id = $1 AND downloads = 'auto'
-    AND EXISTS (SELECT FROM ingest.communities c WHERE c.id = $1 AND c.access <> 'closed')`
-
 	sqlLockImported = `SELECT refs, pusher FROM media.repositories` + whereRepository + ` FOR UPDATE`
 )
 
 // ImportBlob is like Commit for the operator. The uploaders need not have access, and their own
 // quotas do not apply. It skips those who have vanished since signedAt.
-//
-// The sources of imports serve files only to their users, so it also turns off anonymous downloads,
-// unless a moderator has chosen them.
 func (c *Catalog) ImportBlob(
 	ctx context.Context, community tenant.ID, uploaders []nostr.PubKey, b *Blob, signedAt int64,
 ) error {
@@ -70,9 +64,6 @@ func (c *Catalog) ImportBlob(
 			if err := commitUpload(ctx, tx, u, b, signedAt); err != nil {
 				return err
 			}
-		}
-		if _, err := tx.Exec(ctx, sqlRequireMembers, community); err != nil {
-			return err
 		}
 		record := b.describe(User{Community: community}.record("blob.uploaded", b.Hash))
 		record.Details["cause"] = "import"

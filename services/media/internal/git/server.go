@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -75,7 +76,6 @@ type Deps struct {
 
 // Server handles the requests under /git/ that the gateway forwards.
 type Server struct {
-	http.Handler
 	Deps
 
 	cfg       Config
@@ -91,11 +91,6 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		deps.Log.Warn("git hosting is disabled; install git and restart to enable it", slog.Any(telemetry.KeyError, err))
 	}
 	s := &Server{Deps: deps, cfg: cfg, installed: err == nil, slots: newSlots(deps.Meter, int64(cfg.MaxOperations))}
-	mux := http.NewServeMux()
-	mux.Handle("GET /git/{owner}/{repo}/info/refs", s.serve("advertise", s.advertise))
-	mux.Handle("POST /git/{owner}/{repo}/git-upload-pack", s.serve("fetch", s.fetch))
-	mux.Handle("POST /git/{owner}/{repo}/git-receive-pack", s.serve("push", s.push))
-	s.Handler = httpapi.Receive(mux)
 
 	var errs [2]error
 	s.durations, errs[0] = s.Meter.Float64Histogram("apiary_media_git_duration", metric.WithUnit("s"),
@@ -108,6 +103,13 @@ func New(cfg Config, deps Deps) (*Server, error) {
 			return nil
 		}))
 	return s, errors.Join(errs[:]...)
+}
+
+// Handle registers the routes of Git's smart HTTP protocol.
+func (s *Server) Handle(m *httpapi.Mux) {
+	m.HandleRaw(httpapi.Raw(s.serve("advertise", s.advertise)), api.ListGitRefs)
+	m.HandleRaw(httpapi.Raw(s.serve("fetch", s.fetch)), api.FetchGit)
+	m.HandleRaw(httpapi.Raw(s.serve("push", s.push)), api.PushGit)
 }
 
 // handler serves an authorized request. Its error is sent only if the response has not started.

@@ -5,11 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
@@ -40,10 +41,9 @@ func (im *Importer) ImportFile(
 		return err
 	}
 	resp, err := im.server.importFile(stream.Context(), first.GetHeader(), spool.Chunks(stream.Recv))
-	refused, isStatus := errors.AsType[*statusError](err)
 	switch {
-	case isStatus:
-		resp = &importerv1.ImportFileResponse{Rejection: refused.message}
+	case fault.ReasonOf(err) == fault.Invalid && fault.From(err).Code != "": // the file, not the request
+		resp = &importerv1.ImportFileResponse{Rejection: fault.Message(err)}
 	case errors.Is(err, inspect.ErrTooLarge):
 		resp = &importerv1.ImportFileResponse{Rejection: err.Error()}
 	case catalog.Rejection(err) != "":
@@ -108,7 +108,7 @@ func (s *server) writeImported(
 	case file.Size > s.cfg.MaxBlobSize:
 		return b, s.tooLarge()
 	case file.Hash != hash:
-		return b, &statusError{http.StatusConflict, "the file does not match its SHA-256"}
+		return b, httpapi.Reject(errcode.Conflict, "the file does not match its SHA-256")
 	}
 	b = catalog.Blob{Hash: hash, Size: file.Size}
 	if b.Info, err = inspect.Detect(file.Reader()); err != nil {

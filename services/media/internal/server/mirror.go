@@ -9,7 +9,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/services/media/internal/spool"
 )
@@ -40,18 +42,18 @@ func (s *server) receiveMirror(_ http.ResponseWriter, r *http.Request, sl *slot)
 	if errors.Is(err, safehttp.ErrBlocked) {
 		return nil, fault.New(fault.Restricted, safehttp.ErrBlocked.Error())
 	} else if err != nil {
-		return nil, &statusError{http.StatusBadGateway, "the origin server could not be reached"}
+		return nil, httpapi.Reject(errcode.OriginFailed, "the origin server could not be reached")
 	}
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode != http.StatusOK:
-		return nil, &statusError{http.StatusBadGateway, fmt.Sprintf("the origin server returned status %d", resp.StatusCode)}
+		return nil, httpapi.Reject(errcode.OriginFailed, fmt.Sprintf("the origin server returned status %d", resp.StatusCode))
 	case resp.ContentLength > s.cfg.MaxBlobSize:
 		return nil, s.tooLarge()
 	}
 	file, err := s.receive(sl, resp.Body, cancel)
 	if errors.Is(err, spool.ErrTooSlow) || errors.Is(err, spool.ErrRead) {
-		return nil, &statusError{http.StatusBadGateway, "the download from the origin server failed or timed out"}
+		return nil, httpapi.Reject(errcode.OriginFailed, "the download from the origin server failed or timed out")
 	}
 	return file, err
 }

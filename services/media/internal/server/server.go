@@ -7,19 +7,19 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/felixge/httpsnoop"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/safehttp"
-	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/services/media/internal/catalog"
 	"github.com/apiary-relay/apiary/services/media/internal/inspect"
 	"github.com/apiary-relay/apiary/services/media/internal/members"
@@ -62,7 +62,8 @@ type server struct {
 
 // Server handles the requests that the gateway forwards.
 type Server struct {
-	http.Handler
+	// Mux has all of the service's routes except for Git's.
+	Mux *httpapi.Mux
 	// Importer stores files for the operator.
 	Importer *Importer
 }
@@ -83,32 +84,24 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		uploadRate: limit.NewShares(deps.Meter, "media.upload-rate",
 			limit.Rated(limit.Rate{Per: limit.PerPerson, PerSecond: float64(cfg.UploadRate) / 60, Burst: cfg.UploadRate})),
 	}
-	mux := http.NewServeMux()
-	for pattern, h := range s.routes() {
-		mux.Handle(pattern, s.serve(h))
-	}
-	return &Server{httpapi.Receive(mux), &Importer{server: s}}, s.initMetrics()
+	return &Server{s.routes(), &Importer{server: s}}, s.initMetrics()
 }
 
-func (s *server) routes() map[string]handler {
-	return map[string]handler{
-		"GET /{blob}":        s.download,
-		"GET /media/{blob}":  s.download,
-		"DELETE /{blob}":     s.delete,
-		"GET /list/{pubkey}": s.list,
-		"HEAD /upload":       s.preflight(uploadRoute),
-		"PUT /upload":        s.upload(uploadRoute),
-		"HEAD /media":        s.preflight(mediaRoute),
-		"PUT /media":         s.upload(mediaRoute),
-		"PUT /media/upload":  s.upload(buzzRoute),
-		"PUT /mirror":        s.upload(mirrorRoute),
-
-		"GET /api/media/usage":             s.admin(s.usage),
-		"GET /api/media/settings":          s.admin(s.settings),
-		"PUT /api/media/settings":          s.admin(s.updateSettings),
-		"PUT /api/media/blocked/{blob}":    s.admin(s.setBlocked),
-		"DELETE /api/media/blocked/{blob}": s.admin(s.setBlocked),
-	}
+func (s *server) routes() *httpapi.Mux {
+	m := httpapi.NewMux(httpapi.Config{Service: api.Media, Log: s.Log, Meter: s.Meter, Classify: classify, Wrap: s.measure})
+	m.HandleRaw(s.download, api.DownloadBlob, api.DownloadBuzzBlob)
+	m.HandleRaw(s.delete, api.DeleteBlob)
+	m.HandleRaw(s.list, api.ListBlobs)
+	m.HandleRaw(s.preflight(uploadRoute), api.CheckUpload)
+	m.HandleRaw(s.upload(uploadRoute), api.UploadBlob)
+	m.HandleRaw(s.preflight(mediaRoute), api.CheckMediaUpload)
+	m.HandleRaw(s.upload(mediaRoute), api.UploadMedia)
+	m.HandleRaw(s.upload(buzzRoute), api.UploadBuzzMedia)
+	m.HandleRaw(s.upload(mirrorRoute), api.MirrorBlob)
+	httpapi.Handle(m, api.GetMediaUsage, s.usage)
+	httpapi.Handle(m, api.BlockBlob, s.setBlocked(true))
+	httpapi.Handle(m, api.UnblockBlob, s.setBlocked(false))
+	return m
 }
 
 func (s *server) initMetrics() error {
@@ -125,63 +118,27 @@ func (s *server) initMetrics() error {
 	return errors.Join(errs[:]...)
 }
 
-// handler either writes a response or returns an error.
-type handler func(http.ResponseWriter, *http.Request) error
-
-func (s *server) serve(h handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		m := httpsnoop.CaptureMetricsFn(w, func(w http.ResponseWriter) {
-			if err := h(w, r); err != nil {
-				s.fail(w, r, err)
-			}
-		})
+// measure records the metrics of files. Git has its own.
+func (s *server) measure(route *api.Route, next http.Handler) http.Handler {
+	if route.Caller == api.GitClient {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		m := httpsnoop.CaptureMetrics(next, w, r)
 		s.sent.Add(r.Context(), m.Written)
 		s.requests.Record(r.Context(), m.Duration.Seconds(),
-			metric.WithAttributes(attribute.String("route", r.Pattern), attribute.Int("status", m.Code)))
-	}
+			metric.WithAttributes(attribute.String("route", route.Pattern), attribute.Int("status", m.Code)))
+	})
 }
 
-// statusError is a client-facing error with an HTTP status that no fault.Reason maps to.
-type statusError struct {
-	status  int
-	message string
-}
-
-func (e *statusError) Error() string { return e.message }
-
-func (s *server) fail(w http.ResponseWriter, r *http.Request, err error) {
-	e, ok := errors.AsType[*statusError](err)
-	switch {
-	case ok:
-	case errors.Is(err, inspect.ErrTooLarge), errors.Is(err, inspect.ErrNotStripped):
-		e = &statusError{http.StatusUnprocessableEntity, err.Error()}
-	default:
-		f := fault.From(err)
-		switch {
-		case r.Context().Err() != nil:
-			f = fault.New(fault.Canceled, "")
-		case !errors.As(err, new(*fault.Error)) && (postgres.IsUnavailable(err) || postgres.IsTimeout(err)):
-			f = fault.Wrap(fault.Overloaded, "", err)
-		}
-		e = &statusError{httpapi.PrepareError(w.Header(), f), fault.Message(f)}
-		if e.status >= http.StatusInternalServerError && f.Cause != nil {
-			logged := *f
-			logged.Cause = catalog.RedactHashes(f.Cause)
-			s.Log.LogAttrs(r.Context(), slog.LevelError, "media request failed",
-				slog.String("route", r.Pattern), slog.Any(telemetry.KeyError, &logged))
-		}
+// classify also removes hashes from the error's cause, because a hash can be enough to download a file.
+func classify(err error) error {
+	if errors.Is(err, inspect.ErrTooLarge) || errors.Is(err, inspect.ErrNotStripped) {
+		return httpapi.Reject(errcode.Unprocessable, err.Error())
 	}
-	if r.ContentLength != 0 {
-		w.Header().Set("Connection", "close") // respond without waiting for the rest of the body
+	e := *fault.From(postgres.Classify(err))
+	if e.Cause != nil {
+		e.Cause = catalog.RedactHashes(e.Cause)
 	}
-	w.Header().Set("X-Reason", strings.Map(printableASCII, e.message))
-	httpapi.Error(w, e.status, e.message)
-}
-
-// printableASCII replaces the characters that are not safe in a header value.
-func printableASCII(r rune) rune {
-	if r < ' ' || r > '~' {
-		return '?'
-	}
-	return r
+	return &e
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -78,11 +79,11 @@ func (s *server) authorizeUpload(r *http.Request, rt route, size int64) (*upload
 }
 
 // preflight reports whether an upload would be accepted (BUD-06).
-func (s *server) preflight(rt route) handler {
+func (s *server) preflight(rt route) httpapi.RawHandler {
 	return func(_ http.ResponseWriter, r *http.Request) error {
 		length := r.Header.Get("X-Content-Length")
 		if length == "" {
-			return &statusError{http.StatusLengthRequired, "missing X-Content-Length header"}
+			return httpapi.Reject(errcode.LengthRequired, "missing X-Content-Length header")
 		}
 		size, err := strconv.ParseUint(length, 10, 63)
 		if err != nil {
@@ -99,7 +100,7 @@ func (s *server) preflight(rt route) handler {
 	}
 }
 
-func (s *server) upload(rt route) handler {
+func (s *server) upload(rt route) httpapi.RawHandler {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		ctx := r.Context()
 		u, err := s.authorizeUpload(r, rt, r.ContentLength)
@@ -147,9 +148,9 @@ func (s *server) receiveBody(w http.ResponseWriter, r *http.Request, sl *slot) (
 	file, err := s.receive(sl, http.MaxBytesReader(w, r.Body, s.cfg.MaxBlobSize), interrupt)
 	switch {
 	case errors.Is(err, spool.ErrTooSlow):
-		return nil, &statusError{http.StatusRequestTimeout, err.Error()}
+		return nil, httpapi.Reject(errcode.UploadTooSlow, err.Error())
 	case errors.Is(err, spool.ErrRead):
-		return nil, &statusError{http.StatusBadRequest, "the body could not be read"}
+		return nil, httpapi.Reject(errcode.Invalid, "the body could not be read")
 	}
 	return file, err
 }
@@ -245,12 +246,12 @@ func (s *server) write(ctx context.Context, u *upload, file *spool.File, info in
 func (s *server) checkType(u *upload, mediaType string) error {
 	switch {
 	case !matchType(s.cfg.AllowTypes, mediaType) || matchType(s.cfg.DenyTypes, mediaType):
-		return &statusError{http.StatusUnsupportedMediaType, fmt.Sprintf("files of type %.100s are not allowed", mediaType)}
+		return httpapi.Reject(errcode.UnsupportedType, fmt.Sprintf("files of type %.100s are not allowed", mediaType))
 	case u.route == mediaRoute && !u.fallback && !inspect.CanStrip(mediaType):
 		message := fmt.Sprintf("metadata cannot be removed from files of type %.100s", mediaType)
-		return &statusError{http.StatusUnsupportedMediaType, message}
+		return httpapi.Reject(errcode.UnsupportedType, message)
 	case u.route == buzzRoute && !inspect.CanInspect(mediaType):
-		return &statusError{http.StatusUnsupportedMediaType, "this endpoint accepts only JPEG, PNG, GIF, WebP and MP4"}
+		return httpapi.Reject(errcode.UnsupportedType, "this endpoint accepts only JPEG, PNG, GIF, WebP and MP4")
 	}
 	return nil
 }
@@ -263,7 +264,5 @@ func matchType(patterns []string, mediaType string) bool {
 }
 
 func (s *server) tooLarge() error {
-	return &statusError{
-		http.StatusRequestEntityTooLarge, "the file exceeds the limit of " + humanize.IBytes(uint64(s.cfg.MaxBlobSize)),
-	}
+	return httpapi.Reject(errcode.TooLarge, "the file exceeds the limit of "+humanize.IBytes(uint64(s.cfg.MaxBlobSize)))
 }

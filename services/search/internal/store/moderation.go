@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -146,6 +147,10 @@ func (s *Store) ReportedEvents(
 	return entries, err
 }
 
+// errNotModerator has the text that Buzz's clients expect.
+var errNotModerator = fault.New(fault.Restricted, "restricted: moderator access required").
+	WithCode(errcode.ModeratorRequired)
+
 // asModerator checks that actor is a moderator and then runs fn in the same snapshot.
 func (s *Store) asModerator(
 	ctx context.Context, community tenant.ID, actor nostr.PubKey, fn func(context.Context, pgx.Tx) error,
@@ -158,7 +163,7 @@ func (s *Store) asModerator(
 					return fmt.Errorf("read role: %w", err)
 				}
 				if !ok {
-					return fault.New(fault.Restricted, "not an owner or admin of the community")
+					return errNotModerator
 				}
 				return fn(ctx, tx)
 			})

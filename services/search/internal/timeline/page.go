@@ -16,6 +16,12 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
+// Events is an api.HistoryPage in the form that the RPC returns.
+type Events struct {
+	Messages, Related  [][]byte
+	HasOlder, HasNewer bool
+}
+
 // maxSideBytes limits the JSON on each side of the anchor. The last event may cross it.
 const maxSideBytes = 1 << 20
 
@@ -93,7 +99,7 @@ type pageReader struct {
 // fails with NotFound if the channel or the anchor is missing or hidden.
 func Page(
 	ctx context.Context, conn *pgx.Conn, r access.Reader, req api.HistoryRequest,
-) (page api.HistoryPage[[]byte], err error) {
+) (page Events, err error) {
 	p := pageReader{HistoryRequest: req, conn: conn, reader: r}
 	if len(p.Kinds) == 0 {
 		p.Kinds = api.MessageKinds()

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 )
 
 // These statements take access away from key $2 in community $1. None of them removes the key from
@@ -28,7 +28,7 @@ func TestAdvance_FailsOnceOwnerCannotWrite(t *testing.T) {
 		id := f.trigger(hook)
 		f.exec(revoke, hook.Community, owner[:])
 		r := f.finish(id)
-		require.Equal(t, workflow.Failed, r.status, name)
+		require.Equal(t, api.StatusFailed, r.status, name)
 		require.Equal(t, errOwnerAccess.Code, r.Failure.Code, name)
 		require.Empty(t, f.messages, name)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -24,12 +25,12 @@ func (e *Engine) advance(ctx context.Context, job advanceArgs, attempt int) (wai
 	case r.status.Ended():
 		return 0, e.flushStoredOutbox(ctx, r)
 	case r.deleted:
-		r.end(workflow.Canceled, errDeleted)
+		r.end(api.StatusCanceled, errDeleted)
 	case r.suspended:
-		r.end(workflow.Canceled, errSuspended)
+		r.end(api.StatusCanceled, errSuspended)
 	case attempt > maxCrashes:
-		r.end(workflow.Failed, errCrashed)
-	case r.status == workflow.Running:
+		r.end(api.StatusFailed, errCrashed)
+	case r.status == api.StatusRunning:
 		if wait = e.throttle(r); wait == 0 {
 			err = e.runStep(ctx, r)
 		}
@@ -71,7 +72,7 @@ func (e *Engine) resume(ctx context.Context, r *run) (time.Duration, error) {
 	}
 	wait := time.Until(r.WakeAt)
 	switch {
-	case r.status == workflow.WaitingApproval:
+	case r.status == api.StatusWaitingApproval:
 		return e.resumeApproval(ctx, r, wait)
 	case wait > 0:
 		return wait, nil
@@ -79,8 +80,8 @@ func (e *Engine) resume(ctx context.Context, r *run) (time.Duration, error) {
 		r.result().Output = fields{"slept_secs": int64(r.step().Wait.Seconds())}
 		r.completeStep()
 	default:
-		r.status = workflow.Pending
-		r.result().Status = workflow.Running
+		r.status = api.StatusPending
+		r.result().Status = api.StatusRunning
 	}
 	return 0, nil
 }
@@ -92,7 +93,7 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 			fields{"name": r.definition.Name, "trigger": r.trigger.Type, "message_id": r.trigger.MessageID})
 	}
 	if !r.definition.AllowsOwner(r.ownerRole) {
-		r.end(workflow.Failed, errOwnerAccess)
+		r.end(api.StatusFailed, errOwnerAccess)
 		return nil
 	}
 	if !r.stepStarted() && !r.startStep() {
@@ -112,7 +113,7 @@ func (e *Engine) runStep(ctx context.Context, r *run) error {
 	case step.Action == workflow.CallWebhook && !r.mayCall:
 		r.failStep(errNoWebhooks)
 	case step.Action == workflow.Delay:
-		r.suspend(workflow.Waiting, r.stepStartedAt.Add(step.Wait))
+		r.suspend(api.StatusWaiting, r.stepStartedAt.Add(step.Wait))
 	case r.capAtDeadline(now).Before(now):
 		r.failStep(errStepTimeout)
 	case step.Action == workflow.RequestApproval:
@@ -137,14 +138,14 @@ var effects = map[workflow.Action]func(*Engine, context.Context, *run, workflow.
 
 func (e *Engine) attempt(ctx context.Context, r *run, args workflow.Args) error {
 	action := r.step().Action
-	status := workflow.Completed
+	status := api.StatusCompleted
 	start := time.Now()
 	output, err := effects[action](e, ctx, r, args)
 	r.result().Attempts++
 	r.result().Output = output
 	switch f, failed := errors.AsType[*failure](err); {
 	case failed:
-		status = workflow.Failed
+		status = api.StatusFailed
 		r.failStep(f)
 	case err != nil:
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -56,8 +57,8 @@ func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args
 		return nil
 	}
 	token := r.stepKey()
-	r.approval = &workflow.Approval{Token: token, Ref: workflow.ApprovalRef(token).String(), Approver: args.From}
-	r.suspend(workflow.WaitingApproval, time.Now().Add(r.step().Wait))
+	r.approval = &api.Approval{Token: token, Ref: api.ApprovalRef(token).String(), Approver: string(args.From)}
+	r.suspend(api.StatusWaitingApproval, time.Now().Add(r.step().Wait))
 	tags := nostr.Tags{{"d", r.approval.Ref}}
 	content := fields{
 		"step_id": r.step().ID, "message": args.Text, "token": token,
@@ -81,23 +82,23 @@ func queueApprovalChanges(b *pgx.Batch, r *run) {
 	if a := r.approval; a != nil {
 		b.Queue(sqlInsertApproval, a.Ref, a.Token, r.id, r.step().ID, r.Step, a.Approver, r.WakeAt, a.Excluded)
 	}
-	if r.loadedStatus == workflow.WaitingApproval && r.status.Ended() {
-		b.Queue(sqlCancelApproval, r.id, workflow.Canceled)
+	if r.loadedStatus == api.StatusWaitingApproval && r.status.Ended() {
+		b.Queue(sqlCancelApproval, r.id, api.StatusCanceled)
 	}
 }
 
 // resumeApproval applies the approval's outcome. While it is pending, it returns remaining.
 func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Duration) (time.Duration, error) {
-	var status workflow.Status
+	var status api.RunStatus
 	var approver, note string
-	ref := workflow.ApprovalRef(r.stepKey())
+	ref := api.ApprovalRef(r.stepKey())
 	if err := e.db.QueryRow(ctx, sqlApprovalOutcome, ref[:], remaining <= 0).Scan(&status, &approver, &note); err != nil {
 		return 0, fmt.Errorf("read approval: %w", err)
 	}
-	if status == workflow.Pending {
+	if status == api.StatusPending {
 		return remaining, nil
 	}
-	granted := status == workflow.Granted
+	granted := status == api.StatusGranted
 	r.result().Output = fields{"approved": granted, "status": string(status), "approver": approver, "note": note}
 	// Expiry is announced as a denial, so that clients can dismiss the request.
 	k := nostr.KindApprovalDenied
@@ -107,9 +108,9 @@ func (e *Engine) resumeApproval(ctx context.Context, r *run, remaining time.Dura
 	r.emit(k, time.Now(), fields{"step_id": r.step().ID, "status": status, "approver": approver, "note": note},
 		nostr.Tag{"d", ref.String()})
 	switch status {
-	case workflow.Granted:
+	case api.StatusGranted:
 		r.completeStep()
-	case workflow.Denied:
+	case api.StatusDenied:
 		r.failStep(errDenied)
 	default:
 		r.failStep(errExpired)

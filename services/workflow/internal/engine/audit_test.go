@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/pkg/api"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
@@ -39,7 +39,7 @@ func TestAudit_RecordsWebhookOfCanceledRun(t *testing.T) {
 	runs := make(chan *run, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 		r := <-runs
-		r.end(workflow.Canceled, errDeleted)
+		r.end(api.StatusCanceled, errDeleted)
 		if err := f.save(t.Context(), r); err != nil {
 			t.Error(err)
 		}

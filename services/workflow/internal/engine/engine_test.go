@@ -12,13 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
@@ -37,7 +37,7 @@ func TestAdvance_RepeatsIdenticalEventAfterUnknownOutcome(t *testing.T) {
 	require.Error(t, err)
 
 	f.Engine, f.verdict = f.newReplica(), fault.Duplicate
-	require.Equal(t, workflow.Completed, f.finish(id).status)
+	require.Equal(t, api.StatusCompleted, f.finish(id).status)
 	require.Equal(t, f.messages[0].String(), f.messages[1].String())
 	require.EqualValues(t, 1000, f.messages[1].GetCreatedAt())
 
@@ -84,9 +84,9 @@ func TestAdvance_AppliesErrorPolicy(t *testing.T) {
 		steps := "{id: a, action: call_webhook, url: '" + tc.url + "', " + tc.fields + "}, " + postStep
 		r := f.finish(f.trigger(f.create(onWebhook, steps)))
 		if tc.code == "" {
-			require.Equal(t, workflow.Completed, r.status, tc.name)
+			require.Equal(t, api.StatusCompleted, r.status, tc.name)
 		} else {
-			require.Equal(t, workflow.Failed, r.status, tc.name)
+			require.Equal(t, api.StatusFailed, r.status, tc.name)
 			require.Equal(t, tc.code, r.Failure.Code, tc.name)
 		}
 		require.Len(t, keys, tc.requests, tc.name)

@@ -9,10 +9,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/workflow/internal/budget"
 )
 
@@ -52,8 +52,8 @@ func TestAdmit_SharesSlotsByPerson(t *testing.T) {
 	delegated := f.trigger(bot)
 	other := f.trigger(f.copyFor(busy, "bob", 1))
 	f.finish(first)
-	require.Equal(t, workflow.Running, f.get(other).status, "a free slot goes to the person with the fewest")
-	require.Equal(t, workflow.Pending, f.get(delegated).status)
+	require.Equal(t, api.StatusRunning, f.get(other).status, "a free slot goes to the person with the fewest")
+	require.Equal(t, api.StatusPending, f.get(delegated).status)
 
 	f.cfg.MaxConcurrentRuns = 12
 	for range 10 {
@@ -117,7 +117,7 @@ func TestAdvance_WaitsForRateOfPerson(t *testing.T) {
 	require.NoError(t, err)
 	require.Positive(t, wait)
 	require.Empty(t, f.messages)
-	require.Equal(t, workflow.Completed, f.finish(other).status)
+	require.Equal(t, api.StatusCompleted, f.finish(other).status)
 }
 
 func TestAdvance_WaitsForQuotaOfCommunity(t *testing.T) {
@@ -129,9 +129,9 @@ func TestAdvance_WaitsForQuotaOfCommunity(t *testing.T) {
 	limited := f.create(onWebhook, strings.Join(steps, ", "))
 	f.exec(`UPDATE ingest.communities SET quotas = '{"event-rate": 1}'`)
 	start := time.Now()
-	require.Equal(t, workflow.Running, f.finish(f.trigger(limited)).status)
+	require.Equal(t, api.StatusRunning, f.finish(f.trigger(limited)).status)
 	require.LessOrEqual(t, len(f.messages), 2+int(time.Since(start).Seconds()), "each step publishes three events")
-	require.Equal(t, workflow.Completed, f.finish(f.trigger(f.create(onWebhook, postStep))).status)
+	require.Equal(t, api.StatusCompleted, f.finish(f.trigger(f.create(onWebhook, postStep))).status)
 }
 
 func TestHandleEvents_SkipsOnlyPersonWithSlowFilters(t *testing.T) {

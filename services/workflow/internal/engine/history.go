@@ -9,6 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
@@ -84,7 +85,7 @@ func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID,
 }
 
 type runRow struct {
-	workflow.Run
+	api.Run
 	createdAt time.Time
 	size      int
 }
@@ -94,12 +95,12 @@ func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
 	var s state
 	err = row.Scan(&r.ID, &r.Version, &trigger, &r.Status, &s, &r.createdAt, &r.StartedAt, &r.CompletedAt, &r.size)
 	r.WorkflowID = h.id
-	r.Trigger = trigger.Type
+	r.Trigger = string(trigger.Type)
 	r.CreatedAt = r.createdAt.Unix()
 	r.CurrentStep = s.Step
-	r.Trace = append([]workflow.StepResult{}, s.Trace...)
-	if r.Status == workflow.Waiting {
-		r.Status = workflow.Running
+	r.Trace = append([]api.StepResult{}, s.Trace...)
+	if r.Status == api.StatusWaiting {
+		r.Status = api.StatusRunning
 	}
 	if s.Failure != nil {
 		r.ErrorCode = s.Failure.Code
@@ -109,9 +110,9 @@ func (h *History) scanRun(row pgx.Row) (r runRow, err error) {
 }
 
 // Runs returns up to limit runs that precede the cursor. The zero cursor selects the newest runs.
-func (h *History) Runs(ctx context.Context, cursor workflow.Cursor, limit int) (workflow.RunList, error) {
+func (h *History) Runs(ctx context.Context, cursor api.RunCursor, limit int) (api.RunList, error) {
 	skips, err := h.skips(ctx)
-	list := workflow.RunList{Runs: []workflow.Run{}, Skipped: skips}
+	list := api.RunList{Runs: []api.Run{}, Skipped: skips}
 	if err != nil {
 		return list, fmt.Errorf("list skipped triggers: %w", err)
 	}
@@ -134,14 +135,14 @@ func (h *History) Runs(ctx context.Context, cursor workflow.Cursor, limit int) (
 		}
 		list.Runs = append(list.Runs, r.Run)
 		size += r.size
-		cursor = workflow.Cursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
+		cursor = api.RunCursor{Before: r.createdAt.UTC(), BeforeID: r.ID}
 	}
 	return list, rows.Err()
 }
 
-func (h *History) skips(ctx context.Context) ([]workflow.Skip, error) {
+func (h *History) skips(ctx context.Context) ([]api.Skip, error) {
 	rows, _ := h.engine.db.Query(ctx, sqlSkips, h.key)
-	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (s workflow.Skip, err error) {
+	return pgx.CollectRows(rows, func(row pgx.CollectableRow) (s api.Skip, err error) {
 		var message []byte
 		err = row.Scan(&s.Reason, &s.Count, &message, &s.MessageID, &s.LastAt)
 		s.Message = string(message)
@@ -150,7 +151,7 @@ func (h *History) skips(ctx context.Context) ([]workflow.Skip, error) {
 }
 
 // Run returns one run, or a fault.NotFound error.
-func (h *History) Run(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
+func (h *History) Run(ctx context.Context, id uuid.UUID) (api.Run, error) {
 	r, err := h.scanRun(h.engine.db.QueryRow(ctx, sqlSelectRuns+`id = $2`, h.key, id))
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = fault.New(fault.NotFound, "run not found")
@@ -159,24 +160,24 @@ func (h *History) Run(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
 }
 
 // Approvals returns a run's approvals in step order.
-func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list workflow.ApprovalList, err error) {
+func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list api.ApprovalList, err error) {
 	if _, err := h.Run(ctx, id); err != nil {
 		return list, err
 	}
 	rows, _ := h.engine.db.Query(ctx, sqlApprovals, id, h.id)
-	list.Approvals, err = pgx.CollectRows(rows, pgx.RowToStructByPos[workflow.Approval])
+	list.Approvals, err = pgx.CollectRows(rows, pgx.RowToStructByPos[api.Approval])
 	return list, err
 }
 
 // Cancel cancels a run and returns it. A step that is in flight may still take effect. Canceling a
 // run twice succeeds, but canceling a completed or failed run is a fault.Exists error.
-func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
+func (h *History) Cancel(ctx context.Context, id uuid.UUID) (api.Run, error) {
 	if !h.isOwner && !h.manages {
-		return workflow.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
+		return api.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
 	}
 	for {
 		current, err := h.Run(ctx, id)
-		if err != nil || current.Status == workflow.Canceled {
+		if err != nil || current.Status == api.StatusCanceled {
 			return current, err
 		}
 		if current.Status.Ended() {
@@ -184,7 +185,7 @@ func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error
 		}
 		r, err := h.engine.load(ctx, id)
 		if err == nil && !r.status.Ended() {
-			r.end(workflow.Canceled, &failure{Code: "canceled", Message: "the run was canceled", actor: h.user[:]})
+			r.end(api.StatusCanceled, &failure{Code: "canceled", Message: "the run was canceled", actor: h.user[:]})
 			err = h.engine.save(ctx, r)
 		}
 		if err != nil && !errors.Is(err, errStale) {

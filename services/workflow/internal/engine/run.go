@@ -5,6 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -17,8 +18,8 @@ type run struct {
 	state
 	id            uuid.UUID
 	revision      int
-	loadedStatus  workflow.Status
-	status        workflow.Status
+	loadedStatus  api.RunStatus
+	status        api.RunStatus
 	trigger       workflow.Trigger
 	stepStartedAt *time.Time // nil until the current step is admitted
 	outbox        []draft
@@ -38,15 +39,15 @@ type run struct {
 	mayCall    bool // the community allows outgoing webhooks
 
 	// These are inserted together with the transition.
-	approval *workflow.Approval
+	approval *api.Approval
 	audit    []*busv1.AuditRecord
 }
 
 // state is the JSON document in workflow.runs.state.
 type state struct {
 	// Step is the index of the current step. Trace[Step] exists once that step has started.
-	Step  int                   `json:"step"`
-	Trace []workflow.StepResult `json:"trace,omitempty"`
+	Step  int              `json:"step"`
+	Trace []api.StepResult `json:"trace,omitempty"`
 	// WakeAt is the end of the current delay, backoff or approval.
 	WakeAt time.Time `json:"wake_at,omitzero"`
 	// Mentions holds the keys that the current step's message mentions. It is nil until resolved.
@@ -87,9 +88,9 @@ var (
 // fields is a step's output or a status event's content.
 type fields = map[string]any
 
-func (r *run) step() *workflow.Step         { return r.definition.Steps[r.Step] }
-func (r *run) result() *workflow.StepResult { return &r.Trace[r.Step] }
-func (r *run) stepStarted() bool            { return r.Step < len(r.Trace) }
+func (r *run) step() *workflow.Step    { return r.definition.Steps[r.Step] }
+func (r *run) result() *api.StepResult { return &r.Trace[r.Step] }
+func (r *run) stepStarted() bool       { return r.Step < len(r.Trace) }
 
 // stepKey identifies the current step of this run, across all attempts.
 func (r *run) stepKey() uuid.UUID { return uuid.NewSHA1(r.id, []byte(r.step().ID)) }
@@ -107,31 +108,31 @@ func (r *run) capAtDeadline(t time.Time) time.Time {
 func (r *run) startStep() bool {
 	for ; r.Step < len(r.definition.Steps); r.Step++ {
 		enabled, err := r.step().If.Eval(workflow.NewScope(&r.trigger, r.Trace))
-		r.Trace = append(r.Trace, workflow.StepResult{StepID: r.step().ID, Status: workflow.Skipped})
+		r.Trace = append(r.Trace, api.StepResult{StepID: r.step().ID, Status: api.StatusSkipped})
 		if err != nil {
 			r.failStep(&failure{Code: "condition_error", Message: err.Error()})
 			return false
 		}
 		if enabled {
-			r.result().Status = workflow.Running
+			r.result().Status = api.StatusRunning
 			r.result().StartedAt = r.stepStartedAt.Unix()
 			r.emit(nostr.KindWorkflowStepStarted, *r.stepStartedAt, fields{"step_id": r.step().ID})
 			return true
 		}
 	}
-	r.end(workflow.Completed, nil)
+	r.end(api.StatusCompleted, nil)
 	return false
 }
 
 // suspend releases the run's slot until the given time or the step's deadline.
-func (r *run) suspend(status workflow.Status, until time.Time) {
+func (r *run) suspend(status api.RunStatus, until time.Time) {
 	r.status = status
 	r.result().Status = status
 	r.WakeAt = r.capAtDeadline(until)
 }
 
 func (r *run) completeStep() {
-	r.result().Status = workflow.Completed
+	r.result().Status = api.StatusCompleted
 	r.result().Error = ""
 	r.result().CompletedAt = time.Now().Unix()
 	r.emit(nostr.KindWorkflowStepCompleted, time.Now(), fields{"step_id": r.step().ID})
@@ -144,10 +145,10 @@ func (r *run) failStep(f *failure) {
 	result := r.result()
 	result.Error = f.Message
 	if f.retryable && result.Attempts < step.Retry.Attempts {
-		r.suspend(workflow.Waiting, time.Now().Add(step.Retry.Delay(result.Attempts)))
+		r.suspend(api.StatusWaiting, time.Now().Add(step.Retry.Delay(result.Attempts)))
 		return
 	}
-	result.Status = workflow.Failed
+	result.Status = api.StatusFailed
 	result.CompletedAt = time.Now().Unix()
 	r.emit(nostr.KindWorkflowStepFailed, time.Now(),
 		fields{"step_id": step.ID, "error_code": f.Code, "error_message": f.Message})
@@ -155,9 +156,9 @@ func (r *run) failStep(f *failure) {
 	case step.ContinueOnError:
 		r.nextStep()
 	case f == errDenied:
-		r.end(workflow.Canceled, f)
+		r.end(api.StatusCanceled, f)
 	default:
-		r.end(workflow.Failed, f)
+		r.end(api.StatusFailed, f)
 	}
 }
 
@@ -167,26 +168,26 @@ func (r *run) nextStep() {
 	r.Prompts = nil
 	switch {
 	case r.Step == len(r.definition.Steps):
-		r.end(workflow.Completed, nil)
-	case r.status == workflow.Running:
+		r.end(api.StatusCompleted, nil)
+	case r.status == api.StatusRunning:
 		r.stepStartedAt = new(time.Now())
 	default:
-		r.status = workflow.Pending
+		r.status = api.StatusPending
 		r.stepStartedAt = nil
 	}
 }
 
-var endings = map[workflow.Status]struct {
+var endings = map[api.RunStatus]struct {
 	kind        nostr.Kind
 	auditAction string
 }{
-	workflow.Completed: {nostr.KindWorkflowCompleted, "workflow_run.completed"},
-	workflow.Failed:    {nostr.KindWorkflowFailed, "workflow_run.failed"},
-	workflow.Canceled:  {nostr.KindWorkflowCanceled, "workflow_run.canceled"},
+	api.StatusCompleted: {nostr.KindWorkflowCompleted, "workflow_run.completed"},
+	api.StatusFailed:    {nostr.KindWorkflowFailed, "workflow_run.failed"},
+	api.StatusCanceled:  {nostr.KindWorkflowCanceled, "workflow_run.canceled"},
 }
 
 // end gives the run a final status. f is nil if the run completed.
-func (r *run) end(status workflow.Status, f *failure) {
+func (r *run) end(status api.RunStatus, f *failure) {
 	r.status = status
 	r.Failure = f
 	if r.stepStarted() && r.result().CompletedAt == 0 {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -35,12 +37,13 @@ var errSecretsOwner = fault.New(fault.Restricted, "only the workflow's owner may
 
 // SetSecret creates or replaces a secret. It requires the workflow's owner, who must be able to
 // call webhooks in the channel.
-func (h *History) SetSecret(ctx context.Context, name string, secret workflow.SecretValue) error {
+func (h *History) SetSecret(ctx context.Context, name string, secret api.SecretValue) error {
 	switch {
 	case !h.isOwner:
 		return errSecretsOwner
 	case !h.isAdmin:
-		return fault.New(fault.Restricted, "secrets require the owner or admin role in the channel")
+		return fault.New(fault.Restricted, "secrets require the owner or admin role in the channel").
+			WithCode(errcode.ChannelAdminRequired)
 	case secret.Value == "" || len(secret.Value) > workflow.MaxSecretSize:
 		return fault.New(fault.Invalid, fmt.Sprintf("a secret must have 1 to %d bytes", workflow.MaxSecretSize))
 	}
@@ -61,7 +64,8 @@ func (h *History) SetSecret(ctx context.Context, name string, secret workflow.Se
 		}
 		tag, err := tx.Exec(ctx, sqlPutSecret, h.key, name, origin, []byte(secret.Value), workflow.MaxSecrets)
 		if err == nil && tag.RowsAffected() == 0 {
-			return fault.New(fault.Restricted, fmt.Sprintf("a workflow can have at most %d secrets", workflow.MaxSecrets))
+			return fault.New(fault.Restricted, fmt.Sprintf("a workflow can have at most %d secrets", workflow.MaxSecrets)).
+				WithCode(errcode.LimitReached)
 		}
 		return err
 	})

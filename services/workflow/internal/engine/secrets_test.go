@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -55,7 +56,7 @@ func (f *fixture) createWithSecret(url, origin string) Hook {
 	f.Helper()
 	hook := f.create(onWebhook,
 		"{id: a, action: call_webhook, url: '"+url+"', headers: {Authorization: '{{secrets.KEY}}'}}")
-	secret := workflow.SecretValue{Origin: origin, Value: secretValue}
+	secret := api.SecretValue{Origin: origin, Value: secretValue}
 	require.NoError(f, f.open(hook, owner).SetSecret(f.Context(), "KEY", secret))
 	return hook
 }
@@ -103,7 +104,7 @@ func TestSecret_BelongsToWorkflowOwner(t *testing.T) {
 	f := newFixture(t)
 	hook := f.createWithSecret("https://a.test", "https://a.test")
 	admin := f.open(hook, f.join(hook, "admin"))
-	err := admin.SetSecret(t.Context(), "KEY", workflow.SecretValue{Origin: "https://b.test", Value: "x"})
+	err := admin.SetSecret(t.Context(), "KEY", api.SecretValue{Origin: "https://b.test", Value: "x"})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 	require.Equal(t, fault.Restricted, fault.ReasonOf(admin.DeleteSecret(t.Context(), "KEY")))
 	state, err := admin.State(t.Context())
@@ -120,7 +121,7 @@ func TestSetSecret_RejectsBadInput(t *testing.T) {
 		{"KEY", "https://a.test/v1", "x"},
 		{"KEY", "https://a.test", ""},
 	} {
-		err := h.SetSecret(t.Context(), tc.name, workflow.SecretValue{Origin: tc.origin, Value: tc.value})
+		err := h.SetSecret(t.Context(), tc.name, api.SecretValue{Origin: tc.origin, Value: tc.value})
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), tc)
 	}
 }
@@ -128,7 +129,7 @@ func TestSetSecret_RejectsBadInput(t *testing.T) {
 func TestSetSecret_LimitsCount(t *testing.T) {
 	f := newFixture(t)
 	h := f.open(f.create(onWebhook, postStep), owner)
-	secret := workflow.SecretValue{Origin: "https://a.test", Value: "x"}
+	secret := api.SecretValue{Origin: "https://a.test", Value: "x"}
 	for i := range workflow.MaxSecrets {
 		require.NoError(t, h.SetSecret(t.Context(), strconv.Itoa(i), secret))
 	}
@@ -169,7 +170,7 @@ func TestSuspend_StopsRunsAndTriggers(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotFound)
 
 	require.NoError(t, admin.Suspend(t.Context(), false))
-	require.Equal(t, workflow.Completed, f.finish(f.trigger(hook)).status)
+	require.Equal(t, api.StatusCompleted, f.finish(f.trigger(hook)).status)
 }
 
 func TestSuspend_RequiresChannelAdmin(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -114,7 +115,7 @@ type starter struct {
 	tx          pgx.Tx         // of the cursor move, if the triggers are events
 	eventTime   time.Time      // the community's event clock, if the triggers are events
 	communities map[int64]bool // have new pending runs
-	skips       map[skipKey]workflow.Skip
+	skips       map[skipKey]api.Skip
 	backlogs    map[limit.Payer]int // the weight of pending runs, once it has been read
 }
 
@@ -125,7 +126,7 @@ type skipKey struct {
 
 func (e *Engine) newStarter() *starter {
 	return &starter{
-		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]workflow.Skip{}, backlogs: map[limit.Payer]int{},
+		Engine: e, communities: map[int64]bool{}, skips: map[skipKey]api.Skip{}, backlogs: map[limit.Payer]int{},
 	}
 }
 
@@ -145,7 +146,7 @@ func (s *starter) conn() querier {
 
 func (s *starter) skip(w *liveWorkflow, t *workflow.Trigger, reason *failure) *failure {
 	key := skipKey{w.Key, reason.Code}
-	s.skips[key] = workflow.Skip{Count: s.skips[key].Count + 1, Message: reason.Message, MessageID: t.MessageID}
+	s.skips[key] = api.Skip{Count: s.skips[key].Count + 1, Message: reason.Message, MessageID: t.MessageID}
 	return reason
 }
 

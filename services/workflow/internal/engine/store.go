@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/riverqueue/river"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -113,7 +114,7 @@ func (e *Engine) save(ctx context.Context, r *run) error {
 	err = postgres.InTx(ctx, e.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		var b pgx.Batch
 		var jobs []river.InsertManyParams
-		if r.status != workflow.Pending {
+		if r.status != api.StatusPending {
 			jobs = append(jobs, river.InsertManyParams{Args: advanceArgs{r.id, r.revision + 1}})
 		}
 		if r.status == r.loadedStatus { // still running, so it keeps its slot

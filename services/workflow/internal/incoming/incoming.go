@@ -21,6 +21,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
@@ -75,8 +76,9 @@ FROM workflow.webhooks WHERE community_id = $1 AND channel_id = $2 ORDER BY crea
 
 var (
 	errNoChannel = fault.New(fault.NotFound, "channel not found")
-	errNotAdmin  = fault.New(fault.Restricted, "only the channel's owners and admins may manage its webhooks")
-	errReadOnly  = fault.New(fault.Restricted, "the channel is archived, or you are timed out")
+	errNotAdmin  = fault.New(fault.Restricted, "only the channel's owners and admins may manage its webhooks").
+			WithCode(errcode.ChannelAdminRequired)
+	errReadOnly = fault.New(fault.Restricted, "the channel is archived, or you are timed out")
 	// ErrNotFound is the response for a webhook that is missing, hidden or in another community.
 	ErrNotFound = fault.New(fault.NotFound, "webhook not found")
 )
@@ -133,26 +135,28 @@ func (s *Service) administered(
 }
 
 // Create adds a webhook and returns it with its URL and secret. It requires an admin of the channel.
-func (s *Service) Create(ctx context.Context, caller httpapi.Caller, req api.WebhookRequest) (*api.Webhook, error) {
+func (s *Service) Create(
+	ctx context.Context, caller httpapi.Caller, req api.WebhookRequest,
+) (none api.Webhook, _ error) {
 	name := strings.TrimSpace(req.Name)
 	if !isLabel(name) {
-		return nil, fault.New(fault.Invalid,
+		return none, fault.New(fault.Invalid,
 			fmt.Sprintf("the name must have 1 to %d printable characters", api.MaxWebhookNameLength))
 	}
 	if !isLabel(req.Channel) {
-		return nil, errNoChannel
+		return none, errNoChannel
 	}
 	ch, err := s.administered(ctx, caller, byChannelID, req.Channel, errNoChannel)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	switch {
 	case !ch.IsAdmin:
-		return nil, fault.New(fault.Restricted, "a webhook posts as an admin of its channel; give yourself that role first")
+		return none, fault.New(fault.Restricted, "a webhook posts as an admin of its channel; give yourself that role first")
 	case !ch.CanWrite:
-		return nil, errReadOnly
+		return none, errReadOnly
 	}
-	w := &api.Webhook{ID: uuid.New(), Channel: ch.ID, Name: name, Creator: caller.PubKey, Secret: newSecret()}
+	w := api.Webhook{ID: uuid.New(), Channel: ch.ID, Name: name, Creator: caller.PubKey, Secret: newSecret()}
 	w.URL = caller.BaseURL() + "/webhooks/" + w.ID.String() + "/" + w.Secret
 	community := int64(caller.Community)
 	hash := sha256.Sum256([]byte(w.Secret))
@@ -168,7 +172,7 @@ func (s *Service) Create(ctx context.Context, caller httpapi.Caller, req api.Web
 		return commitlog.AppendAudit(ctx, tx, auditRecord(community, "webhook.created", w.ID, ch.ID, caller.PubKey[:]))
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
-		return nil, fault.New(fault.Restricted, fmt.Sprintf(
+		return none, fault.New(fault.Restricted, fmt.Sprintf(
 			"a channel can have at most %d webhooks, and a user %d; revoke one first", maxPerChannel, maxPerCreator))
 	}
 	return w, err

@@ -16,21 +16,23 @@ import (
 	"github.com/SherClockHolmes/webpush-go"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/commitlog"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/postgres"
-	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 )
 
 // activeFor is how long a report of activity lasts. Apps repeat it every minute.
 const activeFor = 90 * time.Second
 
 const (
+	// hidesText is the setting of community $1.
+	hidesText = `(SELECT hide_notification_text FROM workflow.communities WHERE id = $1)`
+
 	sqlAccount = `
-SELECT c.public_key, c.hide_text, coalesce(s.preferences, '{}'), coalesce(a.address, ''), a.subscribed IS TRUE,
+SELECT c.public_key, ` + hidesText + `,
+    coalesce(s.preferences, '{}'), coalesce(a.address, ''), a.subscribed IS TRUE,
     coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + ` LIMIT 1), ''),
     coalesce((SELECT address FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2), ''),
     (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
@@ -44,10 +46,6 @@ WHERE c.community_id = $1`
 	sqlCreateSettings = `
 INSERT INTO workflow.notification_settings (community_id, public_key, private_key) VALUES ($1, $2, $3)
 ON CONFLICT DO NOTHING`
-
-	sqlSetHideText = `UPDATE workflow.notification_settings SET hide_text = $2 WHERE community_id = $1 AND hide_text <> $2`
-
-	sqlCommunityRole = `SELECT coalesce(workflow.community_role($1, $2), '')`
 
 	sqlLockSubscriber = `
 INSERT INTO workflow.subscribers (community_id, pubkey, base_url) VALUES ($1, $2, $3)
@@ -163,7 +161,8 @@ func (s *Service) AddDevice(ctx context.Context, caller httpapi.Caller, sub api.
 			api.MaxDevices)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.Restricted, fmt.Sprintf(
-				"a user can have at most %d devices, and an endpoint one user; remove a device first", api.MaxDevices))
+				"a user can have at most %d devices, and an endpoint one user; remove a device first", api.MaxDevices)).
+				WithCode(errcode.LimitReached)
 		}
 		return err
 	})
@@ -216,32 +215,4 @@ func (s *Service) ReportActivity(ctx context.Context, caller httpapi.Caller, act
 	}
 	_, err := s.db.Exec(ctx, sqlReportActivity, int64(caller.Community), caller.PubKey[:], lease)
 	return err
-}
-
-// SetSettings changes the community's settings. It requires an owner or admin.
-func (s *Service) SetSettings(ctx context.Context, caller httpapi.Caller, settings api.NotificationSettings) error {
-	community := int64(caller.Community)
-	var role access.Role
-	if err := s.db.QueryRow(ctx, sqlCommunityRole, community, caller.PubKey[:]).Scan(&role); err != nil {
-		return err
-	}
-	if !role.Moderates() {
-		return fault.New(fault.Restricted, "only owners and admins may change the community's notification settings")
-	}
-	if err := s.createSettings(ctx, caller); err != nil {
-		return err
-	}
-	action := "notifications.text_shown"
-	if settings.HideText {
-		action = "notifications.text_hidden"
-	}
-	return postgres.InTx(ctx, s.db, pgx.TxOptions{}, func(tx pgx.Tx) error {
-		tag, err := tx.Exec(ctx, sqlSetHideText, community, settings.HideText)
-		if err != nil || tag.RowsAffected() == 0 {
-			return err
-		}
-		return commitlog.AppendAudit(ctx, tx, &busv1.AuditRecord{
-			Community: community, Action: action, Actor: caller.PubKey[:], ObjectType: "community",
-		})
-	})
 }

@@ -34,13 +34,13 @@ const (
 const (
 	// Index: digest_items_pkey, email_addresses_pkey, subscribers_pkey, events_id.
 	sqlDigest = `
-SELECT a.address, a.token, s.base_url, s.preferences, c.hide_text,
+SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + `,
     a.subscribed AND EXISTS (SELECT FROM workflow.recent_messages m
         WHERE m.community_id = $1 AND m.id = $3 AND workflow.is_unread($1, m.channel_id, $2, m.id)),
     (s.active_until > now()) IS TRUE, a.mail_after - now()
-FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s, workflow.notification_settings c
+FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s
 WHERE i.community_id = $1 AND i.pubkey = $2 AND i.message = $3 AND a.community_id = $1 AND a.pubkey = $2
-    AND s.community_id = $1 AND s.pubkey = $2 AND c.community_id = $1`
+    AND s.community_id = $1 AND s.pubkey = $2`
 
 	sqlDropDigestItem = `DELETE FROM workflow.digest_items WHERE community_id = $1 AND pubkey = $2 AND message = $3`
 

@@ -35,7 +35,8 @@ const (
 	// Index: devices_pkey, subscribers_pkey, events_id.
 	sqlPush = `
 SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.preferences, s.base_url,
-    c.public_key, c.private_key, c.hide_text, coalesce(workflow.community_role($1, $2), '') <> '',
+    c.public_key, c.private_key, ` + hidesText + `,
+    coalesce(workflow.community_role($1, $2), '') <> '',
     workflow.is_unread($1, m.channel_id, $2, m.id) AND m.committed_at > now() - $5::interval
         AND (s.active_at >= m.committed_at) IS NOT TRUE,
     greatest(d.retry_at, s.active_until, now()) - now()

@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	sqlCommunityRole = `SELECT coalesce(workflow.community_role($1, $2), '')`
+
 	// maxSummarySize is the size of a batch's messages, in bytes, beyond which it is not summarized.
 	maxSummarySize = 16 << 10
 	// maxRecipients is the number of users whom one message notifies.

@@ -4,59 +4,54 @@ import (
 	"context"
 	"fmt"
 	"html"
-	"io"
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/services/workflow/internal/notify"
 )
 
-// accountChange applies a request to the caller's notification state.
-type accountChange func(context.Context, *notify.Service, *http.Request) error
-
-// accountHandler applies a change, unless it is nil, and responds with the caller's state.
-func (a *server) accountHandler(apply accountChange) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-			if apply != nil {
-				if err := apply(ctx, a.notify, r); err != nil {
-					return nil, err
-				}
-			}
-			return a.notify.Account(ctx, httpapi.CallerFrom(ctx))
-		})
-	}
+func (s *server) handleNotifications(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetNotifications, ofAccount(s, func(context.Context, httpapi.Caller, api.Empty) error {
+		return nil
+	}))
+	httpapi.Handle(m, api.SetPreferences, ofAccount(s, s.notify.SetPreferences))
+	httpapi.Handle(m, api.AddDevice, ofAccount(s, s.notify.AddDevice))
+	httpapi.Handle(m, api.RemoveDevice, ofAccount(s, s.removeDevice))
+	httpapi.Handle(m, api.SetEmail, ofAccount(s, s.notify.SetAddress))
+	httpapi.Handle(m, api.VerifyEmail, ofAccount(s, s.notify.VerifyAddress))
+	httpapi.Handle(m, api.RemoveEmail, ofAccount(s, s.removeAddress))
+	httpapi.Handle(m, api.ReportActivity, s.reportActivity)
+	m.HandleRaw(httpapi.Raw(confirmUnsubscribe), api.ConfirmUnsubscribe)
+	m.HandleRaw(httpapi.Raw(s.unsubscribe), api.Unsubscribe)
 }
 
-// fromBody returns a change that passes the request's JSON to method.
-func fromBody[T any](method func(*notify.Service, context.Context, httpapi.Caller, T) error) accountChange {
-	return func(ctx context.Context, s *notify.Service, r *http.Request) error {
-		body, err := io.ReadAll(io.LimitReader(r.Body, api.MaxPreferencesSize)) // the gateway has buffered it
+// ofAccount returns a handler that applies a change and responds with the caller's state.
+func ofAccount[In any](
+	s *server, apply func(context.Context, httpapi.Caller, In) error,
+) httpapi.Handler[In, api.NotificationAccount] {
+	return func(ctx context.Context, c httpapi.Caller, in In) (api.NotificationAccount, error) {
+		if err := apply(ctx, c, in); err != nil {
+			return api.NotificationAccount{}, err
+		}
+		account, err := s.notify.Account(ctx, c)
 		if err != nil {
-			return fault.Wrap(fault.Invalid, "cannot read the body", err)
+			return api.NotificationAccount{}, err
 		}
-		var request T
-		if err := httpapi.DecodeJSON(body, &request); err != nil {
-			return err
-		}
-		return method(s, ctx, httpapi.CallerFrom(ctx), request)
+		return *account, nil
 	}
 }
 
-func removeDevice(ctx context.Context, s *notify.Service, r *http.Request) error {
-	return s.RemoveDevice(ctx, httpapi.CallerFrom(ctx), r.PathValue("id"))
+func (s *server) removeDevice(ctx context.Context, c httpapi.Caller, in api.DeviceRef) error {
+	return s.notify.RemoveDevice(ctx, c, in.ID)
 }
 
-func removeAddress(ctx context.Context, s *notify.Service, _ *http.Request) error {
-	return s.RemoveAddress(ctx, httpapi.CallerFrom(ctx))
+func (s *server) removeAddress(ctx context.Context, c httpapi.Caller, _ api.Empty) error {
+	return s.notify.RemoveAddress(ctx, c)
 }
 
-func (a *server) reportActivity(w http.ResponseWriter, r *http.Request) {
-	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-		return struct{}{}, fromBody((*notify.Service).ReportActivity)(ctx, a.notify, r)
-	})
+func (s *server) reportActivity(ctx context.Context, c httpapi.Caller, in api.Activity) (api.Empty, error) {
+	return api.Empty{}, s.notify.ReportActivity(ctx, c, in)
 }
 
 const unsubscribePage = `<!doctype html>
@@ -77,11 +72,12 @@ func confirmUnsubscribe(w http.ResponseWriter, _ *http.Request) {
 }
 
 // unsubscribe serves both that form and a mail client's one-click request (RFC 8058).
-func (a *server) unsubscribe(w http.ResponseWriter, r *http.Request) {
-	_, err := a.call(r, func(ctx context.Context) (any, error) {
-		return nil, a.notify.Unsubscribe(ctx, httpapi.CallerFrom(ctx), r.PathValue("token"))
+func (s *server) unsubscribe(w http.ResponseWriter, r *http.Request) {
+	err := s.mux.Limit(r.Context(), func(ctx context.Context) error {
+		return s.notify.Unsubscribe(ctx, httpapi.CallerFrom(ctx), r.PathValue("token"))
 	})
 	if err != nil {
+		err = s.mux.Public(r, err)
 		writePage(w, httpapi.PrepareError(w.Header(), err), "<p>Error: "+html.EscapeString(fault.Message(err))+".</p>")
 		return
 	}

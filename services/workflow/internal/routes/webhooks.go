@@ -1,9 +1,11 @@
 package routes
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -11,51 +13,79 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/workflow"
+	"github.com/apiary-relay/apiary/services/workflow/internal/engine"
 	"github.com/apiary-relay/apiary/services/workflow/internal/incoming"
 )
 
+func (s *server) handleWebhooks(m *httpapi.Mux) {
+	httpapi.Handle(m, api.CreateWebhook, s.webhooks.Create)
+	httpapi.Handle(m, api.ListWebhooks, s.listWebhooks)
+	httpapi.Handle(m, api.RevokeWebhook, s.revokeWebhook)
+	m.HandleRaw(s.withBody(s.postMessage), api.PostWebhook, api.PostWebhookWithSecret)
+	m.HandleRaw(s.withBody(s.trigger), api.TriggerWorkflow)
+}
+
+func (s *server) listWebhooks(ctx context.Context, c httpapi.Caller, in api.WebhookQuery) (api.WebhookList, error) {
+	return s.webhooks.List(ctx, c, in.Channel)
+}
+
+func (s *server) revokeWebhook(ctx context.Context, c httpapi.Caller, in api.WebhookRef) (api.Empty, error) {
+	return api.Empty{}, s.webhooks.Revoke(ctx, c, in.ID)
+}
+
+// withBody reads the body of a request that the gateway has not authenticated, and calls next within
+// the service's limits.
+func (s *server) withBody(
+	next func(context.Context, http.ResponseWriter, *http.Request, []byte) error,
+) httpapi.RawHandler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if r.ContentLength < 0 || r.ContentLength > workflow.MaxSize {
+			abort := func() { _ = http.NewResponseController(w).SetReadDeadline(time.Now()) }
+			release, ok := s.bodies.Acquire(httpapi.CallerFrom(r.Context()).Payer(), abort)
+			if !ok {
+				return fault.New(fault.Overloaded, "")
+			}
+			defer release()
+		}
+		body, err := httpapi.ReadBody(w, r, workflow.MaxPayloadSize)
+		if err != nil {
+			return err
+		}
+		return s.mux.Limit(r.Context(), func(ctx context.Context) error { return next(ctx, w, r, body) })
+	}
+}
+
 // postMessage responds with the plain text "ok", as Slack does. Some senders require it.
-func (a *server) postMessage(w http.ResponseWriter, r *http.Request, body []byte) {
-	_, err := a.call(r, func(ctx context.Context) (any, error) {
-		return nil, a.webhooks.Receive(ctx, incoming.Request{
-			Community: int64(httpapi.CallerFrom(ctx).Community),
-			ID:        r.PathValue("id"), Secret: r.PathValue("secret"), Header: r.Header, Body: body,
-		})
+func (s *server) postMessage(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {
+	err := s.webhooks.Receive(ctx, incoming.Request{
+		Community: int64(httpapi.CallerFrom(ctx).Community),
+		ID:        r.PathValue("id"), Secret: r.PathValue("secret"), Header: r.Header, Body: body,
 	})
 	if err != nil {
-		httpapi.Fail(w, err)
-		return
+		return err
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	_, _ = io.WriteString(w, "ok") // fails only if the client has disconnected
+	return nil
 }
 
-func (a *server) createWebhook(w http.ResponseWriter, r *http.Request) {
-	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-		body, err := io.ReadAll(io.LimitReader(r.Body, workflow.MaxSize)) // the gateway has buffered it
-		if err != nil {
-			return nil, fault.Wrap(fault.Invalid, "cannot read the body", err)
-		}
-		var request api.WebhookRequest
-		if err := httpapi.DecodeJSON(body, &request); err != nil {
-			return nil, err
-		}
-		return a.webhooks.Create(ctx, httpapi.CallerFrom(ctx), request)
+func (s *server) trigger(ctx context.Context, w http.ResponseWriter, r *http.Request, body []byte) error {
+	id, err := uuid.Parse(r.PathValue("id"))
+	if err != nil {
+		return fault.New(fault.Invalid, "id must be a valid UUID")
+	}
+	run, err := s.engine.StartHook(ctx, engine.Hook{
+		Community:      int64(httpapi.CallerFrom(ctx).Community),
+		Workflow:       id,
+		Secret:         cmp.Or(r.Header.Get("X-Webhook-Secret"), r.URL.Query().Get("secret")),
+		IdempotencyKey: r.Header.Get("Idempotency-Key"),
+		ContentType:    r.Header.Get("Content-Type"),
+		Chain:          r.Header.Get(workflow.ChainHeader),
+		Body:           body,
 	})
-}
-
-func (a *server) listWebhooks(w http.ResponseWriter, r *http.Request) {
-	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-		return a.webhooks.List(ctx, httpapi.CallerFrom(ctx), r.URL.Query().Get("channel"))
-	})
-}
-
-func (a *server) revokeWebhook(w http.ResponseWriter, r *http.Request) {
-	a.respond(w, r, http.StatusOK, func(ctx context.Context) (any, error) {
-		id, err := uuid.Parse(r.PathValue("id"))
-		if err != nil {
-			return nil, incoming.ErrNotFound
-		}
-		return struct{}{}, a.webhooks.Revoke(ctx, httpapi.CallerFrom(ctx), id)
-	})
+	if err != nil {
+		return err
+	}
+	httpapi.WriteJSON(w, http.StatusAccepted, api.Triggered{RunID: run, WorkflowID: id, Status: api.StatusPending})
+	return nil
 }

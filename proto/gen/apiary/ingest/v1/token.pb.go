@@ -9,6 +9,7 @@ package ingestv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -20,472 +21,6 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
-
-// Token describes an API token.
-type Token struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// id is the token's public identifier.
-	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// issuer is the public key that created the token, 32 bytes.
-	Issuer []byte `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	// name describes the token's purpose.
-	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// scopes are defined in package apitoken.
-	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	// channels limits the token to these channels, unless it is empty.
-	Channels []string `protobuf:"bytes,5,rep,name=channels,proto3" json:"channels,omitempty"`
-	// created_at is in Unix seconds.
-	CreatedAt int64 `protobuf:"varint,6,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	// expires_at is in Unix seconds.
-	ExpiresAt int64 `protobuf:"varint,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// last_used_at is in Unix seconds, or 0 if the token was never used.
-	LastUsedAt    int64 `protobuf:"varint,8,opt,name=last_used_at,json=lastUsedAt,proto3" json:"last_used_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Token) Reset() {
-	*x = Token{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Token) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Token) ProtoMessage() {}
-
-func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Token.ProtoReflect.Descriptor instead.
-func (*Token) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *Token) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *Token) GetIssuer() []byte {
-	if x != nil {
-		return x.Issuer
-	}
-	return nil
-}
-
-func (x *Token) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Token) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-func (x *Token) GetChannels() []string {
-	if x != nil {
-		return x.Channels
-	}
-	return nil
-}
-
-func (x *Token) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *Token) GetExpiresAt() int64 {
-	if x != nil {
-		return x.ExpiresAt
-	}
-	return 0
-}
-
-func (x *Token) GetLastUsedAt() int64 {
-	if x != nil {
-		return x.LastUsedAt
-	}
-	return 0
-}
-
-// CreateTokenRequest is the request for CreateToken.
-type CreateTokenRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// actor is the authenticated public key, 32 bytes.
-	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// name describes the token's purpose.
-	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	// scopes are defined in package apitoken.
-	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	// channels limits the token to these channels, unless it is empty.
-	Channels []string `protobuf:"bytes,5,rep,name=channels,proto3" json:"channels,omitempty"`
-	// ttl_seconds is the lifetime, or 0 for the default.
-	TtlSeconds    int64 `protobuf:"varint,6,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CreateTokenRequest) Reset() {
-	*x = CreateTokenRequest{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CreateTokenRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CreateTokenRequest) ProtoMessage() {}
-
-func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
-func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *CreateTokenRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *CreateTokenRequest) GetActor() []byte {
-	if x != nil {
-		return x.Actor
-	}
-	return nil
-}
-
-func (x *CreateTokenRequest) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *CreateTokenRequest) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-func (x *CreateTokenRequest) GetChannels() []string {
-	if x != nil {
-		return x.Channels
-	}
-	return nil
-}
-
-func (x *CreateTokenRequest) GetTtlSeconds() int64 {
-	if x != nil {
-		return x.TtlSeconds
-	}
-	return 0
-}
-
-// CreateTokenResponse is the response for CreateToken.
-type CreateTokenResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// token is the new token.
-	Token *Token `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	// secret is the credential. Only its hash is stored.
-	Secret        string `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CreateTokenResponse) Reset() {
-	*x = CreateTokenResponse{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CreateTokenResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CreateTokenResponse) ProtoMessage() {}
-
-func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
-func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *CreateTokenResponse) GetToken() *Token {
-	if x != nil {
-		return x.Token
-	}
-	return nil
-}
-
-func (x *CreateTokenResponse) GetSecret() string {
-	if x != nil {
-		return x.Secret
-	}
-	return ""
-}
-
-// ListTokensRequest is the request for ListTokens.
-type ListTokensRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// actor is the authenticated public key, 32 bytes.
-	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// issuer is the public key that created the token, 32 bytes.
-	Issuer        []byte `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListTokensRequest) Reset() {
-	*x = ListTokensRequest{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListTokensRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListTokensRequest) ProtoMessage() {}
-
-func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
-func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *ListTokensRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *ListTokensRequest) GetActor() []byte {
-	if x != nil {
-		return x.Actor
-	}
-	return nil
-}
-
-func (x *ListTokensRequest) GetIssuer() []byte {
-	if x != nil {
-		return x.Issuer
-	}
-	return nil
-}
-
-// ListTokensResponse is the response for ListTokens.
-type ListTokensResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// tokens are oldest first. They have channels only if the actor is their issuer.
-	Tokens        []*Token `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListTokensResponse) Reset() {
-	*x = ListTokensResponse{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListTokensResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListTokensResponse) ProtoMessage() {}
-
-func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
-func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *ListTokensResponse) GetTokens() []*Token {
-	if x != nil {
-		return x.Tokens
-	}
-	return nil
-}
-
-// RevokeTokenRequest is the request for RevokeToken.
-type RevokeTokenRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// actor is the authenticated public key, 32 bytes.
-	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// id is the token's public identifier.
-	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RevokeTokenRequest) Reset() {
-	*x = RevokeTokenRequest{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RevokeTokenRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RevokeTokenRequest) ProtoMessage() {}
-
-func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
-func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *RevokeTokenRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *RevokeTokenRequest) GetActor() []byte {
-	if x != nil {
-		return x.Actor
-	}
-	return nil
-}
-
-func (x *RevokeTokenRequest) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-// RevokeTokenResponse is the response for RevokeToken.
-type RevokeTokenResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RevokeTokenResponse) Reset() {
-	*x = RevokeTokenResponse{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RevokeTokenResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RevokeTokenResponse) ProtoMessage() {}
-
-func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
-func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{6}
-}
 
 // VerifyTokenRequest is the request for VerifyToken.
 type VerifyTokenRequest struct {
@@ -500,7 +35,7 @@ type VerifyTokenRequest struct {
 
 func (x *VerifyTokenRequest) Reset() {
 	*x = VerifyTokenRequest{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -512,7 +47,7 @@ func (x *VerifyTokenRequest) String() string {
 func (*VerifyTokenRequest) ProtoMessage() {}
 
 func (x *VerifyTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[7]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -525,7 +60,7 @@ func (x *VerifyTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyTokenRequest.ProtoReflect.Descriptor instead.
 func (*VerifyTokenRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{7}
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *VerifyTokenRequest) GetCommunity() int64 {
@@ -545,15 +80,19 @@ func (x *VerifyTokenRequest) GetSecret() []byte {
 // VerifyTokenResponse is the response for VerifyToken.
 type VerifyTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// token is the token that the secret belongs to.
-	Token         *Token `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// issuer is the public key that created the token, 32 bytes.
+	Issuer []byte `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	// scopes are defined in package api.
+	Scopes []string `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// channels limits the token to these channel IDs, unless it is empty.
+	Channels      []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VerifyTokenResponse) Reset() {
 	*x = VerifyTokenResponse{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +104,7 @@ func (x *VerifyTokenResponse) String() string {
 func (*VerifyTokenResponse) ProtoMessage() {}
 
 func (x *VerifyTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[8]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,66 +117,164 @@ func (x *VerifyTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyTokenResponse.ProtoReflect.Descriptor instead.
 func (*VerifyTokenResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{8}
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *VerifyTokenResponse) GetToken() *Token {
+func (x *VerifyTokenResponse) GetIssuer() []byte {
 	if x != nil {
-		return x.Token
+		return x.Issuer
 	}
 	return nil
+}
+
+func (x *VerifyTokenResponse) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *VerifyTokenResponse) GetChannels() []string {
+	if x != nil {
+		return x.Channels
+	}
+	return nil
+}
+
+// ConsumeTokenRequest is the request for ConsumeToken.
+type ConsumeTokenRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the community's internal ID, or 0 for an operator request.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// event_id is the token's event ID, 32 bytes.
+	EventId []byte `protobuf:"bytes,2,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
+	// expires_at is when the token expires and its record can be deleted.
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	// request_id is an idempotency key of up to 64 bytes, which the caller generates for each HTTP
+	// request. Without one, a retry is reported as a replay.
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeTokenRequest) Reset() {
+	*x = ConsumeTokenRequest{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeTokenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeTokenRequest) ProtoMessage() {}
+
+func (x *ConsumeTokenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeTokenRequest.ProtoReflect.Descriptor instead.
+func (*ConsumeTokenRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ConsumeTokenRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *ConsumeTokenRequest) GetEventId() []byte {
+	if x != nil {
+		return x.EventId
+	}
+	return nil
+}
+
+func (x *ConsumeTokenRequest) GetExpiresAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return nil
+}
+
+func (x *ConsumeTokenRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+// ConsumeTokenResponse is the response for ConsumeToken.
+type ConsumeTokenResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsumeTokenResponse) Reset() {
+	*x = ConsumeTokenResponse{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsumeTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsumeTokenResponse) ProtoMessage() {}
+
+func (x *ConsumeTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsumeTokenResponse.ProtoReflect.Descriptor instead.
+func (*ConsumeTokenResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{3}
 }
 
 var File_apiary_ingest_v1_token_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/ingest/v1/token.proto\x12\x10apiary.ingest.v1\"\xd7\x01\n" +
-	"\x05Token\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
-	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x1a\n" +
-	"\bchannels\x18\x05 \x03(\tR\bchannels\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1d\n" +
-	"\n" +
-	"expires_at\x18\a \x01(\x03R\texpiresAt\x12 \n" +
-	"\flast_used_at\x18\b \x01(\x03R\n" +
-	"lastUsedAt\"\xb1\x01\n" +
-	"\x12CreateTokenRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x12\n" +
-	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
-	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x1a\n" +
-	"\bchannels\x18\x05 \x03(\tR\bchannels\x12\x1f\n" +
-	"\vttl_seconds\x18\x06 \x01(\x03R\n" +
-	"ttlSeconds\"\\\n" +
-	"\x13CreateTokenResponse\x12-\n" +
-	"\x05token\x18\x01 \x01(\v2\x17.apiary.ingest.v1.TokenR\x05token\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\tR\x06secret\"_\n" +
-	"\x11ListTokensRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x16\n" +
-	"\x06issuer\x18\x03 \x01(\fR\x06issuer\"E\n" +
-	"\x12ListTokensResponse\x12/\n" +
-	"\x06tokens\x18\x01 \x03(\v2\x17.apiary.ingest.v1.TokenR\x06tokens\"X\n" +
-	"\x12RevokeTokenRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05actor\x18\x02 \x01(\fR\x05actor\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id\"\x15\n" +
-	"\x13RevokeTokenResponse\"J\n" +
+	"\x1capiary/ingest/v1/token.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"J\n" +
 	"\x12VerifyTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"D\n" +
-	"\x13VerifyTokenResponse\x12-\n" +
-	"\x05token\x18\x01 \x01(\v2\x17.apiary.ingest.v1.TokenR\x05token2\xfb\x02\n" +
-	"\fTokenService\x12Z\n" +
-	"\vCreateToken\x12$.apiary.ingest.v1.CreateTokenRequest\x1a%.apiary.ingest.v1.CreateTokenResponse\x12W\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\"g\n" +
+	"\x13VerifyTokenResponse\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
+	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
+	"\bchannels\x18\x04 \x03(\tR\bchannelsJ\x04\b\x01\x10\x02\"\xa8\x01\n" +
+	"\x13ConsumeTokenRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
+	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +
 	"\n" +
-	"ListTokens\x12#.apiary.ingest.v1.ListTokensRequest\x1a$.apiary.ingest.v1.ListTokensResponse\x12Z\n" +
-	"\vRevokeToken\x12$.apiary.ingest.v1.RevokeTokenRequest\x1a%.apiary.ingest.v1.RevokeTokenResponse\x12Z\n" +
-	"\vVerifyToken\x12$.apiary.ingest.v1.VerifyTokenRequest\x1a%.apiary.ingest.v1.VerifyTokenResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
+	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"\x16\n" +
+	"\x14ConsumeTokenResponse2\xc9\x01\n" +
+	"\fTokenService\x12Z\n" +
+	"\vVerifyToken\x12$.apiary.ingest.v1.VerifyTokenRequest\x1a%.apiary.ingest.v1.VerifyTokenResponse\x12]\n" +
+	"\fConsumeToken\x12%.apiary.ingest.v1.ConsumeTokenRequest\x1a&.apiary.ingest.v1.ConsumeTokenResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
 	file_apiary_ingest_v1_token_proto_rawDescOnce sync.Once
@@ -651,35 +288,25 @@ func file_apiary_ingest_v1_token_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_token_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_apiary_ingest_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_apiary_ingest_v1_token_proto_goTypes = []any{
-	(*Token)(nil),               // 0: apiary.ingest.v1.Token
-	(*CreateTokenRequest)(nil),  // 1: apiary.ingest.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil), // 2: apiary.ingest.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),   // 3: apiary.ingest.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),  // 4: apiary.ingest.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),  // 5: apiary.ingest.v1.RevokeTokenRequest
-	(*RevokeTokenResponse)(nil), // 6: apiary.ingest.v1.RevokeTokenResponse
-	(*VerifyTokenRequest)(nil),  // 7: apiary.ingest.v1.VerifyTokenRequest
-	(*VerifyTokenResponse)(nil), // 8: apiary.ingest.v1.VerifyTokenResponse
+	(*VerifyTokenRequest)(nil),    // 0: apiary.ingest.v1.VerifyTokenRequest
+	(*VerifyTokenResponse)(nil),   // 1: apiary.ingest.v1.VerifyTokenResponse
+	(*ConsumeTokenRequest)(nil),   // 2: apiary.ingest.v1.ConsumeTokenRequest
+	(*ConsumeTokenResponse)(nil),  // 3: apiary.ingest.v1.ConsumeTokenResponse
+	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_token_proto_depIdxs = []int32{
-	0, // 0: apiary.ingest.v1.CreateTokenResponse.token:type_name -> apiary.ingest.v1.Token
-	0, // 1: apiary.ingest.v1.ListTokensResponse.tokens:type_name -> apiary.ingest.v1.Token
-	0, // 2: apiary.ingest.v1.VerifyTokenResponse.token:type_name -> apiary.ingest.v1.Token
-	1, // 3: apiary.ingest.v1.TokenService.CreateToken:input_type -> apiary.ingest.v1.CreateTokenRequest
-	3, // 4: apiary.ingest.v1.TokenService.ListTokens:input_type -> apiary.ingest.v1.ListTokensRequest
-	5, // 5: apiary.ingest.v1.TokenService.RevokeToken:input_type -> apiary.ingest.v1.RevokeTokenRequest
-	7, // 6: apiary.ingest.v1.TokenService.VerifyToken:input_type -> apiary.ingest.v1.VerifyTokenRequest
-	2, // 7: apiary.ingest.v1.TokenService.CreateToken:output_type -> apiary.ingest.v1.CreateTokenResponse
-	4, // 8: apiary.ingest.v1.TokenService.ListTokens:output_type -> apiary.ingest.v1.ListTokensResponse
-	6, // 9: apiary.ingest.v1.TokenService.RevokeToken:output_type -> apiary.ingest.v1.RevokeTokenResponse
-	8, // 10: apiary.ingest.v1.TokenService.VerifyToken:output_type -> apiary.ingest.v1.VerifyTokenResponse
-	7, // [7:11] is the sub-list for method output_type
-	3, // [3:7] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 0: apiary.ingest.v1.ConsumeTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
+	0, // 1: apiary.ingest.v1.TokenService.VerifyToken:input_type -> apiary.ingest.v1.VerifyTokenRequest
+	2, // 2: apiary.ingest.v1.TokenService.ConsumeToken:input_type -> apiary.ingest.v1.ConsumeTokenRequest
+	1, // 3: apiary.ingest.v1.TokenService.VerifyToken:output_type -> apiary.ingest.v1.VerifyTokenResponse
+	3, // 4: apiary.ingest.v1.TokenService.ConsumeToken:output_type -> apiary.ingest.v1.ConsumeTokenResponse
+	3, // [3:5] is the sub-list for method output_type
+	1, // [1:3] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_apiary_ingest_v1_token_proto_init() }
@@ -693,7 +320,7 @@ func file_apiary_ingest_v1_token_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_token_proto_rawDesc), len(file_apiary_ingest_v1_token_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

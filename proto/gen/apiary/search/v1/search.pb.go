@@ -78,75 +78,6 @@ func (Completeness) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{0}
 }
 
-// ModerationList identifies a NIP-86 list.
-type ModerationList int32
-
-const (
-	// MODERATION_LIST_UNSPECIFIED is invalid.
-	ModerationList_MODERATION_LIST_UNSPECIFIED ModerationList = 0
-	// MODERATION_LIST_BANNED_PUBKEYS: keys that may neither read nor write.
-	ModerationList_MODERATION_LIST_BANNED_PUBKEYS ModerationList = 1
-	// MODERATION_LIST_ALLOWED_PUBKEYS: the members.
-	ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS ModerationList = 2
-	// MODERATION_LIST_BANNED_EVENTS: IDs of removed events that cannot be resubmitted.
-	ModerationList_MODERATION_LIST_BANNED_EVENTS ModerationList = 3
-	// MODERATION_LIST_REPORTED_EVENTS: targets of open NIP-56 reports.
-	ModerationList_MODERATION_LIST_REPORTED_EVENTS ModerationList = 4
-	// MODERATION_LIST_ALLOWED_KINDS: the kind allowlist. An empty list imposes no restriction.
-	ModerationList_MODERATION_LIST_ALLOWED_KINDS ModerationList = 5
-	// MODERATION_LIST_BLOCKED_IPS: addresses or networks that are refused.
-	ModerationList_MODERATION_LIST_BLOCKED_IPS ModerationList = 6
-)
-
-// Enum value maps for ModerationList.
-var (
-	ModerationList_name = map[int32]string{
-		0: "MODERATION_LIST_UNSPECIFIED",
-		1: "MODERATION_LIST_BANNED_PUBKEYS",
-		2: "MODERATION_LIST_ALLOWED_PUBKEYS",
-		3: "MODERATION_LIST_BANNED_EVENTS",
-		4: "MODERATION_LIST_REPORTED_EVENTS",
-		5: "MODERATION_LIST_ALLOWED_KINDS",
-		6: "MODERATION_LIST_BLOCKED_IPS",
-	}
-	ModerationList_value = map[string]int32{
-		"MODERATION_LIST_UNSPECIFIED":     0,
-		"MODERATION_LIST_BANNED_PUBKEYS":  1,
-		"MODERATION_LIST_ALLOWED_PUBKEYS": 2,
-		"MODERATION_LIST_BANNED_EVENTS":   3,
-		"MODERATION_LIST_REPORTED_EVENTS": 4,
-		"MODERATION_LIST_ALLOWED_KINDS":   5,
-		"MODERATION_LIST_BLOCKED_IPS":     6,
-	}
-)
-
-func (x ModerationList) Enum() *ModerationList {
-	p := new(ModerationList)
-	*p = x
-	return p
-}
-
-func (x ModerationList) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ModerationList) Descriptor() protoreflect.EnumDescriptor {
-	return file_apiary_search_v1_search_proto_enumTypes[1].Descriptor()
-}
-
-func (ModerationList) Type() protoreflect.EnumType {
-	return &file_apiary_search_v1_search_proto_enumTypes[1]
-}
-
-func (x ModerationList) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ModerationList.Descriptor instead.
-func (ModerationList) EnumDescriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{1}
-}
-
 // RunQueriesRequest starts a query, acknowledges its responses or cancels it.
 type RunQueriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1918,171 +1849,6 @@ func (x *Agent) GetProvisional() bool {
 	return false
 }
 
-// ListModerationRequest selects a moderation list.
-type ListModerationRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// community is the tenant.
-	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
-	// actor is the caller's authenticated key, 32 bytes.
-	Actor []byte `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
-	// list is the list to return.
-	List          ModerationList `protobuf:"varint,3,opt,name=list,proto3,enum=apiary.search.v1.ModerationList" json:"list,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListModerationRequest) Reset() {
-	*x = ListModerationRequest{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListModerationRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListModerationRequest) ProtoMessage() {}
-
-func (x *ListModerationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[22]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListModerationRequest.ProtoReflect.Descriptor instead.
-func (*ListModerationRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{22}
-}
-
-func (x *ListModerationRequest) GetCommunity() int64 {
-	if x != nil {
-		return x.Community
-	}
-	return 0
-}
-
-func (x *ListModerationRequest) GetActor() []byte {
-	if x != nil {
-		return x.Actor
-	}
-	return nil
-}
-
-func (x *ListModerationRequest) GetList() ModerationList {
-	if x != nil {
-		return x.List
-	}
-	return ModerationList_MODERATION_LIST_UNSPECIFIED
-}
-
-// ListModerationResponse is the result of ListModeration.
-type ListModerationResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// entries holds at most 10,000 entries, newest first.
-	Entries       []*ModerationEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListModerationResponse) Reset() {
-	*x = ListModerationResponse{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListModerationResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListModerationResponse) ProtoMessage() {}
-
-func (x *ListModerationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListModerationResponse.ProtoReflect.Descriptor instead.
-func (*ListModerationResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *ListModerationResponse) GetEntries() []*ModerationEntry {
-	if x != nil {
-		return x.Entries
-	}
-	return nil
-}
-
-// ModerationEntry is an entry in a moderation list.
-type ModerationEntry struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// value is a key or ID in hex, a kind in decimal, or a network in CIDR form.
-	Value string `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
-	// reason is the explanation given by the moderator or reporter.
-	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ModerationEntry) Reset() {
-	*x = ModerationEntry{}
-	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ModerationEntry) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ModerationEntry) ProtoMessage() {}
-
-func (x *ModerationEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_search_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ModerationEntry.ProtoReflect.Descriptor instead.
-func (*ModerationEntry) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_search_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *ModerationEntry) GetValue() string {
-	if x != nil {
-		return x.Value
-	}
-	return ""
-}
-
-func (x *ModerationEntry) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
 var File_apiary_search_v1_search_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_search_proto_rawDesc = "" +
@@ -2225,28 +1991,11 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\x05Agent\x12\x16\n" +
 	"\x06pubkey\x18\x01 \x01(\fR\x06pubkey\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\fR\x05owner\x12 \n" +
-	"\vprovisional\x18\x03 \x01(\bR\vprovisional\"\x81\x01\n" +
-	"\x15ListModerationRequest\x12\x1c\n" +
-	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x14\n" +
-	"\x05actor\x18\x02 \x01(\fR\x05actor\x124\n" +
-	"\x04list\x18\x03 \x01(\x0e2 .apiary.search.v1.ModerationListR\x04list\"U\n" +
-	"\x16ListModerationResponse\x12;\n" +
-	"\aentries\x18\x01 \x03(\v2!.apiary.search.v1.ModerationEntryR\aentries\"?\n" +
-	"\x0fModerationEntry\x12\x14\n" +
-	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason*^\n" +
+	"\vprovisional\x18\x03 \x01(\bR\vprovisional*^\n" +
 	"\fCompleteness\x12\x1c\n" +
 	"\x18COMPLETENESS_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15COMPLETENESS_FINISHED\x10\x01\x12\x15\n" +
-	"\x11COMPLETENESS_MORE\x10\x02*\x86\x02\n" +
-	"\x0eModerationList\x12\x1f\n" +
-	"\x1bMODERATION_LIST_UNSPECIFIED\x10\x00\x12\"\n" +
-	"\x1eMODERATION_LIST_BANNED_PUBKEYS\x10\x01\x12#\n" +
-	"\x1fMODERATION_LIST_ALLOWED_PUBKEYS\x10\x02\x12!\n" +
-	"\x1dMODERATION_LIST_BANNED_EVENTS\x10\x03\x12#\n" +
-	"\x1fMODERATION_LIST_REPORTED_EVENTS\x10\x04\x12!\n" +
-	"\x1dMODERATION_LIST_ALLOWED_KINDS\x10\x05\x12\x1f\n" +
-	"\x1bMODERATION_LIST_BLOCKED_IPS\x10\x062\x84\b\n" +
+	"\x11COMPLETENESS_MORE\x10\x022\x9f\a\n" +
 	"\rSearchService\x12[\n" +
 	"\n" +
 	"RunQueries\x12#.apiary.search.v1.RunQueriesRequest\x1a$.apiary.search.v1.RunQueriesResponse(\x010\x01\x12W\n" +
@@ -2260,8 +2009,7 @@ const file_apiary_search_v1_search_proto_rawDesc = "" +
 	"\aListIDs\x12 .apiary.search.v1.ListIDsRequest\x1a!.apiary.search.v1.ListIDsResponse\x12i\n" +
 	"\x10ResolveCommunity\x12).apiary.search.v1.ResolveCommunityRequest\x1a*.apiary.search.v1.ResolveCommunityResponse\x12Z\n" +
 	"\vResolveName\x12$.apiary.search.v1.ResolveNameRequest\x1a%.apiary.search.v1.ResolveNameResponse\x12Z\n" +
-	"\vCheckAccess\x12$.apiary.search.v1.CheckAccessRequest\x1a%.apiary.search.v1.CheckAccessResponse\x12c\n" +
-	"\x0eListModeration\x12'.apiary.search.v1.ListModerationRequest\x1a(.apiary.search.v1.ListModerationResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/search/v1;searchv1b\x06proto3"
+	"\vCheckAccess\x12$.apiary.search.v1.CheckAccessRequest\x1a%.apiary.search.v1.CheckAccessResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/search/v1;searchv1b\x06proto3"
 
 var (
 	file_apiary_search_v1_search_proto_rawDescOnce sync.Once
@@ -2275,93 +2023,85 @@ func file_apiary_search_v1_search_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_search_proto_rawDescData
 }
 
-var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_apiary_search_v1_search_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_apiary_search_v1_search_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_apiary_search_v1_search_proto_goTypes = []any{
 	(Completeness)(0),                // 0: apiary.search.v1.Completeness
-	(ModerationList)(0),              // 1: apiary.search.v1.ModerationList
-	(*RunQueriesRequest)(nil),        // 2: apiary.search.v1.RunQueriesRequest
-	(*RunQueriesResponse)(nil),       // 3: apiary.search.v1.RunQueriesResponse
-	(*QueryRequest)(nil),             // 4: apiary.search.v1.QueryRequest
-	(*Paging)(nil),                   // 5: apiary.search.v1.Paging
-	(*QueryResponse)(nil),            // 6: apiary.search.v1.QueryResponse
-	(*ListIDsRequest)(nil),           // 7: apiary.search.v1.ListIDsRequest
-	(*ListIDsResponse)(nil),          // 8: apiary.search.v1.ListIDsResponse
-	(*DescribeThreadsRequest)(nil),   // 9: apiary.search.v1.DescribeThreadsRequest
-	(*DescribeThreadsResponse)(nil),  // 10: apiary.search.v1.DescribeThreadsResponse
-	(*Thread)(nil),                   // 11: apiary.search.v1.Thread
-	(*QueryThreadRequest)(nil),       // 12: apiary.search.v1.QueryThreadRequest
-	(*QueryThreadResponse)(nil),      // 13: apiary.search.v1.QueryThreadResponse
-	(*CountRequest)(nil),             // 14: apiary.search.v1.CountRequest
-	(*CountResponse)(nil),            // 15: apiary.search.v1.CountResponse
-	(*ResolveCommunityRequest)(nil),  // 16: apiary.search.v1.ResolveCommunityRequest
-	(*ResolveCommunityResponse)(nil), // 17: apiary.search.v1.ResolveCommunityResponse
-	(*ResolveNameRequest)(nil),       // 18: apiary.search.v1.ResolveNameRequest
-	(*ResolveNameResponse)(nil),      // 19: apiary.search.v1.ResolveNameResponse
-	(*CheckAccessRequest)(nil),       // 20: apiary.search.v1.CheckAccessRequest
-	(*CheckAccessResponse)(nil),      // 21: apiary.search.v1.CheckAccessResponse
-	(*Guest)(nil),                    // 22: apiary.search.v1.Guest
-	(*Agent)(nil),                    // 23: apiary.search.v1.Agent
-	(*ListModerationRequest)(nil),    // 24: apiary.search.v1.ListModerationRequest
-	(*ListModerationResponse)(nil),   // 25: apiary.search.v1.ListModerationResponse
-	(*ModerationEntry)(nil),          // 26: apiary.search.v1.ModerationEntry
-	nil,                              // 27: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	(*v1.Principal)(nil),             // 28: apiary.common.v1.Principal
-	(*v1.Filter)(nil),                // 29: apiary.common.v1.Filter
-	(*v1.Position)(nil),              // 30: apiary.common.v1.Position
-	(*SearchTextRequest)(nil),        // 31: apiary.search.v1.SearchTextRequest
-	(*QueryGraphRequest)(nil),        // 32: apiary.search.v1.QueryGraphRequest
-	(*SearchTextResponse)(nil),       // 33: apiary.search.v1.SearchTextResponse
-	(*QueryGraphResponse)(nil),       // 34: apiary.search.v1.QueryGraphResponse
+	(*RunQueriesRequest)(nil),        // 1: apiary.search.v1.RunQueriesRequest
+	(*RunQueriesResponse)(nil),       // 2: apiary.search.v1.RunQueriesResponse
+	(*QueryRequest)(nil),             // 3: apiary.search.v1.QueryRequest
+	(*Paging)(nil),                   // 4: apiary.search.v1.Paging
+	(*QueryResponse)(nil),            // 5: apiary.search.v1.QueryResponse
+	(*ListIDsRequest)(nil),           // 6: apiary.search.v1.ListIDsRequest
+	(*ListIDsResponse)(nil),          // 7: apiary.search.v1.ListIDsResponse
+	(*DescribeThreadsRequest)(nil),   // 8: apiary.search.v1.DescribeThreadsRequest
+	(*DescribeThreadsResponse)(nil),  // 9: apiary.search.v1.DescribeThreadsResponse
+	(*Thread)(nil),                   // 10: apiary.search.v1.Thread
+	(*QueryThreadRequest)(nil),       // 11: apiary.search.v1.QueryThreadRequest
+	(*QueryThreadResponse)(nil),      // 12: apiary.search.v1.QueryThreadResponse
+	(*CountRequest)(nil),             // 13: apiary.search.v1.CountRequest
+	(*CountResponse)(nil),            // 14: apiary.search.v1.CountResponse
+	(*ResolveCommunityRequest)(nil),  // 15: apiary.search.v1.ResolveCommunityRequest
+	(*ResolveCommunityResponse)(nil), // 16: apiary.search.v1.ResolveCommunityResponse
+	(*ResolveNameRequest)(nil),       // 17: apiary.search.v1.ResolveNameRequest
+	(*ResolveNameResponse)(nil),      // 18: apiary.search.v1.ResolveNameResponse
+	(*CheckAccessRequest)(nil),       // 19: apiary.search.v1.CheckAccessRequest
+	(*CheckAccessResponse)(nil),      // 20: apiary.search.v1.CheckAccessResponse
+	(*Guest)(nil),                    // 21: apiary.search.v1.Guest
+	(*Agent)(nil),                    // 22: apiary.search.v1.Agent
+	nil,                              // 23: apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	(*v1.Principal)(nil),             // 24: apiary.common.v1.Principal
+	(*v1.Filter)(nil),                // 25: apiary.common.v1.Filter
+	(*v1.Position)(nil),              // 26: apiary.common.v1.Position
+	(*SearchTextRequest)(nil),        // 27: apiary.search.v1.SearchTextRequest
+	(*QueryGraphRequest)(nil),        // 28: apiary.search.v1.QueryGraphRequest
+	(*SearchTextResponse)(nil),       // 29: apiary.search.v1.SearchTextResponse
+	(*QueryGraphResponse)(nil),       // 30: apiary.search.v1.QueryGraphResponse
 }
 var file_apiary_search_v1_search_proto_depIdxs = []int32{
-	4,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
-	6,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
-	28, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
-	29, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
-	5,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
-	30, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
-	30, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
+	3,  // 0: apiary.search.v1.RunQueriesRequest.query:type_name -> apiary.search.v1.QueryRequest
+	5,  // 1: apiary.search.v1.RunQueriesResponse.response:type_name -> apiary.search.v1.QueryResponse
+	24, // 2: apiary.search.v1.QueryRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 3: apiary.search.v1.QueryRequest.filters:type_name -> apiary.common.v1.Filter
+	4,  // 4: apiary.search.v1.QueryRequest.paging:type_name -> apiary.search.v1.Paging
+	26, // 5: apiary.search.v1.QueryRequest.after:type_name -> apiary.common.v1.Position
+	26, // 6: apiary.search.v1.QueryResponse.position:type_name -> apiary.common.v1.Position
 	0,  // 7: apiary.search.v1.QueryResponse.completeness:type_name -> apiary.search.v1.Completeness
-	28, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
-	29, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
-	28, // 10: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
-	11, // 11: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
-	28, // 12: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
-	28, // 13: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
-	29, // 14: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
-	27, // 15: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
-	23, // 16: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
-	22, // 17: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
-	1,  // 18: apiary.search.v1.ListModerationRequest.list:type_name -> apiary.search.v1.ModerationList
-	26, // 19: apiary.search.v1.ListModerationResponse.entries:type_name -> apiary.search.v1.ModerationEntry
-	2,  // 20: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
-	31, // 21: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
-	32, // 22: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
-	9,  // 23: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
-	12, // 24: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
-	14, // 25: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
-	7,  // 26: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
-	16, // 27: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
-	18, // 28: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
-	20, // 29: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
-	24, // 30: apiary.search.v1.SearchService.ListModeration:input_type -> apiary.search.v1.ListModerationRequest
-	3,  // 31: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
-	33, // 32: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
-	34, // 33: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
-	10, // 34: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
-	13, // 35: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
-	15, // 36: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
-	8,  // 37: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
-	17, // 38: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
-	19, // 39: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
-	21, // 40: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
-	25, // 41: apiary.search.v1.SearchService.ListModeration:output_type -> apiary.search.v1.ListModerationResponse
-	31, // [31:42] is the sub-list for method output_type
-	20, // [20:31] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	24, // 8: apiary.search.v1.ListIDsRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 9: apiary.search.v1.ListIDsRequest.filters:type_name -> apiary.common.v1.Filter
+	24, // 10: apiary.search.v1.DescribeThreadsRequest.principal:type_name -> apiary.common.v1.Principal
+	10, // 11: apiary.search.v1.DescribeThreadsResponse.threads:type_name -> apiary.search.v1.Thread
+	24, // 12: apiary.search.v1.QueryThreadRequest.principal:type_name -> apiary.common.v1.Principal
+	24, // 13: apiary.search.v1.CountRequest.principal:type_name -> apiary.common.v1.Principal
+	25, // 14: apiary.search.v1.CountRequest.filters:type_name -> apiary.common.v1.Filter
+	23, // 15: apiary.search.v1.ResolveCommunityResponse.quotas:type_name -> apiary.search.v1.ResolveCommunityResponse.QuotasEntry
+	22, // 16: apiary.search.v1.CheckAccessResponse.agents:type_name -> apiary.search.v1.Agent
+	21, // 17: apiary.search.v1.CheckAccessResponse.guests:type_name -> apiary.search.v1.Guest
+	1,  // 18: apiary.search.v1.SearchService.RunQueries:input_type -> apiary.search.v1.RunQueriesRequest
+	27, // 19: apiary.search.v1.SearchService.SearchText:input_type -> apiary.search.v1.SearchTextRequest
+	28, // 20: apiary.search.v1.SearchService.QueryGraph:input_type -> apiary.search.v1.QueryGraphRequest
+	8,  // 21: apiary.search.v1.SearchService.DescribeThreads:input_type -> apiary.search.v1.DescribeThreadsRequest
+	11, // 22: apiary.search.v1.SearchService.QueryThread:input_type -> apiary.search.v1.QueryThreadRequest
+	13, // 23: apiary.search.v1.SearchService.Count:input_type -> apiary.search.v1.CountRequest
+	6,  // 24: apiary.search.v1.SearchService.ListIDs:input_type -> apiary.search.v1.ListIDsRequest
+	15, // 25: apiary.search.v1.SearchService.ResolveCommunity:input_type -> apiary.search.v1.ResolveCommunityRequest
+	17, // 26: apiary.search.v1.SearchService.ResolveName:input_type -> apiary.search.v1.ResolveNameRequest
+	19, // 27: apiary.search.v1.SearchService.CheckAccess:input_type -> apiary.search.v1.CheckAccessRequest
+	2,  // 28: apiary.search.v1.SearchService.RunQueries:output_type -> apiary.search.v1.RunQueriesResponse
+	29, // 29: apiary.search.v1.SearchService.SearchText:output_type -> apiary.search.v1.SearchTextResponse
+	30, // 30: apiary.search.v1.SearchService.QueryGraph:output_type -> apiary.search.v1.QueryGraphResponse
+	9,  // 31: apiary.search.v1.SearchService.DescribeThreads:output_type -> apiary.search.v1.DescribeThreadsResponse
+	12, // 32: apiary.search.v1.SearchService.QueryThread:output_type -> apiary.search.v1.QueryThreadResponse
+	14, // 33: apiary.search.v1.SearchService.Count:output_type -> apiary.search.v1.CountResponse
+	7,  // 34: apiary.search.v1.SearchService.ListIDs:output_type -> apiary.search.v1.ListIDsResponse
+	16, // 35: apiary.search.v1.SearchService.ResolveCommunity:output_type -> apiary.search.v1.ResolveCommunityResponse
+	18, // 36: apiary.search.v1.SearchService.ResolveName:output_type -> apiary.search.v1.ResolveNameResponse
+	20, // 37: apiary.search.v1.SearchService.CheckAccess:output_type -> apiary.search.v1.CheckAccessResponse
+	28, // [28:38] is the sub-list for method output_type
+	18, // [18:28] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_apiary_search_v1_search_proto_init() }
@@ -2376,8 +2116,8 @@ func file_apiary_search_v1_search_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_search_proto_rawDesc), len(file_apiary_search_v1_search_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   26,
+			NumEnums:      1,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -31,7 +31,6 @@ const (
 	SearchService_ResolveCommunity_FullMethodName = "/apiary.search.v1.SearchService/ResolveCommunity"
 	SearchService_ResolveName_FullMethodName      = "/apiary.search.v1.SearchService/ResolveName"
 	SearchService_CheckAccess_FullMethodName      = "/apiary.search.v1.SearchService/CheckAccess"
-	SearchService_ListModeration_FullMethodName   = "/apiary.search.v1.SearchService/ListModeration"
 )
 
 // SearchServiceClient is the client API for SearchService service.
@@ -62,9 +61,6 @@ type SearchServiceClient interface {
 	ResolveName(ctx context.Context, in *ResolveNameRequest, opts ...grpc.CallOption) (*ResolveNameResponse, error)
 	// CheckAccess reports which keys can read a topic, as of the requested ACL versions or later.
 	CheckAccess(ctx context.Context, in *CheckAccessRequest, opts ...grpc.CallOption) (*CheckAccessResponse, error)
-	// ListModeration returns a NIP-86 moderation list. It fails with RESTRICTED unless the actor is
-	// an owner or admin.
-	ListModeration(ctx context.Context, in *ListModerationRequest, opts ...grpc.CallOption) (*ListModerationResponse, error)
 }
 
 type searchServiceClient struct {
@@ -178,16 +174,6 @@ func (c *searchServiceClient) CheckAccess(ctx context.Context, in *CheckAccessRe
 	return out, nil
 }
 
-func (c *searchServiceClient) ListModeration(ctx context.Context, in *ListModerationRequest, opts ...grpc.CallOption) (*ListModerationResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListModerationResponse)
-	err := c.cc.Invoke(ctx, SearchService_ListModeration_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // SearchServiceServer is the server API for SearchService service.
 // All implementations must embed UnimplementedSearchServiceServer
 // for forward compatibility.
@@ -216,9 +202,6 @@ type SearchServiceServer interface {
 	ResolveName(context.Context, *ResolveNameRequest) (*ResolveNameResponse, error)
 	// CheckAccess reports which keys can read a topic, as of the requested ACL versions or later.
 	CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error)
-	// ListModeration returns a NIP-86 moderation list. It fails with RESTRICTED unless the actor is
-	// an owner or admin.
-	ListModeration(context.Context, *ListModerationRequest) (*ListModerationResponse, error)
 	mustEmbedUnimplementedSearchServiceServer()
 }
 
@@ -258,9 +241,6 @@ func (UnimplementedSearchServiceServer) ResolveName(context.Context, *ResolveNam
 }
 func (UnimplementedSearchServiceServer) CheckAccess(context.Context, *CheckAccessRequest) (*CheckAccessResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckAccess not implemented")
-}
-func (UnimplementedSearchServiceServer) ListModeration(context.Context, *ListModerationRequest) (*ListModerationResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListModeration not implemented")
 }
 func (UnimplementedSearchServiceServer) mustEmbedUnimplementedSearchServiceServer() {}
 func (UnimplementedSearchServiceServer) testEmbeddedByValue()                       {}
@@ -452,24 +432,6 @@ func _SearchService_CheckAccess_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SearchService_ListModeration_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListModerationRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SearchServiceServer).ListModeration(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SearchService_ListModeration_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SearchServiceServer).ListModeration(ctx, req.(*ListModerationRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // SearchService_ServiceDesc is the grpc.ServiceDesc for SearchService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -512,10 +474,6 @@ var SearchService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckAccess",
 			Handler:    _SearchService_CheckAccess_Handler,
-		},
-		{
-			MethodName: "ListModeration",
-			Handler:    _SearchService_ListModeration_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -22,199 +22,6 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StartReindexRequest is the request for StartReindex.
-type StartReindexRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is one of the community's hosts.
-	Host          string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StartReindexRequest) Reset() {
-	*x = StartReindexRequest{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[0]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StartReindexRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StartReindexRequest) ProtoMessage() {}
-
-func (x *StartReindexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[0]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StartReindexRequest.ProtoReflect.Descriptor instead.
-func (*StartReindexRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{0}
-}
-
-func (x *StartReindexRequest) GetHost() string {
-	if x != nil {
-		return x.Host
-	}
-	return ""
-}
-
-// StartReindexResponse is the result of StartReindex.
-type StartReindexResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// events is the number of events to scan, or 0 if there are too many to count.
-	Events        int64 `protobuf:"varint,1,opt,name=events,proto3" json:"events,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StartReindexResponse) Reset() {
-	*x = StartReindexResponse{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StartReindexResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StartReindexResponse) ProtoMessage() {}
-
-func (x *StartReindexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StartReindexResponse.ProtoReflect.Descriptor instead.
-func (*StartReindexResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *StartReindexResponse) GetEvents() int64 {
-	if x != nil {
-		return x.Events
-	}
-	return 0
-}
-
-// GetReindexRequest is the request for GetReindex.
-type GetReindexRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// host is one of the community's hosts.
-	Host          string `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetReindexRequest) Reset() {
-	*x = GetReindexRequest{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetReindexRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetReindexRequest) ProtoMessage() {}
-
-func (x *GetReindexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetReindexRequest.ProtoReflect.Descriptor instead.
-func (*GetReindexRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *GetReindexRequest) GetHost() string {
-	if x != nil {
-		return x.Host
-	}
-	return ""
-}
-
-// GetReindexResponse is the result of GetReindex.
-type GetReindexResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// scanned is the number of events scanned by the rebuild in progress.
-	Scanned int64 `protobuf:"varint,1,opt,name=scanned,proto3" json:"scanned,omitempty"`
-	// done is true if no rebuild is in progress.
-	Done          bool `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetReindexResponse) Reset() {
-	*x = GetReindexResponse{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetReindexResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetReindexResponse) ProtoMessage() {}
-
-func (x *GetReindexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetReindexResponse.ProtoReflect.Descriptor instead.
-func (*GetReindexResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *GetReindexResponse) GetScanned() int64 {
-	if x != nil {
-		return x.Scanned
-	}
-	return 0
-}
-
-func (x *GetReindexResponse) GetDone() bool {
-	if x != nil {
-		return x.Done
-	}
-	return false
-}
-
 // SearchTextRequest selects a page of full-text matches.
 type SearchTextRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -236,7 +43,7 @@ type SearchTextRequest struct {
 
 func (x *SearchTextRequest) Reset() {
 	*x = SearchTextRequest{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -248,7 +55,7 @@ func (x *SearchTextRequest) String() string {
 func (*SearchTextRequest) ProtoMessage() {}
 
 func (x *SearchTextRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[4]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -261,7 +68,7 @@ func (x *SearchTextRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTextRequest.ProtoReflect.Descriptor instead.
 func (*SearchTextRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{4}
+	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *SearchTextRequest) GetCommunity() int64 {
@@ -319,7 +126,7 @@ type SearchTextResponse struct {
 
 func (x *SearchTextResponse) Reset() {
 	*x = SearchTextResponse{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +138,7 @@ func (x *SearchTextResponse) String() string {
 func (*SearchTextResponse) ProtoMessage() {}
 
 func (x *SearchTextResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[5]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +151,7 @@ func (x *SearchTextResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTextResponse.ProtoReflect.Descriptor instead.
 func (*SearchTextResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{5}
+	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *SearchTextResponse) GetHits() []*TextHit {
@@ -376,7 +183,7 @@ type TextHit struct {
 
 func (x *TextHit) Reset() {
 	*x = TextHit{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -388,7 +195,7 @@ func (x *TextHit) String() string {
 func (*TextHit) ProtoMessage() {}
 
 func (x *TextHit) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[6]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -401,7 +208,7 @@ func (x *TextHit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TextHit.ProtoReflect.Descriptor instead.
 func (*TextHit) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{6}
+	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *TextHit) GetEvent() []byte {
@@ -438,7 +245,7 @@ type Fragment struct {
 
 func (x *Fragment) Reset() {
 	*x = Fragment{}
-	mi := &file_apiary_search_v1_text_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +257,7 @@ func (x *Fragment) String() string {
 func (*Fragment) ProtoMessage() {}
 
 func (x *Fragment) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_search_v1_text_proto_msgTypes[7]
+	mi := &file_apiary_search_v1_text_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +270,7 @@ func (x *Fragment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fragment.ProtoReflect.Descriptor instead.
 func (*Fragment) Descriptor() ([]byte, []int) {
-	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{7}
+	return file_apiary_search_v1_text_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Fragment) GetText() string {
@@ -484,16 +291,7 @@ var File_apiary_search_v1_text_proto protoreflect.FileDescriptor
 
 const file_apiary_search_v1_text_proto_rawDesc = "" +
 	"\n" +
-	"\x1bapiary/search/v1/text.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\")\n" +
-	"\x13StartReindexRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\".\n" +
-	"\x14StartReindexResponse\x12\x16\n" +
-	"\x06events\x18\x01 \x01(\x03R\x06events\"'\n" +
-	"\x11GetReindexRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"B\n" +
-	"\x12GetReindexResponse\x12\x18\n" +
-	"\ascanned\x18\x01 \x01(\x03R\ascanned\x12\x12\n" +
-	"\x04done\x18\x02 \x01(\bR\x04done\"\xe6\x01\n" +
+	"\x1bapiary/search/v1/text.proto\x12\x10apiary.search.v1\x1a\x1capiary/common/v1/event.proto\x1a\x1dapiary/common/v1/filter.proto\"\xe6\x01\n" +
 	"\x11SearchTextRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x129\n" +
 	"\tprincipal\x18\x02 \x01(\v2\x1b.apiary.common.v1.PrincipalR\tprincipal\x120\n" +
@@ -511,11 +309,7 @@ const file_apiary_search_v1_text_proto_rawDesc = "" +
 	"\asnippet\x18\x03 \x03(\v2\x1a.apiary.search.v1.FragmentR\asnippet\"4\n" +
 	"\bFragment\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
-	"\x05match\x18\x02 \x01(\bR\x05match2\xc6\x01\n" +
-	"\fIndexService\x12]\n" +
-	"\fStartReindex\x12%.apiary.search.v1.StartReindexRequest\x1a&.apiary.search.v1.StartReindexResponse\x12W\n" +
-	"\n" +
-	"GetReindex\x12#.apiary.search.v1.GetReindexRequest\x1a$.apiary.search.v1.GetReindexResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/search/v1;searchv1b\x06proto3"
+	"\x05match\x18\x02 \x01(\bR\x05matchBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/search/v1;searchv1b\x06proto3"
 
 var (
 	file_apiary_search_v1_text_proto_rawDescOnce sync.Once
@@ -529,30 +323,22 @@ func file_apiary_search_v1_text_proto_rawDescGZIP() []byte {
 	return file_apiary_search_v1_text_proto_rawDescData
 }
 
-var file_apiary_search_v1_text_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_apiary_search_v1_text_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_apiary_search_v1_text_proto_goTypes = []any{
-	(*StartReindexRequest)(nil),  // 0: apiary.search.v1.StartReindexRequest
-	(*StartReindexResponse)(nil), // 1: apiary.search.v1.StartReindexResponse
-	(*GetReindexRequest)(nil),    // 2: apiary.search.v1.GetReindexRequest
-	(*GetReindexResponse)(nil),   // 3: apiary.search.v1.GetReindexResponse
-	(*SearchTextRequest)(nil),    // 4: apiary.search.v1.SearchTextRequest
-	(*SearchTextResponse)(nil),   // 5: apiary.search.v1.SearchTextResponse
-	(*TextHit)(nil),              // 6: apiary.search.v1.TextHit
-	(*Fragment)(nil),             // 7: apiary.search.v1.Fragment
-	(*v1.Principal)(nil),         // 8: apiary.common.v1.Principal
-	(*v1.Filter)(nil),            // 9: apiary.common.v1.Filter
+	(*SearchTextRequest)(nil),  // 0: apiary.search.v1.SearchTextRequest
+	(*SearchTextResponse)(nil), // 1: apiary.search.v1.SearchTextResponse
+	(*TextHit)(nil),            // 2: apiary.search.v1.TextHit
+	(*Fragment)(nil),           // 3: apiary.search.v1.Fragment
+	(*v1.Principal)(nil),       // 4: apiary.common.v1.Principal
+	(*v1.Filter)(nil),          // 5: apiary.common.v1.Filter
 }
 var file_apiary_search_v1_text_proto_depIdxs = []int32{
-	8, // 0: apiary.search.v1.SearchTextRequest.principal:type_name -> apiary.common.v1.Principal
-	9, // 1: apiary.search.v1.SearchTextRequest.filter:type_name -> apiary.common.v1.Filter
-	6, // 2: apiary.search.v1.SearchTextResponse.hits:type_name -> apiary.search.v1.TextHit
-	7, // 3: apiary.search.v1.TextHit.snippet:type_name -> apiary.search.v1.Fragment
-	0, // 4: apiary.search.v1.IndexService.StartReindex:input_type -> apiary.search.v1.StartReindexRequest
-	2, // 5: apiary.search.v1.IndexService.GetReindex:input_type -> apiary.search.v1.GetReindexRequest
-	1, // 6: apiary.search.v1.IndexService.StartReindex:output_type -> apiary.search.v1.StartReindexResponse
-	3, // 7: apiary.search.v1.IndexService.GetReindex:output_type -> apiary.search.v1.GetReindexResponse
-	6, // [6:8] is the sub-list for method output_type
-	4, // [4:6] is the sub-list for method input_type
+	4, // 0: apiary.search.v1.SearchTextRequest.principal:type_name -> apiary.common.v1.Principal
+	5, // 1: apiary.search.v1.SearchTextRequest.filter:type_name -> apiary.common.v1.Filter
+	2, // 2: apiary.search.v1.SearchTextResponse.hits:type_name -> apiary.search.v1.TextHit
+	3, // 3: apiary.search.v1.TextHit.snippet:type_name -> apiary.search.v1.Fragment
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name
 	4, // [4:4] is the sub-list for extension extendee
 	0, // [0:4] is the sub-list for field type_name
@@ -569,9 +355,9 @@ func file_apiary_search_v1_text_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_search_v1_text_proto_rawDesc), len(file_apiary_search_v1_text_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   4,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   0,
 		},
 		GoTypes:           file_apiary_search_v1_text_proto_goTypes,
 		DependencyIndexes: file_apiary_search_v1_text_proto_depIdxs,

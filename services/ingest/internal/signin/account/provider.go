@@ -12,6 +12,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -82,12 +83,14 @@ SELECT CASE WHEN ` + access.Admitted("$1", "$2") + ` THEN ` + access.RoleOf("$1"
 
 // Errors about providers. Their messages are meant for clients.
 var (
-	ErrNoProvider   = fault.New(fault.NotFound, "this community has no company sign-in")
-	ErrNotOwner     = fault.New(fault.Restricted, "only an owner can change company sign-in")
-	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in")
+	ErrNoProvider = fault.New(fault.NotFound, "this community has no company sign-in")
+	ErrNotOwner   = fault.New(fault.Restricted, "only an owner can change company sign-in").
+			WithCode(errcode.OwnerRequired)
+	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in").
+			WithCode(errcode.ModeratorRequired)
 
 	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer")
-	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in")
+	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in").WithCode(errcode.Conflict)
 	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
 )
 

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -46,28 +45,25 @@ type state struct {
 	Expiry   int64        `json:"e"` // Unix seconds
 }
 
-func (s *Server) start(r *http.Request) (any, error) {
-	var req api.SignInStart
-	if err := decode(r, &req); err != nil {
-		return nil, err
-	}
-	c, err := s.clientOf(r.Context(), communityOf(r))
+func (s *Server) start(
+	ctx context.Context, caller httpapi.Caller, req api.SignInStart,
+) (out api.SignInStarted, err error) {
+	c, err := s.clientOf(ctx, int64(caller.Community))
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	if c.ForbidEscrow && !req.Link {
-		return nil, account.ErrNoEscrow
+		return out, account.ErrNoEscrow
 	}
-	caller := httpapi.CallerFrom(r.Context())
 	st := state{
 		Key: caller.PubKey, Link: req.Link, Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
-		Redirect: caller.BaseURL() + api.CallbackPath, Expiry: time.Now().Add(stateTTL).Unix(),
+		Redirect: caller.BaseURL() + api.SignInCallback.Path(), Expiry: time.Now().Add(stateTTL).Unix(),
 	}
 	encoded, _ := json.Marshal(st) // always succeeds
 	port := strconv.Itoa(int(req.Port))
 	sealed, err := s.Keyring.Seal(string(encoded), c.StateLabel(port)...)
 	if err != nil {
-		return nil, err
+		return out, err
 	}
 	text := port + "." + base64.RawURLEncoding.EncodeToString(sealed)
 	c.oauth.RedirectURL = st.Redirect
@@ -95,42 +91,42 @@ func (s *Server) openState(c *client, text string, key nostr.PubKey) (st state, 
 	return st, nil
 }
 
-func (s *Server) finish(r *http.Request) (any, error) {
-	var req api.SignInFinish
-	if err := decode(r, &req); err != nil {
-		return nil, err
-	}
-	result, err := s.redeem(r.Context(), httpapi.CallerFrom(r.Context()), req)
+func (s *Server) finish(
+	ctx context.Context, caller httpapi.Caller, req api.SignInFinish,
+) (api.SignInFinished, error) {
+	result, err := s.redeem(ctx, caller, req)
 	reason := fault.ReasonOf(err)
 	switch {
 	case err == nil:
-		count(r.Context(), s.SignIns, outcomeOK)
+		count(ctx, s.SignIns, outcomeOK)
 	case reason == fault.InternalFault, fault.Retryable(reason):
-		count(r.Context(), s.SignIns, outcomeFailed)
+		count(ctx, s.SignIns, outcomeFailed)
 	default:
-		count(r.Context(), s.SignIns, outcomeRefused)
+		count(ctx, s.SignIns, outcomeRefused)
 	}
 	return result, err
 }
 
-func (s *Server) redeem(ctx context.Context, caller httpapi.Caller, req api.SignInFinish) (*api.SignInFinished, error) {
+func (s *Server) redeem(
+	ctx context.Context, caller httpapi.Caller, req api.SignInFinish,
+) (result api.SignInFinished, err error) {
 	c, err := s.clientOf(ctx, int64(caller.Community))
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	st, err := s.openState(c, req.State, caller.PubKey)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	l, err := c.exchange(ctx, st, req.Code)
 	if err != nil {
-		return nil, s.providerFault(ctx, fault.Restricted, err)
+		return result, s.providerFault(ctx, fault.Restricted, err)
 	}
 	admitted, err := s.People.SignIn(ctx, l)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
-	result := &api.SignInFinished{
+	result = api.SignInFinished{
 		PubKey: admitted.PubKey, Role: string(admitted.Role), Escrowed: admitted.Escrowed, Name: l.Claims.Name,
 	}
 	if admitted.First {
@@ -171,21 +167,19 @@ func (c *client) exchange(ctx context.Context, st state, code string) (l account
 }
 
 // logOut implements OpenID Connect Back-Channel Logout 1.0.
-func (s *Server) logOut(r *http.Request) (any, error) {
-	r.Body = http.MaxBytesReader(nil, r.Body, maxBodyBytes)
-	raw := r.PostFormValue("logout_token")
+func (s *Server) logOut(ctx context.Context, raw string) error {
 	if raw == "" {
-		return nil, errLogout
+		return errLogout
 	}
-	c, err := s.clientOf(r.Context(), communityOf(r))
+	c, err := s.clientOf(ctx, int64(httpapi.CallerFrom(ctx).Community))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	token, err := c.verifier.VerifyLogout(r.Context(), raw)
+	token, err := c.verifier.VerifyLogout(ctx, raw)
 	if err != nil || time.Since(token.IssuedAt).Abs() > maxLogoutAge {
-		return nil, errLogout
+		return errLogout
 	}
 	once := account.Once{ID: "logout " + token.TokenID, Expiry: token.IssuedAt.Add(maxLogoutAge)}
-	return struct{}{}, s.People.LogOut(r.Context(), c.Provider,
+	return s.People.LogOut(ctx, c.Provider,
 		text(token.Subject, maxClaimBytes), text(token.SessionID, maxClaimBytes), once)
 }

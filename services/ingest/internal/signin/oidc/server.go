@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 
@@ -17,8 +16,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
-// maxBodyBytes limits a request body.
-const maxBodyBytes = 64 << 10
+// maxLogoutBytes limits the body of a provider's logout request.
+const maxLogoutBytes = 64 << 10
 
 // Deps holds the dependencies of a Server.
 type Deps struct {
@@ -48,23 +47,28 @@ func New(deps Deps) (*Server, error) {
 	return &Server{Deps: deps, providers: providers, due: make(chan struct{}, 1)}, nil
 }
 
-// Routes returns the handlers by pattern. Each needs the [httpapi.Caller] in its request's context,
-// and returns the body of the response.
-func (s *Server) Routes() map[string]func(*http.Request) (any, error) {
-	return map[string]func(*http.Request) (any, error){
-		"GET " + api.InfoPath:        s.info,
-		"POST " + api.StartPath:      s.start,
-		"POST " + api.FinishPath:     s.finish,
-		"POST " + api.LogoutPath:     s.logOut,
-		"GET " + api.ProviderPath:    s.getProvider,
-		"PUT " + api.ProviderPath:    s.putProvider,
-		"DELETE " + api.ProviderPath: s.deleteProvider,
-		"GET " + api.PeoplePath:      s.listPeople,
-	}
+// Handle registers the operations of company sign-in.
+func (s *Server) Handle(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetSignIn, s.info)
+	httpapi.Handle(m, api.StartSignIn, s.start)
+	httpapi.Handle(m, api.FinishSignIn, s.finish)
+	httpapi.Handle(m, api.GetProvider, s.getProvider)
+	httpapi.Handle(m, api.SetProvider, s.putProvider)
+	httpapi.Handle(m, api.RemoveProvider, s.deleteProvider)
+	httpapi.Handle(m, api.ListPeople, s.listPeople)
+	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
+		r.Body = http.MaxBytesReader(w, r.Body, maxLogoutBytes)
+		token := r.PostFormValue("logout_token")
+		err := m.Limit(r.Context(), func(ctx context.Context) error { return s.logOut(ctx, token) })
+		if err == nil {
+			httpapi.WriteJSON(w, http.StatusOK, api.Empty{})
+		}
+		return err
+	}, api.BackChannelLogout)
 }
 
-func (s *Server) info(r *http.Request) (any, error) {
-	p, err := s.People.Provider(r.Context(), communityOf(r))
+func (s *Server) info(ctx context.Context, caller httpapi.Caller, _ api.Empty) (api.SignInInfo, error) {
+	p, err := s.People.Provider(ctx, int64(caller.Community))
 	if errors.Is(err, account.ErrNoProvider) {
 		return api.SignInInfo{}, nil
 	}
@@ -93,16 +97,6 @@ func (s *Server) clientOf(ctx context.Context, community int64) (*client, error)
 func (s *Server) providerFault(ctx context.Context, reason fault.Reason, err error) error {
 	s.Log.LogAttrs(ctx, slog.LevelWarn, "request to sign-in provider failed", slog.String("error", describe(err)))
 	return fault.New(reason, describe(err))
-}
-
-func communityOf(r *http.Request) int64 { return int64(httpapi.CallerFrom(r.Context()).Community) }
-
-func decode(r *http.Request, v any) error {
-	body, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, maxBodyBytes))
-	if err != nil {
-		return fault.Wrap(fault.Invalid, "cannot read the request body", err)
-	}
-	return httpapi.DecodeJSON(body, v)
 }
 
 // Values of the outcome label.

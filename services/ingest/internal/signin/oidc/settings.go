@@ -2,8 +2,8 @@ package oidc
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,40 +29,36 @@ const (
 // scopeSyntax is the scope-token of RFC 6749.
 var scopeSyntax = regexp.MustCompile(`^[!#-\[\]-~]+$`)
 
-func (s *Server) authorize(r *http.Request, least access.Role) error {
-	return s.People.Authorize(r.Context(), communityOf(r), httpapi.CallerFrom(r.Context()).PubKey, least)
+func (s *Server) authorize(ctx context.Context, caller httpapi.Caller, least access.Role) error {
+	return s.People.Authorize(ctx, int64(caller.Community), caller.PubKey, least)
 }
 
-func (s *Server) getProvider(r *http.Request) (any, error) {
-	if err := s.authorize(r, access.RoleAdmin); err != nil {
-		return nil, err
+func (s *Server) getProvider(ctx context.Context, caller httpapi.Caller, _ api.Empty) (out api.Provider, err error) {
+	if err := s.authorize(ctx, caller, access.RoleAdmin); err != nil {
+		return out, err
 	}
-	p, err := s.People.Provider(r.Context(), communityOf(r))
+	p, err := s.People.Provider(ctx, int64(caller.Community))
 	return p.Provider, err
 }
 
 // putProvider saves settings only if the issuer serves a usable discovery document.
-func (s *Server) putProvider(r *http.Request) (any, error) {
-	if err := s.authorize(r, access.RoleOwner); err != nil {
-		return nil, err
-	}
-	var p api.Provider
-	if err := decode(r, &p); err != nil {
-		return nil, err
+func (s *Server) putProvider(ctx context.Context, caller httpapi.Caller, p api.Provider) (out api.Provider, err error) {
+	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
+		return out, err
 	}
 	if err := normalize(&p); err != nil {
-		return nil, err
+		return out, err
 	}
 	// An owner must be able to relax the settings while the provider is down.
-	if current, err := s.People.Provider(r.Context(), communityOf(r)); err != nil || current.Issuer != p.Issuer {
-		if _, err := s.providers.discover(r.Context(), p.Issuer); err != nil {
-			return nil, fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
+	if current, err := s.People.Provider(ctx, int64(caller.Community)); err != nil || current.Issuer != p.Issuer {
+		if _, err := s.providers.discover(ctx, p.Issuer); err != nil {
+			return out, fault.New(fault.Invalid, "cannot use this issuer: "+describe(err))
 		}
 	}
-	if err := s.People.SaveProvider(r.Context(), communityOf(r), httpapi.CallerFrom(r.Context()).PubKey, p); err != nil {
-		return nil, err
+	if err := s.People.SaveProvider(ctx, int64(caller.Community), caller.PubKey, p); err != nil {
+		return out, err
 	}
-	saved, err := s.People.Provider(r.Context(), communityOf(r))
+	saved, err := s.People.Provider(ctx, int64(caller.Community))
 	return saved.Provider, err
 }
 
@@ -99,25 +95,24 @@ func normalize(p *api.Provider) error {
 	return nil
 }
 
-func (s *Server) deleteProvider(r *http.Request) (any, error) {
-	if err := s.authorize(r, access.RoleOwner); err != nil {
-		return nil, err
+func (s *Server) deleteProvider(ctx context.Context, caller httpapi.Caller, _ api.Empty) (out api.Empty, err error) {
+	if err := s.authorize(ctx, caller, access.RoleOwner); err != nil {
+		return out, err
 	}
-	return struct{}{}, s.People.RemoveProvider(r.Context(), communityOf(r), httpapi.CallerFrom(r.Context()).PubKey)
+	return out, s.People.RemoveProvider(ctx, int64(caller.Community), caller.PubKey)
 }
 
-func (s *Server) listPeople(r *http.Request) (any, error) {
-	if err := s.authorize(r, access.RoleAdmin); err != nil {
-		return nil, err
+func (s *Server) listPeople(ctx context.Context, caller httpapi.Caller, in api.PeopleQuery) (out api.People, err error) {
+	if err := s.authorize(ctx, caller, access.RoleAdmin); err != nil {
+		return out, err
 	}
-	after, err := uuid.Parse(cmp.Or(r.URL.Query().Get("after"), uuid.Nil.String()))
+	after, err := uuid.Parse(cmp.Or(in.After, uuid.Nil.String()))
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "after must be the next value of an earlier response")
+		return out, fault.New(fault.Invalid, "after must be the next value of an earlier response")
 	}
-	var page api.People
-	page.People, err = s.People.List(r.Context(), communityOf(r), after.String(), peoplePage)
-	if len(page.People) == peoplePage {
-		page.Next = page.People[peoplePage-1].ID
+	out.People, err = s.People.List(ctx, int64(caller.Community), after.String(), peoplePage)
+	if len(out.People) == peoplePage {
+		out.Next = out.People[peoplePage-1].ID
 	}
-	return page, err
+	return out, err
 }

@@ -95,7 +95,7 @@ func (h handler) Create(r *http.Request, attributes scim.ResourceAttributes) (ou
 
 // Get implements scim.ResourceHandler.
 func (h handler) Get(r *http.Request, id string) (out scim.Resource, err error) {
-	err = h.server.read(r, func(ctx context.Context, db txn.Reader) error {
+	err = h.server.read(r.Context(), func(ctx context.Context, db txn.Reader) error {
 		if !validID(id) {
 			return errNotFound
 		}
@@ -116,7 +116,7 @@ func (h handler) Get(r *http.Request, id string) (out scim.Resource, err error) 
 func (h handler) GetAll(r *http.Request, params scim.ListRequestParams) (out scim.Page, err error) {
 	q := query{offset: min(params.StartIndex, maxUsers+1) - 1, limit: params.Count}
 	out.Resources = []scim.Resource{}
-	err = h.server.read(r, func(ctx context.Context, db txn.Reader) (err error) {
+	err = h.server.read(r.Context(), func(ctx context.Context, db txn.Reader) (err error) {
 		if params.FilterValidator != nil {
 			if q.attribute, q.value, err = equality(params.FilterValidator.GetFilter()); err != nil {
 				return err

@@ -20,6 +20,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
@@ -28,8 +29,6 @@ import (
 )
 
 const (
-	// Prefix is the path of the service on a community's host.
-	Prefix = "/scim/v2"
 
 	// maxResults is the maximum number of resources in one page.
 	maxResults = 200
@@ -50,7 +49,8 @@ SELECT count(*) FILTER (WHERE user_name IS NOT NULL),
 FROM ingest.people WHERE community_id = $1`
 )
 
-var errNotOwner = fault.New(fault.Restricted, "only an owner of the community can use SCIM")
+var errNotOwner = fault.New(fault.Restricted, "only an owner of the community can use SCIM").
+	WithCode(errcode.OwnerRequired)
 
 // allowStringValues makes the library accept "False" for a boolean, which is how Entra deactivates a
 // user. The setting is global.
@@ -61,17 +61,28 @@ var allowStringValues = sync.OnceFunc(func() { schema.SetAllowStringValues(true)
 type Server struct {
 	DB     *events.Store
 	Groups *groups.Store
-	// PublicError classifies a request's error, and logs it if it is internal.
-	PublicError func(*http.Request, error) error
 	// Observe receives the outcome of each operation on users or groups.
 	Observe func(context.Context, fault.Reason)
+
+	mux *httpapi.Mux
 }
 
-// ServeHTTP serves the paths under Prefix.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// Handle registers the SCIM routes and the operation that reports on them.
+func (s *Server) Handle(m *httpapi.Mux) {
+	s.mux = m
+	httpapi.Handle(m, api.GetProvisioning, s.status)
+	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
+		return m.Limit(r.Context(), func(ctx context.Context) error {
+			s.serve(w, r.Clone(ctx))
+			return nil
+		})
+	}, api.ReadSCIM, api.CreateSCIM, api.ReplaceSCIM, api.PatchSCIM, api.DeleteSCIM)
+}
+
+// serve modifies r.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	allowStringValues()
-	r = r.Clone(r.Context())
-	r.URL.Path = strings.TrimPrefix(r.URL.Path, Prefix)
+	r.URL.Path = strings.TrimPrefix(r.URL.Path, api.SCIMPath)
 	server, err := s.prepare(r)
 	if err != nil {
 		e, _ := errors.AsType[scimerrors.ScimError](s.finish(r, err))
@@ -85,14 +96,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // prepare authorizes and normalizes r, and returns a server for it.
 func (s *Server) prepare(r *http.Request) (scim.Server, error) {
-	if err := s.read(r, func(context.Context, txn.Reader) error { return nil }); err != nil {
+	if err := s.read(r.Context(), func(context.Context, txn.Reader) error { return nil }); err != nil {
 		return scim.Server{}, err
 	}
 	selected, err := normalize(r)
 	if err != nil {
 		return scim.Server{}, err
 	}
-	base := httpapi.CallerFrom(r.Context()).BaseURL() + Prefix
+	base := httpapi.CallerFrom(r.Context()).BaseURL() + api.SCIMPath
 	userHandler := handler{s, users{s.Groups}, userSchema, selected}
 	groupHandler := handler{s, scimGroups{base, selected.has(groupSchema, "members")}, groupSchema, selected}
 	return scim.NewServer(&scim.ServerArgs{
@@ -110,10 +121,9 @@ func (s *Server) prepare(r *http.Request) (scim.Server, error) {
 	}, scim.WithBaseURL(base), scim.WithRootQueryHandler(root{base, []handler{userHandler, groupHandler}}))
 }
 
-// Status reports to an owner how far the provisioned users match those who sign in.
-func (s *Server) Status(r *http.Request) (any, error) {
-	status := api.Provisioning{URL: httpapi.CallerFrom(r.Context()).BaseURL() + Prefix}
-	err := s.read(r, func(ctx context.Context, db txn.Reader) error {
+func (s *Server) status(ctx context.Context, caller httpapi.Caller, _ api.Empty) (api.Provisioning, error) {
+	status := api.Provisioning{URL: caller.BaseURL() + api.SCIMPath}
+	err := s.read(ctx, func(ctx context.Context, db txn.Reader) error {
 		return db.Conn.QueryRow(ctx, sqlStatus, db.Community).
 			Scan(&status.Users, &status.Matched, &status.Unmatched, &status.Groups)
 	})
@@ -132,8 +142,7 @@ func requireOwner(ctx context.Context, r txn.Reader) error {
 }
 
 // read runs fn without a lock, if the caller is an owner.
-func (s *Server) read(r *http.Request, fn func(context.Context, txn.Reader) error) error {
-	ctx := r.Context()
+func (s *Server) read(ctx context.Context, fn func(context.Context, txn.Reader) error) error {
 	caller := httpapi.CallerFrom(ctx)
 	return s.DB.Precheck(ctx, int64(caller.Community), caller.PubKey, func(db txn.Reader) error {
 		if err := requireOwner(ctx, db); err != nil {
@@ -169,7 +178,7 @@ func (s *Server) finish(r *http.Request, err error) error {
 		s.Observe(r.Context(), fault.Accepted)
 		return nil
 	}
-	err = s.PublicError(r, err)
+	err = s.mux.Public(r, err)
 	reason := fault.ReasonOf(err)
 	s.Observe(r.Context(), reason)
 	// The library replaces any other status. Providers retry after a 500.

@@ -1,0 +1,168 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Operations on invites to the community. Buzz defines their paths and bodies.
+var (
+	// CreateInvite creates an invite code.
+	CreateInvite = define[InviteRequest, NewInvite](Route{
+		Pattern: "POST /api/invites", Service: Ingest, Caller: Moderator, MaxBody: 4 << 10, RateLimit: InviteAttempts,
+	})
+	// CreateInviteEvent creates an invite with the default limits, as a kind 28935 event (NIP-43).
+	CreateInviteEvent = define[Empty, RawEvent](Route{
+		Pattern: "POST /internal/invite-event", Service: Ingest, Caller: Internal,
+	})
+	// ListInvites lists the invites that can still be claimed, latest expiry first.
+	ListInvites = define[Empty, InviteList](Route{Pattern: "GET /api/invites", Service: Ingest, Caller: Moderator})
+	// RevokeInvite makes an invite unusable. Those who have claimed it remain members.
+	RevokeInvite = define[InviteRef, Empty](Route{
+		Pattern: "DELETE /api/invites/{id}", Service: Ingest, Caller: Moderator,
+	})
+	// ClaimInvite makes the signing key a member.
+	ClaimInvite = define[Claim, Claimed](Route{
+		Pattern: "POST /api/invites/claim", Service: Ingest, Caller: AnyKey, MaxBody: 4 << 10, RateLimit: JoinAttempts,
+	})
+	// AcceptJoinPolicy returns the receipt that a claim requires. It does not reveal whether the code is
+	// valid.
+	AcceptJoinPolicy = define[PolicyAcceptance, PolicyReceipt](Route{
+		Pattern: "POST /api/invites/accept-policy", Service: Ingest, Caller: Anyone, MaxBody: 4 << 10,
+		RateLimit: PolicyAttempts,
+	})
+	// GetJoinPolicy returns the policy that invitees must accept.
+	GetJoinPolicy = define[Empty, JoinPolicyResponse](Route{
+		Pattern: "GET /api/join-policy", Service: Ingest, Caller: Anyone,
+	})
+
+	// GetTerms returns the terms of use as a page.
+	GetTerms = policyPage("GET /terms")
+	// GetPrivacy returns the privacy policy as a page.
+	GetPrivacy = policyPage("GET /privacy")
+	// GetBuzzTerms returns the terms of use at the path that Buzz's clients open.
+	GetBuzzTerms = policyPage("GET /api/join-policy/terms")
+	// GetBuzzPrivacy returns the privacy policy at the path that Buzz's clients open.
+	GetBuzzPrivacy = policyPage("GET /api/join-policy/privacy")
+)
+
+func policyPage(pattern string) *Route {
+	return defineRaw[Empty, Stream](Route{Pattern: pattern, Service: Ingest, Caller: Anyone, Produces: "text/html"})
+}
+
+// Limits of an invite.
+const (
+	DefaultInviteTTL = 72 * time.Hour
+	MaxInviteTTL     = 30 * 24 * time.Hour
+	MaxInviteUses    = 10_000
+)
+
+// InviteRequest limits a new invite. The zero value is valid.
+type InviteRequest struct {
+	// TTLSeconds is how long the code is valid. The default is three days, and the maximum is 30.
+	TTLSeconds *int64 `json:"ttl_secs,omitempty"`
+	// MaxUses is the number of keys that can join with the code. The default is unlimited.
+	MaxUses *uint32 `json:"max_uses,omitempty"`
+	// Role is member, which is the default, or guest.
+	Role string `json:"role,omitempty"`
+}
+
+// Validate returns an error that describes the first invalid field.
+func (r *InviteRequest) Validate() error {
+	const maxSeconds = int64(MaxInviteTTL / time.Second)
+	switch {
+	case r.TTLSeconds != nil && (*r.TTLSeconds < 1 || *r.TTLSeconds > maxSeconds):
+		return fmt.Errorf("invite TTL must be between 1 and %d seconds", maxSeconds)
+	case r.MaxUses != nil && *r.MaxUses == 0:
+		return errors.New("max_uses must be at least 1")
+	case r.MaxUses != nil && *r.MaxUses > MaxInviteUses:
+		return fmt.Errorf("max_uses must be at most %d", MaxInviteUses)
+	case r.Role != "" && r.Role != "member" && r.Role != "guest":
+		return errors.New("an invite's role must be member or guest")
+	}
+	return nil
+}
+
+// NewInvite is an invite with its code, which the relay does not store.
+type NewInvite struct {
+	Code string `json:"code"`
+	// ExpiresAt is in Unix seconds.
+	ExpiresAt int64 `json:"expires_at"`
+	// MaxUses and UsesRemaining are null for an unlimited invite.
+	MaxUses       *uint32 `json:"max_uses"`
+	UsesRemaining *uint32 `json:"uses_remaining"`
+	URL           string  `json:"url"`
+}
+
+// Invite is an invite that can still be claimed.
+type Invite struct {
+	// ID has 16 hex digits, and also identifies the invite in the audit log.
+	ID string `json:"id"`
+	// Role is member or guest.
+	Role      string       `json:"role"`
+	CreatedBy nostr.PubKey `json:"created_by"`
+	// ExpiresAt is in Unix seconds.
+	ExpiresAt int64 `json:"expires_at"`
+	// Uses is the number of claims so far.
+	Uses uint32 `json:"uses"`
+	// MaxUses is omitted for an unlimited invite.
+	MaxUses uint32 `json:"max_uses,omitempty"`
+}
+
+// InviteList lists invites.
+type InviteList struct {
+	Invites []Invite `json:"invites"`
+}
+
+// InviteRef selects an invite.
+type InviteRef struct {
+	ID string `json:"-" path:"id"`
+}
+
+// Claim redeems an invite.
+type Claim struct {
+	Code string `json:"code"`
+	// Receipt is required if the relay has a join policy.
+	Receipt string `json:"policy_receipt,omitempty"`
+}
+
+// Claimed is the result of a claim.
+type Claimed struct {
+	// Status is joined or already_member.
+	Status      string `json:"status"`
+	CommunityID string `json:"community_id"`
+	Host        string `json:"host"`
+	Role        string `json:"role"`
+}
+
+// JoinPolicy holds the terms that a user must accept before claiming an invite.
+type JoinPolicy struct {
+	// Terms and Privacy are in Markdown. Either may be empty.
+	Terms   string `json:"terms_markdown"`
+	Privacy string `json:"privacy_markdown"`
+	// RequiresAge is set if users must confirm that they meet the minimum age.
+	RequiresAge bool `json:"age_attestation_required"`
+	// Version changes whenever the policy does.
+	Version string `json:"version"`
+}
+
+// JoinPolicyResponse holds the relay's policy, if it has one.
+type JoinPolicyResponse struct {
+	Policy *JoinPolicy `json:"policy,omitempty"`
+}
+
+// PolicyAcceptance is a user's consent to a version of the join policy.
+type PolicyAcceptance struct {
+	// Code is the invite's.
+	Code         string `json:"code"`
+	Version      string `json:"policy_version"`
+	AgeConfirmed bool   `json:"age_confirmed,omitempty"`
+}
+
+// PolicyReceipt is bound to an invite code, a community and a version of the policy.
+type PolicyReceipt struct {
+	Receipt string `json:"receipt"`
+}

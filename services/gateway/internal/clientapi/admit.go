@@ -1,0 +1,163 @@
+package clientapi
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+)
+
+var (
+	errSignInAttempts = fault.New(fault.RateLimited, "too many sign-ins from your network, try again in a minute")
+	errNotOperator    = fault.New(fault.Restricted, "actor not authorized: not a relay operator").
+				WithCode(errcode.OperatorRequired)
+)
+
+// Handler returns the complete handler of a route, or nil if clients cannot reach it.
+func (a *API) Handler(route *api.Route) http.Handler {
+	var h http.Handler
+	switch backend := a.Backends[route.Service]; {
+	case route.Caller == api.Internal:
+	case route.Service == api.Gateway:
+		h = a.Mux.Handler(route)
+	case backend != nil:
+		h = a.forward(route, backend)
+	}
+	if h != nil && len(route.Scopes) > 0 {
+		h = a.allowToken(h, route.Scopes)
+	}
+	if route == api.Manage.Route {
+		h = requireManagementType(h)
+	}
+	return h
+}
+
+// forward returns a proxy to the route's service. If the gateway has nothing to check, the body is
+// streamed, and the service must limit it.
+func (a *API) forward(route *api.Route, backend http.RoundTripper) http.Handler {
+	proxy := httpapi.NewProxy(a.AccessLog.Transport(backend, route.Caller), a.Log)
+	if isAnonymous(route.Caller) && route.MaxBody == 0 && route.RateLimit == 0 {
+		return proxy
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var caller httpapi.Caller
+		var body []byte
+		err := a.admit(w, r, route, func(ctx context.Context, verified []byte) error {
+			caller = httpapi.CallerFrom(ctx)
+			body = verified
+			return nil
+		})
+		a.Metrics.HTTPRequest(r.Context(), err)
+		if err != nil {
+			httpapi.Fail(w, a.Mux.Public(r, err))
+			return
+		}
+		// The service has its own concurrency limit and deadline.
+		r = r.WithContext(httpapi.WithCaller(r.Context(), caller))
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		w.Header().Set("Cache-Control", "no-store") // the service may override it
+		proxy.ServeHTTP(w, r)
+	})
+}
+
+func isAnonymous(caller api.Caller) bool {
+	return slices.Contains([]api.Caller{api.Anyone, api.SecretHolder, api.BlossomClient, api.GitClient}, caller)
+}
+
+// admit is the gateway's httpapi.Gate. It applies the route's caller, body limit and rate limit.
+func (a *API) admit(
+	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
+) error {
+	policy := httpapi.Policy{MaxBody: route.MaxBody, Anonymous: isAnonymous(route.Caller)}
+	if route.MaxBody == api.FrameLimit {
+		policy.MaxBody = a.cfg.Wire.Frame
+	}
+	authenticator := a.members
+	if httpapi.CallerFrom(r.Context()).Community == 0 { // an operator host
+		authenticator = a.operators
+		policy.Anonymous = false
+		policy.CheckKey = a.checkOperatorKey
+		policy.Authorize = func(_ context.Context, req *httpapi.Request) error {
+			req.Operator = true
+			return nil
+		}
+	} else {
+		policy.Authorize = func(ctx context.Context, req *httpapi.Request) error { return a.authorize(ctx, route, req) }
+	}
+	return authenticator.Do(w, r, policy, func(ctx context.Context, req *httpapi.Request) error {
+		return serve(httpapi.WithCaller(ctx, req.Caller), req.Body)
+	})
+}
+
+func (a *API) checkOperatorKey(key nostr.PubKey) error {
+	if !a.cfg.OperatorKeys[key] {
+		return errNotOperator
+	}
+	return nil
+}
+
+// authorize checks a request on a community's host. The route's service checks roles.
+func (a *API) authorize(ctx context.Context, route *api.Route, req *httpapi.Request) (err error) {
+	switch route.Caller {
+	case api.Member, api.Moderator, api.Owner:
+		err = a.authorizeMember(ctx, req)
+	case api.Publisher:
+		err = a.authorizePublisher(ctx, req)
+	case api.AnyKey, api.Anyone:
+	default:
+		err = fmt.Errorf("the gateway cannot authorize the caller of %s", route.Pattern)
+	}
+	if err != nil {
+		return err
+	}
+	return a.checkRateLimit(route.RateLimit, req.Caller)
+}
+
+// authorizeMember gives rate-limited access to the community's users and their agents.
+func (a *API) authorizeMember(ctx context.Context, signed *httpapi.Request) (err error) {
+	req := a.newRequest(ctx, signed.Caller)
+	if err := a.Limiter.CheckHTTPRequest(req.limitKey(), time.Now()); err != nil {
+		return err
+	}
+	req.Owner, err = a.Authz.Authorize(ctx, req.community, req.client, req.PubKey, signed.Attestation, signed.Consume)
+	signed.Owner = req.Owner
+	if err == nil && !req.Owner.IsZero() {
+		agent := ratelimit.Agent{Community: req.community.ID, Key: req.PubKey, Owner: req.Owner}
+		err = a.Limiter.CheckAgentRequest(agent, time.Now())
+	}
+	if err != nil {
+		return err
+	}
+	if err := req.client.CheckPersonRequest(req.sender(), time.Now()); err != nil {
+		return err
+	}
+	return a.Limiter.CheckQuota(req.community.ID, quota.ReqRate, time.Now())
+}
+
+func (a *API) checkRateLimit(name api.RateLimit, c httpapi.Caller) error {
+	now := time.Now()
+	client := a.Limiter.Client(c.IP, now)
+	switch {
+	case name == api.JoinAttempts:
+		return client.CheckJoin(c.PubKey, now)
+	case name == api.InviteAttempts && !client.AllowInviteAttempt(c.PubKey, now):
+		return ratelimit.ErrInviteAttempts
+	case name == api.PolicyAttempts && !client.AllowClaim(now):
+		a.AccessLog.HTTP(c, ratelimit.ErrInviteAttempts) // the Authenticator reports only requests with credentials
+		return ratelimit.ErrInviteAttempts
+	case name == api.SignInAttempts && !client.AllowSignIn(now):
+		return errSignInAttempts
+	}
+	return nil
+}

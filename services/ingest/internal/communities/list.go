@@ -1,0 +1,112 @@
+package communities
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Default and maximum page sizes.
+const (
+	communitiesPerPage = 100
+	membersPerPage     = 1000
+)
+
+const (
+	// Indexes: communities_pkey, community_hosts_community, community_members_pkey.
+	sqlListCommunities = `
+SELECT c.id, c.uuid::text, c.name, c.access, c.created_at, c.archived_at, c.deleting_at IS NOT NULL,
+    ARRAY(SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = c.id ORDER BY h.is_primary DESC, h.host),
+    (SELECT count(*) FROM (SELECT FROM ingest.community_members m WHERE m.community_id = c.id LIMIT $3) AS counted)
+FROM ingest.communities c WHERE c.id > $1 ORDER BY c.id LIMIT $2`
+
+	// Index: community_members_pkey.
+	sqlListMembers = `
+SELECT pubkey, role, added_at FROM ingest.community_members WHERE community_id = $1 AND pubkey > $2
+ORDER BY pubkey LIMIT $3`
+)
+
+var errCursor = fault.New(fault.Invalid, "cursor must be the next value of an earlier response")
+
+// pageSize clamps a requested size to maximum, which is also the default.
+func pageSize(requested, maximum int) int {
+	if requested <= 0 {
+		return maximum
+	}
+	return min(requested, maximum)
+}
+
+func (s *Server) list(ctx context.Context, in api.PageQuery) (page api.CommunityPage, err error) {
+	after, err := strconv.ParseInt(cmp.Or(in.Cursor, "0"), 10, 64)
+	if err != nil || after < 0 {
+		return page, errCursor
+	}
+	size := pageSize(in.Limit, communitiesPerPage)
+	var ids []int64
+	err = s.Store.db.Precheck(ctx, 0, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		ids = nil
+		// The extra row detects a next page. CollectRows reports the error.
+		rows, _ := r.Conn.Query(ctx, sqlListCommunities, after, size+1, api.MaxMemberCount)
+		page.Communities, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (c api.Community, err error) {
+			var id int64
+			var created time.Time
+			var archived *time.Time
+			err = row.Scan(&id, &c.CommunityID, &c.Name, &c.Access, &created, &archived, &c.Deleting, &c.Hosts, &c.Members)
+			ids = append(ids, id)
+			c.CreatedAt = created.Unix()
+			c.ArchivedAt = unixSeconds(archived)
+			return c, err
+		})
+		return err
+	})
+	if err != nil {
+		return page, fmt.Errorf("list communities: %w", err)
+	}
+	if len(ids) > size {
+		page.Communities = page.Communities[:size]
+		page.Next = strconv.FormatInt(ids[size-1], 10)
+	}
+	return page, nil
+}
+
+func (s *Server) listMembers(ctx context.Context, in api.MemberQuery) (page api.MemberPage, err error) {
+	after, err := hex.DecodeString(in.Cursor)
+	if err != nil || len(after) != 0 && len(after) != len(nostr.PubKey{}) {
+		return page, errCursor
+	}
+	id, err := s.Store.Resolve(ctx, api.CommunityRef{Host: in.Host})
+	if err != nil {
+		return page, err
+	}
+	size := pageSize(in.Limit, membersPerPage)
+	err = s.Store.db.Precheck(ctx, id, nostr.PubKey{}, func(r txn.Reader) (err error) {
+		rows, _ := r.Conn.Query(ctx, sqlListMembers, id, after, size+1) // as above
+		page.Members, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (m api.CommunityMember, err error) {
+			var key []byte
+			var since time.Time
+			err = row.Scan(&key, &m.Role, &since)
+			copy(m.PubKey[:], key)
+			m.Since = since.Unix()
+			return m, err
+		})
+		return err
+	})
+	if err != nil {
+		return page, fmt.Errorf("list members: %w", err)
+	}
+	if len(page.Members) > size {
+		page.Members = page.Members[:size]
+		page.Next = page.Members[size-1].PubKey.String()
+	}
+	return page, nil
+}

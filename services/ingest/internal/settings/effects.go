@@ -1,0 +1,85 @@
+package settings
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+const (
+	// Index: community_members_pkey.
+	sqlHasMembers = `SELECT EXISTS (SELECT 1 FROM ingest.community_members WHERE community_id = $1)`
+
+	// Index: identity_providers_pkey.
+	sqlRequiresSignIn = `SELECT EXISTS (SELECT FROM ingest.identity_providers WHERE community_id = $1 AND required)`
+
+	// Without a closed community they admit nobody, but would still pass on bans. Index: agents_pkey.
+	sqlDeleteProvisionalAgents = `DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`
+
+	// The delay gives time to correct a mistake. Index: communities_pkey.
+	sqlScheduleSweep = `
+UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour' WHERE id = $1`
+)
+
+// Errors that the state of a community causes.
+var (
+	// ErrNoMembers means that closing the community would lock everyone out.
+	ErrNoMembers = fault.New(fault.Exists, "add an owner before closing the community").WithCode(errcode.NoMembers)
+	// ErrRequiresSignIn means that opening the community would admit keys without company sign-in.
+	ErrRequiresSignIn = fault.New(fault.Exists,
+		"the community requires company sign-in; an owner must turn that off first").WithCode(errcode.SignInEnforced)
+)
+
+// applyEffects does what a change needs besides being stored. changed has only the fields that differ.
+func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
+	if changed.RetentionDays != nil {
+		if err := ScheduleSweep(ctx, tx, "", *changed.RetentionDays); err != nil {
+			return err
+		}
+	}
+	if changed.Access != nil {
+		if err := changeAccess(ctx, tx, *changed.Access); err != nil {
+			return err
+		}
+	}
+	if changed.Access == nil && changed.Agents == nil && changed.Quotas == nil {
+		return nil
+	}
+	// Gateways must see these immediately.
+	tx.RevokeAll()
+	return tx.BumpACL(ctx)
+}
+
+func changeAccess(ctx context.Context, tx *txn.Tx, access api.Access) error {
+	if access == api.AccessClosed {
+		var hasMembers bool
+		if err := tx.Conn.QueryRow(ctx, sqlHasMembers, tx.Community).Scan(&hasMembers); err != nil {
+			return fmt.Errorf("check for members: %w", err)
+		}
+		if !hasMembers {
+			return ErrNoMembers
+		}
+		return nil
+	}
+	var required bool
+	if err := tx.Conn.QueryRow(ctx, sqlRequiresSignIn, tx.Community).Scan(&required); err != nil {
+		return fmt.Errorf("check for required sign-in: %w", err)
+	}
+	if required {
+		return ErrRequiresSignIn
+	}
+	return tx.Exec(ctx, "delete provisional agents", sqlDeleteProvisionalAgents, tx.Community)
+}
+
+// ScheduleSweep audits a new retention period of a channel, or of the community if channel is empty. It
+// stops a sweep that is running, and starts the next one in an hour. It requires the community lock.
+func ScheduleSweep(ctx context.Context, tx *txn.Tx, channel string, days int) error {
+	tx.Audit(audit.RetentionUpdated, audit.Community().In(channel).With("days", strconv.Itoa(days)))
+	return tx.Exec(ctx, "schedule retention", sqlScheduleSweep, tx.Community)
+}

@@ -1,0 +1,35 @@
+package search
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+)
+
+// ServeHTTP serves search's operations on its internal port.
+func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.handler.ServeHTTP(w, r) }
+
+func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
+	m := httpapi.NewMux(httpapi.Config{Service: api.Search, Log: deps.Log, Meter: deps.Meter})
+	httpapi.Handle(m, api.ReadManagement, inSlot(s, s.readManagement))
+	httpapi.Handle(m, api.ListReports, inSlot(s, s.listReports))
+	httpapi.Handle(m, api.ListModerationActions, inSlot(s, s.listActions))
+	httpapi.Handle(m, api.ListRestrictions, inSlot(s, s.listRestrictions))
+	httpapi.Handle(m, api.StartReindex, s.startReindex)
+	httpapi.Handle(m, api.GetReindex, s.getReindex)
+	return m.Build()
+}
+
+// inSlot makes a moderator's request share the slots of queries.
+func inSlot[In, Out any](s *Service, handle httpapi.Handler[In, Out]) httpapi.Handler[In, Out] {
+	return func(ctx context.Context, c httpapi.Caller, in In) (out Out, err error) {
+		end, err := s.beginRequest(ctx, callModeration)
+		if err != nil {
+			return out, err
+		}
+		defer func() { end(err) }()
+		return handle(ctx, c, in)
+	}
+}

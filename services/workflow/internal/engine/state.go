@@ -1,0 +1,56 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+const sqlSuspend = `UPDATE workflow.definitions SET suspended = $2 WHERE key = $1`
+
+// State returns what the workflow's definition does not show.
+func (h *History) State(ctx context.Context) (api.WorkflowState, error) {
+	state := api.WorkflowState{Suspended: h.suspended, Secrets: []api.WorkflowSecret{}}
+	if !h.isOwner {
+		return state, nil
+	}
+	rows, _ := h.engine.db.Query(ctx, sqlListSecrets, h.key)
+	secrets, err := pgx.CollectRows(rows, pgx.RowToStructByName[api.WorkflowSecret])
+	if err != nil {
+		return state, fmt.Errorf("list secrets: %w", err)
+	}
+	state.Secrets = secrets
+	return state, nil
+}
+
+// Suspend disables the workflow regardless of its definition, or reverses that. It requires an
+// admin of the channel or the community. While the workflow is suspended, its runs are canceled when
+// they next advance.
+func (h *History) Suspend(ctx context.Context, suspended bool) error {
+	if !h.manages {
+		return fault.New(fault.Restricted, "only channel admins may disable or enable a workflow").
+			WithCode(errcode.ChannelAdminRequired)
+	}
+	action := "workflow.enabled"
+	if suspended {
+		action = "workflow.disabled"
+	}
+	h.suspended = suspended
+	return h.change(ctx, action, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, sqlSuspend, h.key, suspended)
+		return err
+	})
+}
+
+func (h *History) auditRecord(action string) *busv1.AuditRecord {
+	return &busv1.AuditRecord{
+		Community: h.community, Actor: h.user[:], Action: action, Channel: h.channel,
+		ObjectType: "workflow", ObjectId: h.id.String(),
+	}
+}
