@@ -87,7 +87,7 @@ go_test = APIARY_TEST_CHECKSUM='$(checksum)' go run $(FAST_TOOLS) ./tools/pgtmp 
 
 # With -short, property tests try a fifth of their cases, and a few slow tests are skipped.
 test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAGES, ARGS)
-	@$(call go_test,./services/... ./pkg/... ./tools/codecheck ./tools/doccheck,-short -p $(overcommit))
+	@$(call go_test,./services/... ./pkg/... ./tools/codecheck ./tools/doccheck ./tools/genapi,-short -p $(overcommit))
 
 test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go interop web)
@@ -122,7 +122,7 @@ fuzz: go ## Run every fuzz target (FUZZTIME)
 	@tools/setup/fuzz.sh $(FUZZTIME)
 
 ##@ Develop
-.PHONY: fmt lint gen doc chart-golden kube-schemas tidy ci clean
+.PHONY: fmt lint gen gen-api doc chart-golden kube-schemas tidy ci clean
 
 fmt: $(TOOLS_STAMP) ## Format Go and protobuf
 	@golangci-lint fmt $(foreach m,$(filter-out proto,$(MODULES)),./$(m)/...)
@@ -136,9 +136,12 @@ lint: $(TOOLS_STAMP) $(WEB_MODULES) ## Lint the protos, the web app and all Go m
 	@go test -count=1 ./tools/codecheck
 	@golangci-lint run $(foreach m,$(MODULES),./$(m)/...)
 
-gen: $(TOOLS_STAMP) ## Regenerate protobuf code and reference pages
+gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
 	@cd proto && rm -rf gen && buf generate
-	@$(MAKE) doc
+	@$(MAKE) gen-api doc
+
+gen-api: ## Regenerate the OpenAPI file and the web app's API types from pkg/api
+	@go run ./tools/genapi
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gendoc --bin bin

@@ -45,23 +45,23 @@ var (
 	// GetProvisioning reports how far the provisioned users match those who sign in.
 	GetProvisioning = define[Empty, Provisioning](Route{Pattern: "GET /api/scim", Service: Ingest, Caller: Owner})
 	// ReadSCIM reads users, groups or the service's description.
-	ReadSCIM = scimRoute[Empty]("GET")
+	ReadSCIM = scimRoute[Empty]("GET /scim/v2/{path...}")
 	// CreateSCIM creates a user or group, or searches.
-	CreateSCIM = scimRoute[Stream]("POST")
+	CreateSCIM = scimRoute[Stream]("POST /scim/v2/{path...}")
 	// ReplaceSCIM replaces a user or group.
-	ReplaceSCIM = scimRoute[Stream]("PUT")
+	ReplaceSCIM = scimRoute[Stream]("PUT /scim/v2/{path...}")
 	// PatchSCIM changes a user or group.
-	PatchSCIM = scimRoute[Stream]("PATCH")
+	PatchSCIM = scimRoute[Stream]("PATCH /scim/v2/{path...}")
 	// DeleteSCIM deletes a user or group.
-	DeleteSCIM = scimRoute[Empty]("DELETE")
+	DeleteSCIM = scimRoute[Empty]("DELETE /scim/v2/{path...}")
 )
 
 // SCIMPath is the path of the SCIM service.
 const SCIMPath = "/scim/v2"
 
-func scimRoute[In any](method string) *Route {
+func scimRoute[In any](pattern string) *Route {
 	return defineRaw[In, Stream](Route{
-		Pattern: method + " " + SCIMPath + "/{path...}", Service: Ingest, Caller: Owner, Scopes: []string{ScopeSCIM},
+		Pattern: pattern, Service: Ingest, Caller: Owner, Scopes: []string{ScopeSCIM},
 		MaxBody: 1 << 20, Consumes: "application/scim+json", Produces: "application/scim+json",
 	})
 }

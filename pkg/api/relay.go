@@ -1,5 +1,7 @@
 package api
 
+import "net/http"
+
 // Pages and sockets that the gateway serves to anyone.
 var (
 	// OpenRelay opens a WebSocket, or returns the NIP-11 document or the web app.
@@ -15,18 +17,24 @@ var (
 	// OpenInvitePage returns instructions for joining, or redirects a browser to the web app.
 	OpenInvitePage = page("GET /invite/{code}", "text/plain")
 	// OpenPairing opens a WebSocket for device pairing.
-	OpenPairing = page("GET /pair", "")
+	OpenPairing = socket("GET /pair")
 	// OpenHuddleAudio opens the audio WebSocket of a huddle. The client authenticates on the socket.
-	OpenHuddleAudio = page("GET /huddle/{channel}/audio", "")
+	OpenHuddleAudio = socket("GET /huddle/{channel}/audio")
 
 	// ResolveName resolves a NIP-05 name.
 	ResolveName = defineRaw[NameQuery, Stream](Route{
-		Pattern: "GET /.well-known/nostr.json", Service: Gateway, Caller: Anyone,
+		Pattern: "GET /.well-known/nostr.json", Service: Gateway, Caller: Anyone, Produces: "application/json",
 	})
 )
 
 func page(pattern, mediaType string) *Route {
 	return defineRaw[Empty, Stream](Route{Pattern: pattern, Service: Gateway, Caller: Anyone, Produces: mediaType})
+}
+
+func socket(pattern string) *Route {
+	return defineRaw[Empty, Stream](Route{
+		Pattern: pattern, Service: Gateway, Caller: Anyone, Status: http.StatusSwitchingProtocols,
+	})
 }
 
 // NameQuery selects a NIP-05 name.

@@ -94,6 +94,8 @@ type Route struct {
 	Timeout time.Duration
 	// Consumes and Produces are the media types of the bodies. The default is application/json.
 	Consumes, Produces string
+	// Status is that of a successful response to a raw route. The default is 200.
+	Status int
 
 	// In and Out are the types of the input and the response.
 	In, Out reflect.Type

@@ -1,6 +1,10 @@
 package api
 
-import "github.com/apiary-relay/apiary/pkg/nostr"
+import (
+	"net/http"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
 
 // Operations of company sign-in, which connects a community to an OpenID Connect provider.
 //
@@ -17,7 +21,9 @@ var (
 	})
 	// SignInCallback redirects the browser to the web app or to a native client's loopback port. Register
 	// it with the provider.
-	SignInCallback = page("GET /api/sign-in/callback", "")
+	SignInCallback = defineRaw[Empty, Stream](Route{
+		Pattern: "GET /api/sign-in/callback", Service: Gateway, Caller: Anyone, Status: http.StatusSeeOther,
+	})
 	// FinishSignIn redeems the provider's code.
 	FinishSignIn = define[SignInFinish, SignInFinished](Route{
 		Pattern: "POST /api/sign-in/finish", Service: Ingest, Caller: AnyKey, MaxBody: maxSignInBody,

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -41,10 +42,10 @@ var (
 		Pattern: "POST /workflows/{id}/runs/{run}/cancel", Service: Workflow, Caller: Member,
 	})
 
-	// TriggerWorkflow starts a run with any body, and responds with status 202. The secret is in the header
+	// TriggerWorkflow starts a run with any body. The secret is in the header
 	// X-Webhook-Secret or in the parameter secret.
 	TriggerWorkflow = defineRaw[Stream, Triggered](Route{
-		Pattern: "POST /hooks/{id}", Service: Workflow, Caller: SecretHolder,
+		Pattern: "POST /hooks/{id}", Service: Workflow, Caller: SecretHolder, Status: http.StatusAccepted,
 	})
 )
 

@@ -1,1945 +1,3612 @@
-openapi: "3.1.0"
+# Generated from pkg/api by "make gen". Do not edit.
+openapi: 3.1.0
 info:
+  description: The hostname selects the community. See http-api.md for authentication and errors.
   title: Apiary HTTP API
-  version: 0.1.0
-  description: The hostname selects the community. The linked pages describe permissions and limits.
-servers: [{url: "http://localhost:3000"}]
-security: [{nip98: []}]
-tags:
-  - {name: Relay, externalDocs: {url: http-api.md}}
-  - {name: Events, externalDocs: {url: http-api.md}}
-  - {name: Reading, externalDocs: {url: read-state.md}}
-  - {name: Tokens, externalDocs: {url: http-api.md}}
-  - {name: Moderation, externalDocs: {url: http-api.md}}
-  - {name: Invites, externalDocs: {url: http-api.md}}
-  - {name: Groups, externalDocs: {url: ../how-to/groups.md}}
-  - {name: SCIM, externalDocs: {url: ../how-to/scim.md}}
-  - {name: Sign-in, externalDocs: {url: http-api.md}}
-  - {name: Audit, externalDocs: {url: audit.md}}
-  - {name: Workflows, externalDocs: {url: workflows.md}}
-  - {name: Webhooks, externalDocs: {url: ../how-to/webhooks.md}}
-  - {name: Notifications, externalDocs: {url: ../how-to/notifications.md}}
-  - {name: Media, externalDocs: {url: media.md}}
-  - {name: Git, externalDocs: {url: git.md}}
-  - name: Operator
-    externalDocs: {url: http-api.md}
-    description: "Served only on operator hosts, which also serve the relay-wide audit log."
+  version: dev
+servers: [{url: 'http://localhost:3000'}]
 paths:
   /:
     get:
-      tags: [Relay]
-      summary: "Open a WebSocket, or get the NIP-11 document or the web app"
+      operationId: OpenRelay
+      tags: [relay]
+      summary: Opens a WebSocket, or returns the NIP-11 document or the web app
+      description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {description: OK, content: {application/nostr+json: {}, text/html: {}}}
-        "101": {description: Switching Protocols}
-        default: {$ref: "#/components/responses/Error"}
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
     post:
-      tags: [Moderation]
-      summary: Call a NIP-86 management method
+      operationId: Manage
+      tags: [moderation]
+      summary: Calls a method of the relay management API (NIP-86)
+      description: 'Only supportedmethods is open to all members. Caller: moderator. Maximum body: 32 KiB.'
+      security: [{nip98: []}]
       requestBody:
         content:
-          application/nostr+json+rpc:
-            schema:
-              type: object
-              required: [method]
-              properties: {method: {type: string}, params: {type: array, items: {}}}
+          application/nostr+json+rpc: {schema: {$ref: '#/components/schemas/ManagementCall'}}
+        required: true
       responses:
         "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ManagementResult'}}
           description: OK
-          content: {application/json: {schema: {type: object, properties: {result: {}}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/assets/{file}":
-    parameters: [{name: file, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Relay]
-      summary: Get a file of the web app
-      security: []
-      responses:
-        "200": {description: OK, content: {"*/*": {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /sw.js:
-    get:
-      tags: [Relay]
-      summary: Get the web app's service worker
-      security: []
-      responses:
-        "200": {description: OK, content: {text/javascript: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /manifest.webmanifest:
-    get:
-      tags: [Relay]
-      summary: Get the web app's manifest
-      security: []
-      responses:
-        "200": {description: OK, content: {application/manifest+json: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /info:
-    get:
-      tags: [Relay]
-      summary: Get the NIP-11 document
-      security: []
-      responses:
-        "200": {description: OK, content: {application/nostr+json: {}}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /.well-known/nostr.json:
     get:
-      tags: [Relay]
-      summary: Resolve a NIP-05 name
+      operationId: ResolveName
+      tags: [relay]
+      summary: Resolves a NIP-05 name
+      description: 'Caller: anyone.'
       security: []
       parameters: [{name: name, in: query, schema: {type: string}}]
       responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema: {type: object, properties: {names: {type: object}, relays: {type: object}}}
-        default: {$ref: "#/components/responses/Error"}
-  /pair:
+        "200": {content: {application/json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /api/groups:
     get:
-      tags: [Relay]
-      summary: Open a WebSocket for device pairing
-      security: []
-      responses: {"101": {description: Switching Protocols}, default: {$ref: "#/components/responses/Error"}}
-  /huddle/{channel}/audio:
-    get:
-      tags: [Relay]
-      summary: Open the audio WebSocket of a huddle
-      description: The client authenticates on the socket. See huddles.md for the protocol.
-      security: []
+      operationId: ListGroups
+      tags: [group]
+      summary: Lists the community's groups, or a guest's own
+      description: 'Caller: member.'
+      security: [{nip98: []}]
       parameters:
-        - {name: channel, in: path, required: true, description: The ID of the backing channel., schema: {type: string}}
-      responses: {"101": {description: Switching Protocols}, default: {$ref: "#/components/responses/Error"}}
-  /events:
-    post:
-      tags: [Events]
-      summary: Publish an event
-      security: [{nip98: []}, {apiToken: ["messages:write"]}]
-      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/Event"}}}}
+        - name: channel
+          in: query
+          description: channel, if set, selects the groups that are linked to that channel.
+          schema: {type: string}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/GroupList'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  event_id: {$ref: "#/components/schemas/Hex32"}
-                  accepted: {type: boolean}
-                  message: {type: string}
-        default: {$ref: "#/components/responses/Error"}
-  /query:
+        default: {$ref: '#/components/responses/Error'}
     post:
-      tags: [Events]
-      summary: Query stored events
-      security: [{nip98: []}, {apiToken: ["messages:read"]}]
-      requestBody:
-        content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Filter"}}}}
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Event"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /count:
-    post:
-      tags: [Events]
-      summary: Count stored events
-      security: [{nip98: []}, {apiToken: ["messages:read"]}]
-      requestBody:
-        content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Filter"}}}}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema: {type: object, properties: {count: {type: integer}, hll: {type: string}}}
-        default: {$ref: "#/components/responses/Error"}
-  /search:
-    post:
-      tags: [Events]
-      summary: "Search text, with highlights"
-      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      operationId: CreateGroup
+      tags: [group]
+      summary: Creates a group
+      description: 'Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [query]
-              properties:
-                query: {type: string}
-                prefix: {type: boolean}
-                sort: {enum: [relevance, recent]}
-                kinds: {type: array, items: {type: integer}}
-                channels: {type: array, items: {type: string}}
-                limit: {type: integer}
-                cursor: {type: string}
+          application/json: {schema: {$ref: '#/components/schemas/GroupRequest'}}
+        required: true
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  hits: {type: array, items: {$ref: "#/components/schemas/Hit"}}
-                  next_cursor: {type: string}
-        default: {$ref: "#/components/responses/Error"}
-  /api/ids/{prefix}:
+            application/json: {schema: {$ref: '#/components/schemas/GroupDetails'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/groups/{handle}:
+    delete:
+      operationId: DeleteGroup
+      tags: [group]
+      summary: Deletes a group and the channel memberships that it gave
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
     get:
-      tags: [Events]
-      summary: Complete a short event ID
-      parameters: [{name: prefix, in: path, required: true, schema: {type: string, pattern: "^[0-9a-f]{8,64}$"}}]
+      operationId: GetGroup
+      tags: [group]
+      summary: Returns a group with its members and channels
+      description: 'Guests cannot call it. Caller: member.'
+      security: [{nip98: []}]
+      parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema: {type: object, properties: {ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}}}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/GroupDetails'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: UpdateGroup
+      tags: [group]
+      summary: Renames a group or changes up to 100 of its members
+      description: 'Caller: moderator. Maximum body: 16 KiB.'
+      security: [{nip98: []}]
+      parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/GroupUpdate'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/groups/{handle}/channels/{channel}:
+    delete:
+      operationId: UnlinkGroup
+      tags: [group]
+      summary: Removes the members who were in a channel only through a group
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: handle, in: path, required: true, schema: {type: string}}
+        - {name: channel, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: LinkGroup
+      tags: [group]
+      summary: Adds a group's present and future members to a channel that the caller administers
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: handle, in: path, required: true, schema: {type: string}}
+        - {name: channel, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/history:
     post:
-      tags: [Reading]
-      summary: Read a channel or thread in arrival order
-      security: [{nip98: []}, {apiToken: ["messages:read"]}]
+      operationId: GetHistory
+      tags: [readstate]
+      summary: Returns a page of a timeline in arrival order
+      description: 'Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [channel]
-              properties:
-                channel: {type: string}
-                thread: {$ref: "#/components/schemas/Hex32"}
-                before: {$ref: "#/components/schemas/Hex32"}
-                after: {$ref: "#/components/schemas/Hex32"}
-                around: {$ref: "#/components/schemas/Hex32"}
-                limit: {type: integer, maximum: 200, default: 50}
-                kinds: {type: array, maxItems: 32, items: {type: integer}}
+          application/json: {schema: {$ref: '#/components/schemas/HistoryRequest'}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/HistoryPage'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  messages: {type: array, items: {$ref: "#/components/schemas/Event"}}
-                  related: {type: array, items: {$ref: "#/components/schemas/Event"}}
-                  has_older: {type: boolean}
-                  has_newer: {type: boolean}
-        default: {$ref: "#/components/responses/Error"}
-  /api/unread:
+        default: {$ref: '#/components/responses/Error'}
+  /api/ids/{prefix}:
     get:
-      tags: [Reading]
-      summary: Count unread messages and mentions
-      security: [{nip98: []}, {apiToken: ["messages:read"]}]
-      parameters: [{name: channel, in: query, schema: {type: array, maxItems: 100, items: {type: string}}}]
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/UnreadSummary"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/read:
-    post:
-      tags: [Reading]
-      summary: Move read positions
-      security: [{nip98: []}, {apiToken: ["messages:read", "messages:write"]}]
-      requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [marks]
-              properties:
-                client: {type: string, maxLength: 64}
-                marks:
-                  type: array
-                  minItems: 1
-                  maxItems: 100
-                  items:
-                    type: object
-                    required: [channel]
-                    properties:
-                      channel: {type: string}
-                      thread: {$ref: "#/components/schemas/Hex32"}
-                      message: {$ref: "#/components/schemas/Hex32"}
-                      unread: {type: boolean}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/UnreadSummary"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/tokens:
-    post:
-      tags: [Tokens]
-      summary: Create an API token
-      requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [name, scopes]
-              properties:
-                name: {type: string}
-                scopes: {type: array, items: {type: string}}
-                channels: {type: array, items: {type: string}}
-                ttl_secs: {type: integer}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Token"}}}}
-        default: {$ref: "#/components/responses/Error"}
-    get:
-      tags: [Tokens]
-      summary: List API tokens
-      parameters: [{name: issuer, in: query, schema: {$ref: "#/components/schemas/Hex32"}}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/tokens/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    delete:
-      tags: [Tokens]
-      summary: Revoke an API token
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /moderation/reports:
-    get:
-      tags: [Moderation]
-      summary: List reports
+      operationId: CompleteID
+      tags: [events]
+      summary: Returns the readable events whose IDs have a prefix
+      description: 'Caller: member.'
+      security: [{nip98: []}]
       parameters:
-        - {name: status, in: query, schema: {enum: [open, resolved, dismissed, escalated]}}
-        - {name: limit, in: query, schema: {type: integer}}
+        - name: prefix
+          in: path
+          required: true
+          description: prefix has at least 8 lowercase hex digits.
+          schema: {type: string}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/IDList'}}}
           description: OK
-          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Report"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /moderation/audit:
-    get:
-      tags: [Moderation]
-      summary: List moderation actions
-      parameters: [{name: limit, in: query, schema: {type: integer}}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: array
-                items:
-                  type: object
-                  properties:
-                    id: {type: string}
-                    action: {type: string}
-                    actor_pubkey: {type: [string, "null"]}
-                    target_pubkey: {type: [string, "null"]}
-                    target_event_id: {type: [string, "null"]}
-                    public_reason: {type: [string, "null"]}
-                    created_at: {type: string, format: date-time}
-        default: {$ref: "#/components/responses/Error"}
-  /moderation/restricted:
-    get:
-      tags: [Moderation]
-      summary: List bans and timeouts
-      parameters: [{name: limit, in: query, schema: {type: integer}}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: array
-                items:
-                  type: object
-                  properties:
-                    pubkey: {$ref: "#/components/schemas/Hex32"}
-                    banned: {type: boolean}
-                    ban_expires_at: {type: [string, "null"], format: date-time}
-                    ban_reason: {type: [string, "null"]}
-                    muted_until: {type: [string, "null"], format: date-time}
-                    mute_reason: {type: [string, "null"]}
-                    actor_pubkey: {type: [string, "null"]}
-                    updated_at: {type: string, format: date-time}
-        default: {$ref: "#/components/responses/Error"}
-  "/invite/{code}":
-    parameters: [{name: code, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Invites]
-      summary: Get instructions for joining
-      security: []
-      responses:
-        "200": {description: OK, content: {text/plain: {}}}
-        "303": {description: Browsers are sent to the join page.}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /api/invites:
-    post:
-      tags: [Invites]
-      summary: Create an invite
-      requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              properties:
-                ttl_secs: {type: integer}
-                max_uses: {type: integer}
-                role: {type: string, enum: [member, guest], default: member}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  code: {type: string}
-                  url: {type: string}
-                  expires_at: {$ref: "#/components/schemas/UnixTime"}
-                  max_uses: {type: [integer, "null"]}
-                  uses_remaining: {type: [integer, "null"]}
-        default: {$ref: "#/components/responses/Error"}
     get:
-      tags: [Invites]
-      summary: List the invites that can still be claimed
+      operationId: ListInvites
+      tags: [invite]
+      summary: Lists the invites that can still be claimed, latest expiry first
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/InviteList'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  invites:
-                    type: array
-                    items:
-                      type: object
-                      properties:
-                        id: {type: string}
-                        role: {type: string, enum: [member, guest]}
-                        created_by: {$ref: "#/components/schemas/Hex32"}
-                        expires_at: {$ref: "#/components/schemas/UnixTime"}
-                        uses: {type: integer}
-                        max_uses: {type: integer}
-        default: {$ref: "#/components/responses/Error"}
-  /api/invites/{id}:
-    delete:
-      tags: [Invites]
-      summary: Revoke an invite
-      parameters:
-        - {name: id, in: path, required: true, schema: {type: string}}
-      responses:
-        "200": {description: OK}
-        default: {$ref: "#/components/responses/Error"}
-  /api/invites/claim:
+        default: {$ref: '#/components/responses/Error'}
     post:
-      tags: [Invites]
-      summary: Join with an invite
+      operationId: CreateInvite
+      tags: [invite]
+      summary: Creates an invite code
+      description: 'Caller: moderator. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [code]
-              properties: {code: {type: string}, policy_receipt: {type: string}}
+          application/json: {schema: {$ref: '#/components/schemas/InviteRequest'}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/NewInvite'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  status: {enum: [joined, already_member]}
-                  community_id: {type: string}
-                  host: {type: string}
-                  role: {type: string}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /api/invites/accept-policy:
     post:
-      tags: [Invites]
-      summary: Accept the join policy
+      operationId: AcceptJoinPolicy
+      tags: [invite]
+      summary: Returns the receipt that a claim requires
+      description: 'It does not reveal whether the code is valid. Caller: anyone. Maximum body: 4 KiB.'
       security: []
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [code, policy_version]
-              properties:
-                code: {type: string}
-                policy_version: {type: string}
-                age_confirmed: {type: boolean}
+          application/json: {schema: {$ref: '#/components/schemas/PolicyAcceptance'}}
+        required: true
       responses:
         "200":
-          description: OK
-          content: {application/json: {schema: {type: object, properties: {receipt: {type: string}}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in:
-    get:
-      tags: [Sign-in]
-      summary: Find out how to sign in
-      security: []
-      responses:
-        "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  enabled: {type: boolean}
-                  required: {type: boolean}
-                  escrow: {type: boolean}
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/start:
+            application/json: {schema: {$ref: '#/components/schemas/PolicyReceipt'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/invites/claim:
     post:
-      tags: [Sign-in]
-      summary: Start a sign-in
+      operationId: ClaimInvite
+      tags: [invite]
+      summary: Makes the signing key a member
+      description: 'Caller: any key. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
       requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Claim'}}}
         required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              properties:
-                link: {type: boolean}
-                port: {type: integer, maximum: 65535}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Claimed'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  url: {type: string}
-                  state: {type: string}
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/callback:
-    get:
-      tags: [Sign-in]
-      summary: Pass the provider's answer to the client
-      security: []
-      parameters:
-        - {name: state, in: query, schema: {type: string}}
-        - {name: code, in: query, schema: {type: string}}
-        - {name: error, in: query, schema: {type: string}}
-      responses:
-        "303": {description: See Other}
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/finish:
-    post:
-      tags: [Sign-in]
-      summary: Finish a sign-in
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              properties:
-                code: {type: string}
-                state: {type: string}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  pubkey: {type: string}
-                  role: {type: string}
-                  key: {type: string}
-                  escrowed: {type: boolean}
-                  name: {type: string}
-                  picture: {type: string, contentEncoding: base64}
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/logout:
-    post:
-      tags: [Sign-in]
-      summary: Receive a back-channel logout
-      security: []
-      requestBody:
-        required: true
-        content:
-          application/x-www-form-urlencoded:
-            schema:
-              type: object
-              properties:
-                logout_token: {type: string}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/provider:
-    get:
-      tags: [Sign-in]
-      summary: Get the provider's settings
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                $ref: "#/components/schemas/SignInProvider"
-        default: {$ref: "#/components/responses/Error"}
-    put:
-      tags: [Sign-in]
-      summary: Connect a provider or replace its settings
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              $ref: "#/components/schemas/SignInProvider"
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                $ref: "#/components/schemas/SignInProvider"
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
+  /api/invites/{id}:
     delete:
-      tags: [Sign-in]
-      summary: Disconnect the provider
+      operationId: RevokeInvite
+      tags: [invite]
+      summary: Makes an invite unusable
+      description: 'Those who have claimed it remain members. Caller: moderator.'
+      security: [{nip98: []}]
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-        default: {$ref: "#/components/responses/Error"}
-  /api/sign-in/people:
-    get:
-      tags: [Sign-in]
-      summary: List the people who have signed in
-      parameters: [{name: after, in: query, schema: {type: string}}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  next: {type: string}
-                  people:
-                    type: array
-                    items:
-                      type: object
-                      properties:
-                        id: {type: string}
-                        pubkey: {type: string}
-                        name: {type: string}
-                        email: {type: string}
-                        escrowed: {type: boolean}
-                        active: {type: boolean}
-                        access_until: {type: integer}
-                        renews: {type: boolean}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /api/join-policy:
     get:
-      tags: [Invites]
-      summary: Get the join policy
+      operationId: GetJoinPolicy
+      tags: [invite]
+      summary: Returns the policy that invitees must accept
+      description: 'Caller: anyone.'
       security: []
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  policy:
-                    type: object
-                    properties:
-                      terms_markdown: {type: string}
-                      privacy_markdown: {type: string}
-                      age_attestation_required: {type: boolean}
-                      version: {type: string}
-        default: {$ref: "#/components/responses/Error"}
-  /api/join-policy/terms:
-    get:
-      tags: [Invites]
-      summary: Get the terms of use, at the path that Buzz's clients open
-      security: []
-      responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/JoinPolicyResponse'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/join-policy/privacy:
     get:
-      tags: [Invites]
-      summary: Get the privacy policy, at the path that Buzz's clients open
+      operationId: GetBuzzPrivacy
+      tags: [invite]
+      summary: Returns the privacy policy at the path that Buzz's clients open
+      description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /terms:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /api/join-policy/terms:
     get:
-      tags: [Invites]
-      summary: Get the terms of use
+      operationId: GetBuzzTerms
+      tags: [invite]
+      summary: Returns the terms of use at the path that Buzz's clients open
+      description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /privacy:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /api/media/blocked/{blob}:
+    delete:
+      operationId: UnblockBlob
+      tags: [media]
+      summary: Allows a blocked file to be uploaded again
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: blob
+          in: path
+          required: true
+          description: blob is a SHA-256 in hex, with an optional extension.
+          schema: {type: string}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Blocked'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: BlockBlob
+      tags: [media]
+      summary: Deletes a file and rejects further uploads of it
+      description: 'The file need not exist. Caller: moderator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: blob
+          in: path
+          required: true
+          description: blob is a SHA-256 in hex, with an optional extension.
+          schema: {type: string}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Blocked'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/media/usage:
     get:
-      tags: [Invites]
-      summary: Get the privacy policy
+      operationId: GetMediaUsage
+      tags: [media]
+      summary: Returns the storage that the community and its 100 largest users use
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Usage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications:
+    get:
+      operationId: GetNotifications
+      tags: [notification]
+      summary: Returns the caller's preferences, devices and email address
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/activity:
+    post:
+      operationId: ReportActivity
+      tags: [notification]
+      summary: Holds back push and email for 90 seconds, or stops doing so
+      description: 'Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Activity'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/devices:
+    post:
+      operationId: AddDevice
+      tags: [notification]
+      summary: Registers a Web Push subscription that was created for the account's push key
+      description: 'Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/PushSubscription'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/devices/{id}:
+    delete:
+      operationId: RemoveDevice
+      tags: [notification]
+      summary: Stops push notifications to a device
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/email:
+    delete:
+      operationId: RemoveEmail
+      tags: [notification]
+      summary: Deletes the verified and pending addresses
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: SetEmail
+      tags: [notification]
+      summary: Asks for digests at an address
+      description: 'Unless that is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/EmailRequest'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/email/verify:
+    post:
+      operationId: VerifyEmail
+      tags: [notification]
+      summary: Confirms the pending address
+      description: 'A code allows five attempts within an hour. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/EmailVerification'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/notifications/preferences:
+    post:
+      operationId: SetPreferences
+      tags: [notification]
+      summary: Changes the fields and channels that the body names
+      description: 'Caller: member. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/PreferencesChange'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/NotificationAccount'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/read:
+    post:
+      operationId: MarkRead
+      tags: [readstate]
+      summary: Moves read positions, and returns what remains unread in their channels
+      description: 'It skips marks that refer to anything missing or hidden. An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.'
+      security: [{nip98: []}, {apiToken: ['messages:write']}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/ReadUpdate'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/UnreadSummary'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/scim:
+    get:
+      operationId: GetProvisioning
+      tags: [group]
+      summary: Reports how far the provisioned users match those who sign in
+      description: 'Caller: owner.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/Provisioning'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/settings:
+    get:
+      operationId: GetSettings
+      tags: [settings]
+      summary: Returns the settings that the caller may see
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SettingsView'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: UpdateSettings
+      tags: [settings]
+      summary: Changes the settings in the body, and keeps the others
+      description: 'If the caller may not change one of them, it changes none. Caller: moderator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SettingsView'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in:
+    get:
+      operationId: GetSignIn
+      tags: [signin]
+      summary: Tells how to sign in
+      description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/SignInInfo'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/callback:
+    get:
+      operationId: SignInCallback
+      tags: [signin]
+      summary: Redirects the browser to the web app or to a native client's loopback port
+      description: 'Register it with the provider. Caller: anyone.'
+      security: []
+      responses:
+        "303": {description: See Other}
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/finish:
+    post:
+      operationId: FinishSignIn
+      tags: [signin]
+      summary: Redeems the provider's code
+      description: 'Caller: any key. Maximum body: 16 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SignInFinish'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SignInFinished'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/logout:
+    post:
+      operationId: BackChannelLogout
+      tags: [signin]
+      summary: Receives the provider's logout token (OpenID Connect Back-Channel Logout 1.0)
+      description: 'Caller: anyone.'
+      security: []
+      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/people:
+    get:
+      operationId: ListPeople
+      tags: [signin]
+      summary: Lists a page of the people who have signed in
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: after
+          in: query
+          description: after is the previous page's Next.
+          schema: {type: string}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/People'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/provider:
+    delete:
+      operationId: RemoveProvider
+      tags: [signin]
+      summary: Disconnects the provider
+      description: 'Caller: owner.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    get:
+      operationId: GetProvider
+      tags: [signin]
+      summary: Returns the provider's settings
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Provider'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: SetProvider
+      tags: [signin]
+      summary: Connects a provider or replaces its settings
+      description: 'Caller: owner. Maximum body: 64 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Provider'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Provider'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/start:
+    post:
+      operationId: StartSignIn
+      tags: [signin]
+      summary: Returns the provider's page
+      description: 'Caller: any key. Maximum body: 16 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/SignInStart'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SignInStarted'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/tokens:
+    get:
+      operationId: ListTokens
+      tags: [token]
+      summary: Lists a user's unexpired tokens, oldest first
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: issuer
+          in: query
+          description: issuer defaults to the caller. Only owners and admins may name another user, and they do not see the tokens' channels.
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/TokenList'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: CreateToken
+      tags: [token]
+      summary: Creates an API token
+      description: 'The secret in the response cannot be retrieved later. Caller: member. Maximum body: 8 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TokenRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Token'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/tokens/{id}:
+    delete:
+      operationId: RevokeToken
+      tags: [token]
+      summary: Revokes a token immediately
+      description: 'The caller must be its issuer, an owner or an admin. Caller: member.'
+      security: [{nip98: []}]
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/unread:
+    get:
+      operationId: GetUnread
+      tags: [readstate]
+      summary: Summarizes what the caller has not read
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      parameters:
+        - name: channel
+          in: query
+          description: channel holds up to 100 channel IDs. The default is all channels.
+          schema: {items: {type: string}, type: array}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/UnreadSummary'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/webhooks:
+    get:
+      operationId: ListWebhooks
+      tags: [webhook]
+      summary: Lists a channel's webhooks for its admins, and for the community's
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters: [{name: channel, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/WebhookList'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: CreateWebhook
+      tags: [webhook]
+      summary: Creates a URL that posts to a channel that the caller administers
+      description: 'Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/WebhookRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Webhook'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/webhooks/{id}:
+    delete:
+      operationId: RevokeWebhook
+      tags: [webhook]
+      summary: Deletes a webhook immediately and keeps its messages
+      description: 'It has ListWebhooks'' callers. Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /assets/{file}:
+    get:
+      operationId: GetAsset
+      tags: [relay]
+      summary: Returns a file of the web app
+      description: 'Caller: anyone.'
+      security: []
+      parameters: [{name: file, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /audit/checkpoint:
+    get:
+      operationId: GetAuditCheckpoint
+      tags: [audit]
+      summary: Returns the latest signed checkpoint
+      description: 'Caller: member. Also served on the operator hosts.'
+      security: [{nip98: []}, {apiToken: ['audit:read']}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/AuditCheckpoint'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /audit/entries:
     get:
-      tags: [Audit]
-      summary: List audit entries
-      security: [{nip98: []}, {apiToken: ["audit:read"]}]
+      operationId: ListAuditEntries
+      tags: [audit]
+      summary: Lists a page of entries
+      description: 'Caller: moderator. Also served on the operator hosts.'
+      security: [{nip98: []}, {apiToken: ['audit:read']}]
       parameters:
+        - name: from
+          in: query
+          description: from is the first sequence number.
+          schema: {type: integer}
+        - name: to
+          in: query
+          description: to is the sequence number after the last. The default is the log's size.
+          schema: {type: integer}
+        - name: cursor
+          in: query
+          description: cursor is the previous page's Next.
+          schema: {type: integer}
+        - name: limit
+          in: query
+          description: limit is 1 to 5,000. The default is 100.
+          schema: {type: integer}
+        - name: order
+          in: query
+          description: order is asc, which is the default, or desc.
+          schema: {type: string}
         - {name: action, in: query, schema: {type: string}}
-        - {name: exclude, in: query, schema: {type: string}, description: Comma-separated actions to omit.}
-        - {name: actor, in: query, schema: {type: string}}
+        - name: exclude
+          in: query
+          description: exclude lists up to 16 actions, separated by commas.
+          schema: {type: string}
+        - name: actor
+          in: query
+          description: actor is a public key, in hex or npub form.
+          schema: {type: string}
         - {name: object, in: query, schema: {type: string}}
         - {name: channel, in: query, schema: {type: string}}
         - {name: since, in: query, schema: {type: string, format: date-time}}
         - {name: until, in: query, schema: {type: string, format: date-time}}
-        - {name: from, in: query, schema: {type: integer}}
-        - {name: to, in: query, schema: {type: integer}}
-        - {name: order, in: query, schema: {enum: [asc, desc]}}
-        - {name: limit, in: query, schema: {type: integer}}
-        - {name: cursor, in: query, schema: {type: integer}}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/AuditPage'}}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
-                  next: {type: [integer, "null"]}
-        default: {$ref: "#/components/responses/Error"}
-  /audit/checkpoint:
-    get:
-      tags: [Audit]
-      summary: Get the signed checkpoint
-      security: [{nip98: []}, {apiToken: ["audit:read"]}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {checkpoint: {type: string}, key: {type: string}, first: {type: integer}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /audit/proof:
     get:
-      tags: [Audit]
-      summary: Prove inclusion (seq) or consistency (old_size)
-      security: [{nip98: []}, {apiToken: ["audit:read"]}]
+      operationId: GetAuditProof
+      tags: [audit]
+      summary: Proves that an entry is in the log, or that the log has only grown (RFC 6962)
+      description: 'Caller: member. Also served on the operator hosts.'
+      security: [{nip98: []}, {apiToken: ['audit:read']}]
       parameters:
-        - {name: size, in: query, required: true, schema: {type: integer}}
-        - {name: seq, in: query, schema: {type: integer}}
-        - {name: old_size, in: query, schema: {type: integer}}
+        - name: size
+          in: query
+          description: size is the size of the tree.
+          schema: {type: integer}
+        - name: seq
+          in: query
+          description: seq selects the inclusion proof of an entry.
+          schema: {type: integer}
+        - name: old_size
+          in: query
+          description: old_size selects the consistency proof from an earlier tree.
+          schema: {type: integer}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/AuditProof'}}}
           description: OK
-          content:
-            application/json:
-              schema: {type: object, properties: {hashes: {type: array, items: {type: string}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/hooks/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+        default: {$ref: '#/components/responses/Error'}
+  /count:
     post:
-      tags: [Workflows]
-      summary: Start a run from a webhook
-      security: [{webhookSecret: []}]
-      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
-      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}, text/plain: {}}}
+      operationId: CountEvents
+      tags: [events]
+      summary: Counts stored events (NIP-45)
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      requestBody:
+        content:
+          application/json:
+            schema: {items: {additionalProperties: true, type: object}, type: array}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Count'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /events:
+    post:
+      operationId: PublishEvent
+      tags: [events]
+      summary: Publishes an event
+      description: 'A rejection is an error with the text of the OK message, except that a conflict, such as a repeated reaction, gets status 200. Caller: publisher.'
+      security: [{nip98: []}, {apiToken: ['messages:write']}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Event'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Published'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /git/{owner}/{repo}/git-receive-pack:
+    post:
+      operationId: PushGit
+      tags: [media]
+      summary: Receives a push
+      description: 'Caller: Git client.'
+      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      parameters:
+        - {name: owner, in: path, required: true, schema: {type: string}}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      requestBody: {content: {'*/*': {}}, required: true}
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /git/{owner}/{repo}/git-upload-pack:
+    post:
+      operationId: FetchGit
+      tags: [media]
+      summary: Serves a fetch
+      description: 'Caller: Git client.'
+      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      parameters:
+        - {name: owner, in: path, required: true, schema: {type: string}}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      requestBody: {content: {'*/*': {}}, required: true}
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /git/{owner}/{repo}/info/refs:
+    get:
+      operationId: ListGitRefs
+      tags: [media]
+      summary: Advertises a repository's references
+      description: 'Caller: Git client.'
+      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      parameters:
+        - {name: owner, in: path, required: true, schema: {type: string}}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /hooks/{id}:
+    post:
+      operationId: TriggerWorkflow
+      tags: [workflow]
+      summary: Starts a run with any body
+      description: 'The secret is in the header X-Webhook-Secret or in the parameter secret. Caller: holder of the secret.'
+      security: []
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "202":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Triggered'}}}
           description: Accepted
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {run_id: {type: string}, workflow_id: {type: string}, status: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
-  "/webhooks/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    post:
-      tags: [Webhooks]
-      summary: Post a message, with the secret or a signature in a header
-      security: [{webhookBearer: []}, {webhookSignature: []}]
-      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
-      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}}}
-      responses:
-        "200": {description: The message is stored., content: {text/plain: {schema: {const: ok}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/webhooks/{id}/{secret}":
-    parameters:
-      - {name: id, in: path, required: true, schema: {type: string}}
-      - {name: secret, in: path, required: true, schema: {type: string}}
-    post:
-      tags: [Webhooks]
-      summary: Post a message in Slack's, Alertmanager's, Grafana's or GitHub's format
+        default: {$ref: '#/components/responses/Error'}
+  /huddle/{channel}/audio:
+    get:
+      operationId: OpenHuddleAudio
+      tags: [relay]
+      summary: Opens the audio WebSocket of a huddle
+      description: 'The client authenticates on the socket. Caller: anyone.'
       security: []
-      parameters: [{name: Idempotency-Key, in: header, schema: {type: string}}]
-      requestBody: {content: {application/json: {}, application/x-www-form-urlencoded: {}}}
+      parameters: [{name: channel, in: path, required: true, schema: {type: string}}]
       responses:
-        "200": {description: The message is stored., content: {text/plain: {schema: {const: ok}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/groups:
+        "101": {description: Switching Protocols}
+        default: {$ref: '#/components/responses/Error'}
+  /info:
     get:
-      tags: [Groups]
-      summary: List groups, or those that are linked to a channel
-      parameters: [{name: channel, in: query, schema: {type: string}}]
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/GroupList"}}}}
-        default: {$ref: "#/components/responses/Error"}
-    post:
-      tags: [Groups]
-      summary: Create a group
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [handle]
-              properties: {handle: {type: string}, name: {type: string}, claim: {type: string}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/groups/{handle}":
-    parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Groups]
-      summary: Get a group with its members and channels
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Group"}}}}
-        default: {$ref: "#/components/responses/Error"}
-    post:
-      tags: [Groups]
-      summary: Rename a group or change up to 100 members
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              properties:
-                name: {type: string}
-                add: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-                remove: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Groups]
-      summary: Delete a group
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/groups/{handle}/channels/{channel}":
-    parameters:
-      - {name: handle, in: path, required: true, schema: {type: string}}
-      - {name: channel, in: path, required: true, schema: {type: string}}
-    put:
-      tags: [Groups]
-      summary: Link a group to a channel
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Groups]
-      summary: Unlink a group from a channel
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/scim:
-    get:
-      tags: [SCIM]
-      summary: Count the provisioned users and groups
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  url: {type: string}
-                  users: {type: integer}
-                  groups: {type: integer}
-                  matched: {type: integer, description: Users who have signed in.}
-                  unmatched: {type: integer, description: People who have signed in but match no user.}
-        default: {$ref: "#/components/responses/Error"}
-  "/scim/v2/{path}":
-    parameters: [{name: path, in: path, required: true, description: "Such as Users/ID.", schema: {type: string}}]
-    get:
-      tags: [SCIM]
-      summary: Read users, groups or the service's description
-      security: [{nip98: []}, {apiToken: [scim]}]
-      responses:
-        "200": {description: See RFC 7644., content: {application/scim+json: {}}}
-    post:
-      tags: [SCIM]
-      summary: Create a user or group, or search
-      security: [{nip98: []}, {apiToken: [scim]}]
-      responses:
-        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
-    put:
-      tags: [SCIM]
-      summary: Replace a user or group
-      security: [{nip98: []}, {apiToken: [scim]}]
-      responses:
-        "200": {description: See RFC 7644., content: {application/scim+json: {}}}
-    patch:
-      tags: [SCIM]
-      summary: Change a user or group
-      security: [{nip98: []}, {apiToken: [scim]}]
-      responses:
-        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
-    delete:
-      tags: [SCIM]
-      summary: Delete a user or group
-      security: [{nip98: []}, {apiToken: [scim]}]
-      responses:
-        "2XX": {description: See RFC 7644., content: {application/scim+json: {}}}
-  /api/webhooks:
-    post:
-      tags: [Webhooks]
-      summary: Create an incoming webhook
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [channel, name]
-              properties: {channel: {type: string}, name: {type: string, maxLength: 64}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Webhook"}}}}
-        default: {$ref: "#/components/responses/Error"}
-    get:
-      tags: [Webhooks]
-      summary: List a channel's incoming webhooks
-      parameters: [{name: channel, in: query, required: true, schema: {type: string}}]
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {webhooks: {type: array, items: {$ref: "#/components/schemas/Webhook"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/webhooks/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    delete:
-      tags: [Webhooks]
-      summary: Revoke an incoming webhook
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications:
-    get:
-      tags: [Notifications]
-      summary: Get the caller's preferences, devices and address
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/preferences:
-    post:
-      tags: [Notifications]
-      summary: Change the given fields and channels
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {$ref: "#/components/schemas/NotificationPreferences"}
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/devices:
-    post:
-      tags: [Notifications]
-      summary: Register a Web Push subscription
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              description: 'Each push decrypts to {"tag": EVENT_ID, "title", "body", "timestamp": MILLISECONDS}.'
-              required: [endpoint, keys]
-              properties:
-                name: {type: string}
-                endpoint: {type: string, format: uri}
-                keys: {type: object, properties: {p256dh: {type: string}, auth: {type: string}}}
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/notifications/devices/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    delete:
-      tags: [Notifications]
-      summary: Remove a device
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/email:
-    put:
-      tags: [Notifications]
-      summary: Subscribe a verified address, or send it a code
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {type: object, properties: {address: {type: string}}}
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Notifications]
-      summary: Remove the verified and pending addresses
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/email/verify:
-    post:
-      tags: [Notifications]
-      summary: Confirm the pending address
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {type: object, properties: {code: {type: string}}}
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/settings:
-    put:
-      tags: [Notifications]
-      summary: Change the community's settings, as an owner or admin
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {type: object, properties: {hide_text: {type: boolean}}}
-      responses:
-        "200": {$ref: "#/components/responses/NotificationAccount"}
-        default: {$ref: "#/components/responses/Error"}
-  /api/notifications/activity:
-    post:
-      tags: [Notifications]
-      summary: Hold back push and email for 90 seconds, or stop doing so
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema: {type: object, properties: {active: {type: boolean}}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {type: object}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/unsubscribe/{token}":
-    parameters: [{name: token, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Notifications]
-      summary: Get the form that unsubscribes
+      operationId: GetInfo
+      tags: [relay]
+      summary: Returns the NIP-11 document
+      description: 'Caller: anyone.'
       security: []
       responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
-    post:
-      tags: [Notifications]
-      summary: Stop email (RFC 8058)
+        "200": {content: {application/nostr+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /invite/{code}:
+    get:
+      operationId: OpenInvitePage
+      tags: [relay]
+      summary: Returns instructions for joining, or redirects a browser to the web app
+      description: 'Caller: anyone.'
       security: []
+      parameters: [{name: code, in: path, required: true, schema: {type: string}}]
       responses:
-        "200": {description: OK, content: {text/html: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /workflows/validate:
-    post:
-      tags: [Workflows]
-      summary: Check a definition without saving it
-      requestBody: {content: {application/yaml: {}}}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  problems:
-                    type: array
-                    items:
-                      type: object
-                      properties: {line: {type: integer}, column: {type: integer}, message: {type: string}}
-        default: {$ref: "#/components/responses/Error"}
-  /workflows/settings:
+        "200": {content: {text/plain: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /list/{pubkey}:
     get:
-      tags: [Workflows]
-      summary: Get the community's workflow settings
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json: {schema: {type: object, properties: {outgoing_webhooks: {type: boolean}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Workflows]
-      summary: Get a workflow's state
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/disable":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    post:
-      tags: [Workflows]
-      summary: Disable a workflow as a channel admin
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/enable":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    post:
-      tags: [Workflows]
-      summary: Enable a workflow that a channel admin disabled
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/secrets/{name}":
-    parameters:
-      - {name: id, in: path, required: true, schema: {type: string}}
-      - {name: name, in: path, required: true, schema: {type: string}}
-    put:
-      tags: [Workflows]
-      summary: Set a secret
-      requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [origin, value]
-              properties: {origin: {type: string}, value: {type: string, writeOnly: true}}
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Workflows]
-      summary: Delete a secret
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/WorkflowState"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/runs":
-    parameters: [{name: id, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Workflows]
-      summary: List runs
-      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
+      operationId: ListBlobs
+      tags: [media]
+      summary: Lists the caller's uploads, newest first (BUD-12)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:read']}]
       parameters:
+        - name: cursor
+          in: query
+          description: cursor is the hash of the previous page's last file.
+          schema: {type: string}
         - {name: limit, in: query, schema: {type: integer}}
-        - {name: before, in: query, schema: {type: string, format: date-time}}
-        - {name: before_id, in: query, schema: {type: string}}
+        - name: since
+          in: query
+          description: since and until are in Unix seconds.
+          schema: {type: integer}
+        - {name: until, in: query, schema: {type: integer}}
+        - {name: pubkey, in: path, required: true, schema: {type: string}}
       responses:
         "200":
-          description: OK
           content:
             application/json:
-              schema:
-                type: object
-                properties:
-                  runs: {type: array, items: {$ref: "#/components/schemas/Run"}}
-                  next:
-                    type: [object, "null"]
-                    properties: {before: {type: string, format: date-time}, before_id: {type: string}}
-                  skipped:
-                    type: array
-                    items:
-                      type: object
-                      properties:
-                        reason: {type: string}
-                        count: {type: integer}
-                        message: {type: string}
-                        last_at: {$ref: "#/components/schemas/UnixTime"}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/runs/{run}":
-    parameters:
-      - {name: id, in: path, required: true, schema: {type: string}}
-      - {name: run, in: path, required: true, schema: {type: string}}
-    get:
-      tags: [Workflows]
-      summary: Get a run
-      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Run"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/runs/{run}/approvals":
-    parameters:
-      - {name: id, in: path, required: true, schema: {type: string}}
-      - {name: run, in: path, required: true, schema: {type: string}}
-    get:
-      tags: [Workflows]
-      summary: List the approvals of a run
-      security: [{nip98: []}, {apiToken: ["workflows:read"]}]
-      responses:
-        "200":
+              schema: {items: {$ref: '#/components/schemas/Descriptor'}, type: array}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {approvals: {type: array, items: {$ref: "#/components/schemas/Approval"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/workflows/{id}/runs/{run}/cancel":
-    parameters:
-      - {name: id, in: path, required: true, schema: {type: string}}
-      - {name: run, in: path, required: true, schema: {type: string}}
-    post:
-      tags: [Workflows]
-      summary: Cancel a run
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Run"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/{blob}":
-    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+        default: {$ref: '#/components/responses/Error'}
+  /manifest.webmanifest:
     get:
-      tags: [Media]
-      summary: Download a blob
-      security: [{blossom: []}, {apiToken: ["files:read"]}, {}]
+      operationId: GetManifest
+      tags: [relay]
+      summary: Returns the web app's manifest
+      description: 'Caller: anyone.'
+      security: []
       responses:
-        "200": {description: OK, content: {"*/*": {}}}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Media]
-      summary: Delete your upload
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      responses: {"204": {description: No Content}, default: {$ref: "#/components/responses/Error"}}
-  /upload:
-    head:
-      tags: [Media]
-      summary: Check whether an upload would be accepted
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      parameters:
-        - {name: X-SHA-256, in: header, schema: {type: string}}
-        - {name: X-Content-Length, in: header, schema: {type: integer}}
-        - {name: X-Content-Type, in: header, schema: {type: string}}
-      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
-    put:
-      tags: [Media]
-      summary: Upload a file unchanged
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      requestBody: {content: {"*/*": {}}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
-        default: {$ref: "#/components/responses/Error"}
+        "200": {content: {application/manifest+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
   /media:
     head:
-      tags: [Media]
-      summary: Check whether a media upload would be accepted
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      parameters:
-        - {name: X-SHA-256, in: header, schema: {type: string}}
-        - {name: X-Content-Length, in: header, schema: {type: integer}}
-        - {name: X-Content-Type, in: header, schema: {type: string}}
-      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
-    put:
-      tags: [Media]
-      summary: Upload media and strip its metadata
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      parameters:
-        - name: fallback
-          in: query
-          description: Store a file unchanged if its metadata cannot be removed.
-          schema: {type: string, enum: [original]}
-      requestBody: {content: {"*/*": {}}}
+      operationId: CheckMediaUpload
+      tags: [media]
+      summary: Reports whether an upload of media would be accepted (BUD-05)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
       responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /mirror:
+        "200": {description: OK}
+        default: {$ref: '#/components/responses/Error'}
     put:
-      tags: [Media]
-      summary: Copy a blob from another server
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      requestBody:
-        content:
-          application/json: {schema: {type: object, required: [url], properties: {url: {type: string}}}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /report:
-    put:
-      tags: [Media]
-      summary: Report a blob
-      security: []
-      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/Event"}}}}
-      responses: {"200": {description: OK}, default: {$ref: "#/components/responses/Error"}}
-  "/list/{pubkey}":
-    parameters: [{name: pubkey, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Media]
-      summary: List your uploads
-      security: [{blossom: []}, {apiToken: ["files:read"]}]
-      parameters:
-        - {name: cursor, in: query, schema: {type: string}}
-        - {name: limit, in: query, schema: {type: integer}}
-        - {name: since, in: query, schema: {type: integer}}
-        - {name: until, in: query, schema: {type: integer}}
+      operationId: UploadMedia
+      tags: [media]
+      summary: Stores an image or video without its metadata (BUD-05)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
           description: OK
-          content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/Blob"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/media/{blob}":
-    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
-    get:
-      tags: [Media]
-      summary: Download a blob from the Buzz path
-      security: [{blossom: []}, {apiToken: ["files:read"]}, {}]
-      responses:
-        "200": {description: OK, content: {"*/*": {}}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /media/upload:
     put:
-      tags: [Media]
-      summary: Upload media to the Buzz path
-      security: [{blossom: []}, {apiToken: ["files:write"]}]
-      parameters: [{name: X-SHA-256, in: header, required: true, schema: {type: string}}]
-      requestBody: {content: {"*/*": {}}}
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Blob"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/media/usage:
-    get:
-      tags: [Media]
-      summary: Get storage usage
-      responses:
-        "200": {description: OK, content: {application/json: {schema: {$ref: "#/components/schemas/Usage"}}}}
-        default: {$ref: "#/components/responses/Error"}
-  /api/media/settings:
-    get:
-      tags: [Media]
-      summary: Get the media settings
+      operationId: UploadBuzzMedia
+      tags: [media]
+      summary: Stores media at the path that Buzz's clients use
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
           description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
+  /media/{blob}:
+    get:
+      operationId: DownloadBuzzBlob
+      tags: [media]
+      summary: Returns a file at the path that Buzz's clients use
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:read']}]
+      parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /mirror:
     put:
-      tags: [Media]
-      summary: Change the media settings
-      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}}
+      operationId: MirrorBlob
+      tags: [media]
+      summary: Copies a file from another server (BUD-04)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/MirrorRequest'}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
           description: OK
-          content: {application/json: {schema: {$ref: "#/components/schemas/MediaSettings"}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/api/media/blocked/{blob}":
-    parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
-    put:
-      tags: [Media]
-      summary: Block a blob
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {type: object, properties: {blocked: {type: boolean}}}}}
-        default: {$ref: "#/components/responses/Error"}
-    delete:
-      tags: [Media]
-      summary: Unblock a blob
-      responses:
-        "200":
-          description: OK
-          content: {application/json: {schema: {type: object, properties: {blocked: {type: boolean}}}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/git/{owner}/{repo}/info/refs":
-    parameters:
-      - {name: owner, in: path, required: true, schema: {type: string}}
-      - {name: repo, in: path, required: true, schema: {type: string}}
+        default: {$ref: '#/components/responses/Error'}
+  /moderation/audit:
     get:
-      tags: [Git]
-      summary: Discover references
-      security: [{nip98: []}, {apiToken: ["repos:read"]}, {apiToken: ["repos:write"]}]
+      operationId: ListModerationActions
+      tags: [moderation]
+      summary: Lists the moderation log, newest first
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
       parameters:
-        - {name: service, in: query, required: true, schema: {enum: [git-upload-pack, git-receive-pack]}}
-      responses:
-        "200": {description: OK, content: {"*/*": {}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/git/{owner}/{repo}/git-upload-pack":
-    parameters:
-      - {name: owner, in: path, required: true, schema: {type: string}}
-      - {name: repo, in: path, required: true, schema: {type: string}}
-    post:
-      tags: [Git]
-      summary: Fetch
-      security: [{nip98: []}, {apiToken: ["repos:read"]}]
-      requestBody: {content: {application/x-git-upload-pack-request: {}}}
-      responses:
-        "200": {description: OK, content: {application/x-git-upload-pack-result: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  "/git/{owner}/{repo}/git-receive-pack":
-    parameters:
-      - {name: owner, in: path, required: true, schema: {type: string}}
-      - {name: repo, in: path, required: true, schema: {type: string}}
-    post:
-      tags: [Git]
-      summary: Push
-      security: [{nip98: []}, {apiToken: ["repos:write"]}]
-      requestBody: {content: {application/x-git-receive-pack-request: {}}}
-      responses:
-        "200": {description: OK, content: {application/x-git-receive-pack-result: {}}}
-        default: {$ref: "#/components/responses/Error"}
-  /operator/status:
-    get:
-      tags: [Operator]
-      summary: Get the state of all replicas
-      parameters: [{name: diagnose, in: query, schema: {type: boolean}}]
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
       responses:
         "200":
-          description: OK
           content:
             application/json:
-              schema:
-                type: object
-                properties:
-                  replicas: {type: array, items: {$ref: "#/components/schemas/Replica"}}
-                  consumers:
-                    type: array
-                    items:
-                      type: object
-                      properties:
-                        name: {type: string}
-                        lag_seconds: {type: number}
-                        dead_letters: {type: number}
-                  findings: {type: array, items: {type: object}}
-        default: {$ref: "#/components/responses/Error"}
+              schema: {items: {$ref: '#/components/schemas/ModerationAction'}, type: array}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /moderation/reports:
+    get:
+      operationId: ListReports
+      tags: [moderation]
+      summary: Lists reports (NIP-56), newest first
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+        - name: status
+          in: query
+          description: status is open, resolved, dismissed or escalated. The default is all.
+          schema: {type: string}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {items: {$ref: '#/components/schemas/Report'}, type: array}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /moderation/restricted:
+    get:
+      operationId: ListRestrictions
+      tags: [moderation]
+      summary: Lists the active bans and timeouts, newest first
+      description: 'Caller: moderator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+      responses:
+        "200":
+          content:
+            application/json:
+              schema: {items: {$ref: '#/components/schemas/Restriction'}, type: array}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities:
     get:
-      tags: [Operator]
-      summary: List the communities of an owner
-      parameters: [{name: owner_pubkey, in: query, required: true, schema: {type: string}}]
+      operationId: ListOwnedCommunities
+      tags: [operator]
+      summary: Lists an owner's oldest 1,000 communities
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters: [{name: owner_pubkey, in: query, schema: {type: string}}]
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  communities:
-                    type: array
-                    items:
-                      type: object
-                      properties:
-                        community_id: {type: string}
-                        host: {type: string}
-                        created_at: {$ref: "#/components/schemas/UnixTime"}
-                        archived_at: {type: [integer, "null"]}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/OwnedCommunities'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
     post:
-      tags: [Operator]
-      summary: Create a community
+      operationId: CreateCommunity
+      tags: [operator]
+      summary: Creates a community
+      description: 'If the hostname has one, it replaces that one''s owner instead, unless create_only or keep_owner is set. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [host]
-              properties:
-                host: {type: string}
-                initial_owner_pubkey: {type: string}
-                create_only: {type: boolean}
-                aliases: {type: array, items: {type: string}}
-                access: {enum: [open, closed, public]}
-                name: {type: string}
-                description: {type: string}
+          application/json: {schema: {$ref: '#/components/schemas/CommunityRequest'}}
+        required: true
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  community_id: {type: string}
-                  host: {type: string}
-                  status: {enum: [created, existed]}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/CreatedCommunity'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/aliases:
+    delete:
+      operationId: RemoveAlias
+      tags: [operator]
+      summary: Removes a hostname, and closes the connections that use it
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/AliasRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Alias'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: AddAlias
+      tags: [operator]
+      summary: Adds a hostname to a community
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/AliasRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Alias'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/all:
     get:
-      tags: [Operator]
-      summary: List all communities
-      parameters: [{name: cursor, in: query, schema: {type: string}}]
+      operationId: ListCommunities
+      tags: [operator]
+      summary: Lists a page of all communities, oldest first
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: cursor
+          in: query
+          description: cursor is the previous page's Next.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is capped at the default, which is 100 communities or 1,000 members.
+          schema: {type: integer}
       responses:
         "200":
-          description: OK
           content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  communities: {type: array, items: {$ref: "#/components/schemas/Community"}}
-                  next: {type: string}
-        default: {$ref: "#/components/responses/Error"}
-  /operator/communities/availability:
-    get:
-      tags: [Operator]
-      summary: Check a hostname
-      parameters: [{name: host, in: query, required: true, schema: {type: string}}]
-      responses:
-        "200":
+            application/json: {schema: {$ref: '#/components/schemas/CommunityPage'}}
           description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties:
-                  host: {type: string}
-                  normalized_host: {type: string}
-                  available: {type: boolean}
-                  community_id: {type: [string, "null"]}
-                  retired: {type: boolean}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/archive:
     post:
-      tags: [Operator]
-      summary: Archive a community
-      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/OwnedCommunity"}}}}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {status: {type: string}, archived_at: {type: [integer, "null"]}}
-        default: {$ref: "#/components/responses/Error"}
-  /operator/communities/unarchive:
-    post:
-      tags: [Operator]
-      summary: Unarchive a community
-      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/OwnedCommunity"}}}}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json:
-              schema:
-                type: object
-                properties: {status: {type: string}, archived_at: {type: [integer, "null"]}}
-        default: {$ref: "#/components/responses/Error"}
-  /operator/communities/transfer:
-    post:
-      tags: [Operator]
-      summary: Transfer a community
+      operationId: ArchiveCommunity
+      tags: [operator]
+      summary: Takes a community offline and keeps its data
+      description: 'If the gateways cannot be told, it fails with status 503 although the change is committed. Repeat it to tell them. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
       requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [new_owner_pubkey]
-              properties:
-                community_id: {type: string}
-                new_owner_pubkey: {type: string}
-                expected_owner_pubkey: {type: string}
+        content: {application/json: {schema: {$ref: '#/components/schemas/OwnedRef'}}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Archived'}}}
           description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/availability:
+    get:
+      operationId: CheckHost
+      tags: [operator]
+      summary: Reports whether a community can be created for a hostname
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters: [{name: host, in: query, schema: {type: string}}]
+      responses:
+        "200":
           content:
-            application/json:
-              schema: {type: object, properties: {status: {enum: [transferred, already_owner]}}}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/Availability'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/delete:
     post:
-      tags: [Operator]
-      summary: "Delete a community, or poll its deletion"
+      operationId: DeleteCommunity
+      tags: [operator]
+      summary: Starts deleting an archived community
+      description: 'Repeat it to see the progress. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
       requestBody:
         content:
-          application/json:
-            schema:
-              type: object
-              required: [owner_pubkey, request_id]
-              properties:
-                host: {type: string}
-                community_id: {type: string}
-                owner_pubkey: {type: string}
-                request_id: {type: string}
+          application/json: {schema: {$ref: '#/components/schemas/DeletionRequest'}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Deletion'}}}
           description: OK
-          content:
-            application/json:
-              schema: {type: object, properties: {stage: {enum: [requested, purging, deleted]}}}
-        default: {$ref: "#/components/responses/Error"}
-  /operator/communities/aliases:
-    post:
-      tags: [Operator]
-      summary: Add a hostname
-      requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [alias]
-              properties: {host: {type: string}, alias: {type: string}}
-      responses:
-        "200":
-          description: OK
-          content:
-            application/json: {schema: {type: object, properties: {status: {enum: [added, existed]}}}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/members:
     delete:
-      tags: [Operator]
-      summary: Remove a hostname
+      operationId: RemoveCommunityMember
+      tags: [operator]
+      summary: Removes a key from a community and its channels
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
       requestBody:
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [alias]
-              properties: {host: {type: string}, alias: {type: string}}
+        content: {application/json: {schema: {$ref: '#/components/schemas/MemberRef'}}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Removal'}}}
           description: OK
-          content: {application/json: {schema: {type: object, properties: {status: {type: string}}}}}
-        default: {$ref: "#/components/responses/Error"}
+        default: {$ref: '#/components/responses/Error'}
+    get:
+      operationId: ListCommunityMembers
+      tags: [operator]
+      summary: Lists a page of a community's members, by public key
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: cursor
+          in: query
+          description: cursor is the previous page's Next.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is capped at the default, which is 100 communities or 1,000 members.
+          schema: {type: integer}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/MemberPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: PutCommunityMember
+      tags: [operator]
+      summary: Adds a member or changes a member's role
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/MemberRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/owner-invite:
+    post:
+      operationId: InviteOwner
+      tags: [operator]
+      summary: Creates a single-use invite for the owner role, and revokes the previous one
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/CommunityRef'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/OwnerInvite'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/reconnect:
+    post:
+      operationId: ReconnectClients
+      tags: [operator]
+      summary: Asks a community's clients to connect again
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/CommunityRef'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/reindex:
+    get:
+      operationId: GetReindex
+      tags: [operator]
+      summary: Returns the progress of a rebuild
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters: [{name: host, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ReindexProgress'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: StartReindex
+      tags: [operator]
+      summary: Rebuilds a community's search index in the background
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/HostRequest'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ReindexStarted'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /operator/communities/release:
     post:
-      tags: [Operator]
-      summary: Release the hostname of a deleted community
+      operationId: ReleaseHost
+      tags: [operator]
+      summary: Makes a deleted community's hostname available for reuse
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
       requestBody:
-        content:
-          application/json: {schema: {type: object, required: [host], properties: {host: {type: string}}}}
+        content: {application/json: {schema: {$ref: '#/components/schemas/HostRequest'}}}
+        required: true
       responses:
         "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Released'}}}
           description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/retention:
+    get:
+      operationId: GetRetention
+      tags: [operator]
+      summary: Returns the retention periods of a community and its channels
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters: [{name: host, in: query, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Retention'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: SetChannelRetention
+      tags: [operator]
+      summary: Gives a channel its own retention period
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/RetentionChange'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Retention'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/retention/preview:
+    post:
+      operationId: PreviewRetention
+      tags: [operator]
+      summary: Counts what a policy would delete, and changes nothing
+      description: 'It reads all of the community''s events, and the gateway waits for it for only a minute. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/RetentionChange'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Retention'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/settings:
+    get:
+      operationId: GetCommunitySettings
+      tags: [operator]
+      summary: Returns a community's settings
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters: [{name: host, in: query, schema: {type: string}}]
+      responses:
+        "200":
           content:
-            application/json: {schema: {type: object, properties: {status: {enum: [released, free]}}}}
-        default: {$ref: "#/components/responses/Error"}
+            application/json: {schema: {$ref: '#/components/schemas/SettingsView'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: UpdateCommunitySettings
+      tags: [operator]
+      summary: Changes any of a community's settings
+      description: 'The owner''s limits do not apply. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      parameters: [{name: host, in: query, schema: {type: string}}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/HostSettings'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SettingsView'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/transfer:
+    post:
+      operationId: TransferCommunity
+      tags: [operator]
+      summary: Changes a community's owner
+      description: 'The previous owner becomes a member. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/TransferRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Transferred'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/unarchive:
+    post:
+      operationId: UnarchiveCommunity
+      tags: [operator]
+      summary: Brings an archived community back online
+      description: 'Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/OwnedRef'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Archived'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/status:
+    get:
+      operationId: GetStatus
+      tags: [operator]
+      summary: Returns the state of all replicas, in the form of status.proto
+      description: 'Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - name: diagnose
+          in: query
+          description: diagnose adds the findings of "apiary doctor".
+          schema: {type: boolean}
+      responses:
+        "200":
+          content: {application/json: {schema: {type: object}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /pair:
+    get:
+      operationId: OpenPairing
+      tags: [relay]
+      summary: Opens a WebSocket for device pairing
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "101": {description: Switching Protocols}
+        default: {$ref: '#/components/responses/Error'}
+  /privacy:
+    get:
+      operationId: GetPrivacy
+      tags: [invite]
+      summary: Returns the privacy policy as a page
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /query:
+    post:
+      operationId: QueryEvents
+      tags: [events]
+      summary: Returns stored events
+      description: 'Plain filters run together, as in a REQ. The results of each filter with extensions follow, in order. Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      requestBody:
+        content:
+          application/json:
+            schema: {items: {additionalProperties: true, type: object}, type: array}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {items: {$ref: '#/components/schemas/Event'}, type: array}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /report:
+    put:
+      operationId: ReportBlob
+      tags: [media]
+      summary: Puts a kind 1984 report in the moderation queue (BUD-09)
+      description: 'The event''s signature identifies the reporter. Caller: anyone. Maximum body: 16 KiB.'
+      security: []
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Event'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /scim/v2/{path}:
+    delete:
+      operationId: DeleteSCIM
+      tags: [group]
+      summary: Deletes a user or group
+      description: 'Caller: owner. Maximum body: 1024 KiB.'
+      security: [{nip98: []}, {apiToken: [scim]}]
+      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {application/scim+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    get:
+      operationId: ReadSCIM
+      tags: [group]
+      summary: Reads users, groups or the service's description
+      description: 'Caller: owner. Maximum body: 1024 KiB.'
+      security: [{nip98: []}, {apiToken: [scim]}]
+      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {application/scim+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    patch:
+      operationId: PatchSCIM
+      tags: [group]
+      summary: Changes a user or group
+      description: 'Caller: owner. Maximum body: 1024 KiB.'
+      security: [{nip98: []}, {apiToken: [scim]}]
+      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
+      requestBody: {content: {application/scim+json: {}}, required: true}
+      responses:
+        "200": {content: {application/scim+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: CreateSCIM
+      tags: [group]
+      summary: Creates a user or group, or searches
+      description: 'Caller: owner. Maximum body: 1024 KiB.'
+      security: [{nip98: []}, {apiToken: [scim]}]
+      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
+      requestBody: {content: {application/scim+json: {}}, required: true}
+      responses:
+        "200": {content: {application/scim+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: ReplaceSCIM
+      tags: [group]
+      summary: Replaces a user or group
+      description: 'Caller: owner. Maximum body: 1024 KiB.'
+      security: [{nip98: []}, {apiToken: [scim]}]
+      parameters: [{name: path, in: path, required: true, schema: {type: string}}]
+      requestBody: {content: {application/scim+json: {}}, required: true}
+      responses:
+        "200": {content: {application/scim+json: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /search:
+    post:
+      operationId: SearchText
+      tags: [events]
+      summary: Returns a page of full-text matches with highlighted snippets
+      description: 'Caller: member. Maximum body: 16 KiB.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SearchRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/SearchPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /sw.js:
+    get:
+      operationId: GetServiceWorker
+      tags: [relay]
+      summary: Returns the web app's service worker
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "200": {content: {text/javascript: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /terms:
+    get:
+      operationId: GetTerms
+      tags: [invite]
+      summary: Returns the terms of use as a page
+      description: 'Caller: anyone.'
+      security: []
+      responses:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /unsubscribe/{token}:
+    get:
+      operationId: ConfirmUnsubscribe
+      tags: [notification]
+      summary: Returns the form that unsubscribes
+      description: 'It changes nothing, because mail scanners follow links. Caller: holder of the secret.'
+      security: []
+      parameters: [{name: token, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: Unsubscribe
+      tags: [notification]
+      summary: Stops email
+      description: 'It serves that form and a mail client''s one-click request (RFC 8058). Caller: holder of the secret.'
+      security: []
+      parameters: [{name: token, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {text/html: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /upload:
+    head:
+      operationId: CheckUpload
+      tags: [media]
+      summary: Reports whether an upload would be accepted (BUD-06)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      responses:
+        "200": {description: OK}
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: UploadBlob
+      tags: [media]
+      summary: Stores a file unchanged (BUD-02)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      requestBody: {content: {'*/*': {}}, required: true}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Descriptor'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /webhooks/{id}:
+    post:
+      operationId: PostWebhook
+      tags: [webhook]
+      summary: Posts a message
+      description: 'The secret, or a signature with it, is in a header. Caller: holder of the secret.'
+      security: []
+      parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      requestBody: {content: {'*/*': {}}, required: true}
+      responses:
+        "200": {content: {text/plain: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /webhooks/{id}/{secret}:
+    post:
+      operationId: PostWebhookWithSecret
+      tags: [webhook]
+      summary: Posts a message with the secret in the URL, as for Slack
+      description: 'Caller: holder of the secret.'
+      security: []
+      parameters:
+        - {name: id, in: path, required: true, schema: {type: string}}
+        - {name: secret, in: path, required: true, schema: {type: string}}
+      requestBody: {content: {'*/*': {}}, required: true}
+      responses:
+        "200": {content: {text/plain: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/validate:
+    post:
+      operationId: ValidateWorkflow
+      tags: [workflow]
+      summary: Checks a definition in YAML without saving it
+      description: 'Caller: member. Maximum body: 64 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/yaml: {schema: {type: string}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Validation'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}:
+    get:
+      operationId: GetWorkflow
+      tags: [workflow]
+      summary: Returns a workflow's state
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/WorkflowState'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/disable:
+    post:
+      operationId: DisableWorkflow
+      tags: [workflow]
+      summary: Suspends a workflow regardless of its definition
+      description: 'It requires a channel admin. Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/WorkflowState'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/enable:
+    post:
+      operationId: EnableWorkflow
+      tags: [workflow]
+      summary: Reverses DisableWorkflow
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/WorkflowState'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/runs:
+    get:
+      operationId: ListRuns
+      tags: [workflow]
+      summary: Lists a page of a workflow's runs, and its skipped triggers
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - name: limit
+          in: query
+          description: limit is 1 to 100. The default is 20.
+          schema: {type: integer}
+        - name: before
+          in: query
+          description: before and before_id come from the previous page's Next.
+          schema: {type: string, format: date-time}
+        - {name: before_id, in: query, schema: {type: string, format: uuid}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/RunList'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/runs/{run}:
+    get:
+      operationId: GetRun
+      tags: [workflow]
+      summary: Returns one run
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - name: run
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Run'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/runs/{run}/approvals:
+    get:
+      operationId: ListApprovals
+      tags: [workflow]
+      summary: Lists the approvals of a run
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - name: run
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/ApprovalList'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/runs/{run}/cancel:
+    post:
+      operationId: CancelRun
+      tags: [workflow]
+      summary: Cancels a run
+      description: 'It requires the workflow''s owner or a channel admin. Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - name: run
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Run'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /workflows/{id}/secrets/{name}:
+    delete:
+      operationId: DeleteSecret
+      tags: [workflow]
+      summary: Deletes a secret of one of the caller's workflows
+      description: 'Caller: member.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - {name: name, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/WorkflowState'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: SetSecret
+      tags: [workflow]
+      summary: Creates or replaces a secret of one of the caller's workflows
+      description: 'Caller: member. Maximum body: 64 KiB.'
+      security: [{nip98: []}]
+      parameters:
+        - name: id
+          in: path
+          required: true
+          schema: {type: string, format: uuid}
+        - {name: name, in: path, required: true, schema: {type: string}}
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/SecretValue'}}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/WorkflowState'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /{blob}:
+    delete:
+      operationId: DeleteBlob
+      tags: [media]
+      summary: Deletes the caller's upload (BUD-12)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:write']}]
+      parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    get:
+      operationId: DownloadBlob
+      tags: [media]
+      summary: Returns a file (BUD-01)
+      description: 'Caller: Blossom client.'
+      security: [{blossom: []}, {apiToken: ['files:read']}]
+      parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200": {content: {'*/*': {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
 components:
-  securitySchemes:
-    nip98: {type: http, scheme: Nostr, description: A single-use kind 27235 event in base64.}
-    blossom: {type: http, scheme: Nostr, description: A kind 24242 event in base64.}
-    apiToken: {type: http, scheme: bearer}
-    webhookSecret: {type: apiKey, in: header, name: X-Webhook-Secret}
-    webhookBearer: {type: http, scheme: bearer}
-    webhookSignature: {type: apiKey, in: header, name: X-Hub-Signature-256}
   responses:
     Error:
-      description: The request failed.
-      content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
-    NotificationAccount:
-      description: The caller's state.
-      content:
-        application/json:
-          schema:
-            type: object
-            properties:
-              preferences: {$ref: "#/components/schemas/NotificationPreferences"}
-              devices:
-                type: array
-                items:
-                  type: object
-                  properties:
-                    id: {type: string, description: "The first 16 bytes of the endpoint's SHA-256, in hex."}
-                    name: {type: string}
-                    created_at: {$ref: "#/components/schemas/UnixTime"}
-                    failing: {type: boolean}
-              email:
-                type: object
-                properties:
-                  available: {type: boolean}
-                  address: {type: string}
-                  subscribed: {type: boolean}
-                  pending: {type: string}
-                  suggested: {type: string, description: The address that the sign-in provider has verified.}
-              push_key: {type: string, description: "The VAPID public key, in base64url."}
-              hide_text: {type: boolean}
+      content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}
+      description: An error.
   schemas:
-    Hex32: {type: string, pattern: "^[0-9a-f]{64}$"}
-    UnixTime: {type: integer, description: Seconds since the Unix epoch.}
-    Error:
+    Access:
+      type: string
+      enum: [closed, open, public]
+      description: |-
+        Access says who can use a community.
+
+        - `closed` admits only members.
+        - `open` admits any authenticated key.
+        - `public` is like open, and also serves public data to anonymous clients.
+    Activity:
+      properties: {active: {type: boolean}}
       type: object
-      required: [error]
-      properties: {error: {type: string}, message: {type: string}, code: {type: string}}
-    Group:
-      type: object
+      required: [active]
+      description: Activity reports whether the user is using the app. An app that is in use must repeat the report every minute, and alert the user itself.
+    Alias:
       properties:
-        handle: {type: string, pattern: "^[a-z0-9][a-z0-9_-]{0,47}$"}
-        name: {type: string}
-        source: {enum: [manual, claim, scim]}
-        claim: {type: string}
-        member_count: {type: integer}
-        joined: {type: boolean, description: Whether the caller is a member.}
-        members: {type: array, items: {$ref: "#/components/schemas/Hex32"}, description: Omitted in lists.}
-        channels: {type: array, items: {type: string}, description: Omitted in lists.}
-    GroupList:
+        alias: {type: string}
+        status: {type: string, description: 'status is added, existed or removed.'}
       type: object
-      properties: {groups: {type: array, items: {$ref: "#/components/schemas/Group"}}}
-    NotificationPreferences:
-      type: object
+      required: [alias, status]
+      description: Alias is the result of adding or removing a hostname.
+    AliasRequest:
       properties:
-        channels: {type: object, additionalProperties: {enum: [all, mentions, none, default]}}
-        keywords: {type: array, maxItems: 20, items: {type: string, minLength: 2, maxLength: 50}}
-        quiet_hours:
-          type: object
-          description: "Times have the form 22:00. An empty object removes the quiet hours."
-          properties: {start: {type: string}, end: {type: string}, time_zone: {type: string}}
-        paused_until: {$ref: "#/components/schemas/UnixTime"}
-        updated_at: {type: integer, readOnly: true, description: "When channels last changed, in Unix seconds."}
-    SignInProvider:
+        community_id: {type: string}
+        host: {type: string}
+        alias: {type: string}
       type: object
-      properties:
-        issuer: {type: string}
-        client_id: {type: string}
-        client_secret: {type: string, writeOnly: true}
-        scopes: {type: array, items: {type: string}}
-        prompt_consent: {type: boolean}
-        groups_claim: {type: string}
-        external_id_claim: {type: string}
-        admin_groups: {type: array, items: {type: string}}
-        member_groups: {type: array, items: {type: string}}
-        guest_groups: {type: array, items: {type: string}}
-        required: {type: boolean}
-        forbid_escrow: {type: boolean}
-        exempt_key: {type: string}
-    Webhook:
-      type: object
-      properties:
-        id: {type: string, format: uuid}
-        channel: {type: string}
-        name: {type: string}
-        creator: {$ref: "#/components/schemas/Hex32"}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-        last_posted_at: {$ref: "#/components/schemas/UnixTime"}
-        paused: {type: boolean}
-        url: {type: string, description: Only in the response that creates the webhook.}
-        secret: {type: string, description: Only in the response that creates the webhook.}
-    Event:
-      type: object
-      required: [id, pubkey, created_at, kind, tags, content, sig]
-      properties:
-        id: {$ref: "#/components/schemas/Hex32"}
-        pubkey: {$ref: "#/components/schemas/Hex32"}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-        kind: {type: integer}
-        tags: {type: array, items: {type: array, items: {type: string}}}
-        content: {type: string}
-        sig: {type: string}
-    Filter:
-      type: object
-      properties:
-        ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-        authors: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-        kinds: {type: array, items: {type: integer}}
-        since: {$ref: "#/components/schemas/UnixTime"}
-        until: {$ref: "#/components/schemas/UnixTime"}
-        limit: {type: integer}
-        search: {type: string}
-        before_id: {$ref: "#/components/schemas/Hex32"}
-        page: {type: integer}
-        top_level: {type: boolean}
-        thread_window: {type: boolean}
-        depth_limit: {type: integer}
-        include_aux: {type: boolean}
-        include_summaries: {type: boolean}
-        feed_types: {type: array, items: {type: string}}
-      patternProperties: {"^#[A-Za-z]$": {type: array, items: {type: string}}}
-    Hit:
-      type: object
-      properties:
-        event: {$ref: "#/components/schemas/Event"}
-        edit: {$ref: "#/components/schemas/Event"}
-        snippet:
-          type: array
-          items: {type: object, properties: {text: {type: string}, match: {type: boolean}}}
-    Unread:
-      type: object
-      properties:
-        channel: {type: string}
-        thread: {$ref: "#/components/schemas/Hex32"}
-        unread: {type: integer, maximum: 100}
-        mentions: {type: integer, maximum: 100}
-        first_unread: {$ref: "#/components/schemas/Hex32"}
-        last_unread: {$ref: "#/components/schemas/Hex32"}
-        mention_ids: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-    UnreadSummary:
-      type: object
-      properties:
-        channels: {type: array, items: {$ref: "#/components/schemas/Unread"}}
-        threads: {type: array, items: {$ref: "#/components/schemas/Unread"}}
-        following: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-    Token:
-      type: object
-      properties:
-        id: {type: string}
-        token: {type: string}
-        name: {type: string}
-        issuer: {$ref: "#/components/schemas/Hex32"}
-        scopes: {type: array, items: {type: string}}
-        channels: {type: array, items: {type: string}}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-        expires_at: {$ref: "#/components/schemas/UnixTime"}
-        last_used_at: {$ref: "#/components/schemas/UnixTime"}
-    Report:
-      type: object
-      properties:
-        id: {$ref: "#/components/schemas/Hex32"}
-        reporter_pubkey: {$ref: "#/components/schemas/Hex32"}
-        target_kind: {enum: [event, pubkey, blob]}
-        target: {type: string}
-        channel_id: {type: [string, "null"]}
-        report_type: {type: string}
-        note: {type: [string, "null"]}
-        status: {type: string}
-        action: {type: string}
-        resolved_by: {type: [string, "null"]}
-        resolved_at: {type: [string, "null"], format: date-time}
-        created_at: {type: string, format: date-time}
-    AuditEntry:
-      type: object
-      properties:
-        log: {type: string}
-        seq: {type: integer}
-        prev: {type: string}
-        time: {type: string, format: date-time}
-        action: {type: string}
-        actor: {$ref: "#/components/schemas/Hex32"}
-        object_type: {type: string}
-        object_id: {type: string}
-        channel: {type: string}
-        event_id: {$ref: "#/components/schemas/Hex32"}
-        details: {type: object}
-        nonce: {type: string}
-        hash: {type: string}
-    WorkflowState:
-      type: object
-      properties:
-        suspended: {type: boolean}
-        secrets:
-          type: array
-          items:
-            type: object
-            properties:
-              name: {type: string}
-              origin: {type: string}
-              updated_at: {$ref: "#/components/schemas/UnixTime"}
-    Run:
-      type: object
-      properties:
-        id: {type: string}
-        workflow_id: {type: string}
-        version: {$ref: "#/components/schemas/Hex32"}
-        trigger: {type: string}
-        status: {enum: [pending, running, waiting, waiting_approval, completed, failed, cancelled]}
-        current_step: {type: integer}
-        execution_trace: {type: array, items: {$ref: "#/components/schemas/Step"}}
-        error_code: {type: string}
-        error_message: {type: string}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-        started_at: {type: [integer, "null"]}
-        completed_at: {type: [integer, "null"]}
-    Step:
-      type: object
-      properties:
-        step_id: {type: string}
-        status: {type: string}
-        output: {type: object}
-        error: {type: string}
-        attempts: {type: integer}
-        started_at: {$ref: "#/components/schemas/UnixTime"}
-        completed_at: {$ref: "#/components/schemas/UnixTime"}
+      required: [alias]
+      description: AliasRequest names a hostname of a community.
     Approval:
-      type: object
       properties:
-        token: {type: string}
-        approval_ref: {$ref: "#/components/schemas/Hex32"}
-        workflow_id: {type: string}
-        run_id: {type: string}
+        token:
+          type: string
+          format: uuid
+          description: 'token identifies the request. It is not a credential: decisions are authorized by signature.'
+        approval_ref:
+          type: string
+          description: approval_ref is ApprovalRef(Token) in hex.
+        workflow_id: {type: string, format: uuid}
+        run_id: {type: string, format: uuid}
         step_id: {type: string}
         step_index: {type: integer}
         approver_spec: {type: string}
-        excluded: {type: array, items: {$ref: "#/components/schemas/Hex32"}}
-        status: {type: string}
-        approver_pubkey: {$ref: "#/components/schemas/Hex32"}
+        status: {$ref: '#/components/schemas/RunStatus'}
+        approver_pubkey: {type: string, description: approver_pubkey is a hex public key.}
         note: {type: string}
-        expires_at: {$ref: "#/components/schemas/UnixTime"}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-    Blob:
+        expires_at: {type: integer}
+        created_at: {type: integer}
+        excluded:
+          items: {type: string}
+          type: array
+          description: excluded holds the hex keys that cannot grant the approval, because they caused the run.
       type: object
+      required:
+        - token
+        - approval_ref
+        - workflow_id
+        - run_id
+        - step_id
+        - step_index
+        - approver_spec
+        - status
+        - expires_at
+        - created_at
+      description: Approval is a request for a decision. Times are in Unix seconds.
+    ApprovalList:
+      properties:
+        approvals: {items: {$ref: '#/components/schemas/Approval'}, type: array}
+      type: object
+      required: [approvals]
+      description: ApprovalList lists a run's approvals.
+    Archived:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        archived_at:
+          oneOf: [{type: integer}, {type: "null"}]
+          description: archived_at is in Unix seconds.
+        status: {type: string, description: status is archived or unarchived.}
+      type: object
+      required: [community_id, host, archived_at, status]
+      description: Archived is the result of archiving or unarchiving.
+    AuditCheckpoint:
+      properties:
+        checkpoint:
+          type: string
+          description: checkpoint is a signed note in the C2SP checkpoint format.
+        key:
+          type: string
+          description: key is the Ed25519 verifier key of the note.
+        first:
+          type: integer
+          description: first is the sequence number of the oldest entry that has not been pruned.
+      type: object
+      required: [checkpoint, key, first]
+      description: AuditCheckpoint is the signed state of a log.
+    AuditPage:
+      properties:
+        entries:
+          items: true
+          type: array
+          description: entries holds the exact line of each entry.
+        next:
+          oneOf: [{type: integer}, {type: "null"}]
+          description: next is null on the last page. A filtered page can be empty without being the last.
+      type: object
+      required: [entries, next]
+      description: AuditPage is a page of entries.
+    AuditProof:
+      properties:
+        hashes:
+          items: {type: string, contentEncoding: base64}
+          type: array
+          description: hashes have 32 bytes each.
+      type: object
+      required: [hashes]
+      description: AuditProof is an inclusion or consistency proof.
+    Availability:
+      properties:
+        host: {type: string}
+        normalized_host: {type: string}
+        available: {type: boolean}
+        community_id: {oneOf: [{type: string}, {type: "null"}]}
+        retired:
+          type: boolean
+          description: retired is set if the hostname belonged to a deleted community and has not been released.
+      type: object
+      required: [host, normalized_host, available, community_id, retired]
+      description: Availability describes a hostname.
+    Blocked:
+      properties: {blocked: {type: boolean}}
+      type: object
+      required: [blocked]
+      description: Blocked is the state of a file.
+    Claim:
+      properties:
+        code: {type: string}
+        policy_receipt:
+          type: string
+          description: policy_receipt is required if the relay has a join policy.
+      type: object
+      required: [code]
+      description: Claim redeems an invite.
+    Claimed:
+      properties:
+        status: {type: string, description: status is joined or already_member.}
+        community_id: {type: string}
+        host: {type: string}
+        role: {type: string}
+      type: object
+      required: [status, community_id, host, role]
+      description: Claimed is the result of a claim.
+    Code:
+      type: string
+      enum:
+        - invalid
+        - proof_of_work_required
+        - unauthorized
+        - forbidden
+        - blocked
+        - not_found
+        - already_exists
+        - conflict
+        - rate_limited
+        - internal
+        - unsupported
+        - unavailable
+        - timeout
+        - unknown_parameter
+        - method_not_allowed
+        - upload_too_slow
+        - length_required
+        - too_large
+        - unsupported_type
+        - unprocessable
+        - origin_failed
+        - relay_membership_required
+        - moderator_required
+        - owner_required
+        - operator_required
+        - channel_admin_required
+        - scope_required
+        - limit_reached
+        - invite_invalid
+        - invite_expired
+        - invite_exhausted
+        - join_policy_required
+        - join_policy_not_accepted
+        - join_policy_not_configured
+        - host_taken
+        - host_retired
+        - owner_conflict
+        - not_archived
+        - moved
+        - deletion_conflict
+        - no_members
+        - sign_in_enforced
+      description: |-
+        Code identifies a kind of error. A released code keeps its meaning and its HTTP status.
+
+        - `invalid` (400) means that the request is malformed. Repeating it will not help.
+        - `proof_of_work_required` (400) means that the event has too little proof of work (NIP-13).
+        - `unauthorized` (401) means that the credentials are missing, invalid or already used.
+        - `forbidden` (403) means that the caller lacks permission.
+        - `blocked` (403) means that the caller, their network or the event is banned.
+        - `not_found` (404) means that the resource is missing or hidden.
+        - `already_exists` (409) means that the name or resource is taken.
+        - `conflict` (409) means that the request does not fit the resource's current state.
+        - `rate_limited` (429) means that the caller must wait. See the Retry-After header.
+        - `internal` (500) is a fault of the relay. The message has a reference to its log.
+        - `unsupported` (501) means that the relay does not implement the request.
+        - `unavailable` (503) means that the relay is overloaded or lacks a dependency. Try again.
+        - `timeout` (504) means that a deadline expired. A write may have taken effect.
+        - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
+        - `method_not_allowed` (405) means that the path does not support the method.
+        - `upload_too_slow` (408) means that the body stopped arriving.
+        - `length_required` (411) means that the request must state its length.
+        - `too_large` (413) means that the body or file exceeds a limit.
+        - `unsupported_type` (415) means that the relay does not accept the file's media type.
+        - `unprocessable` (422) means that the relay cannot process the image or video safely.
+        - `origin_failed` (502) means that the relay could not download the file to mirror.
+        - `relay_membership_required` (403) means that the community is closed and the key is not a member.
+        - `moderator_required` (403) means that only the community's owners and admins may do this.
+        - `owner_required` (403) means that only the community's owners may do this.
+        - `operator_required` (403) means that only the relay's operator may do this or allow it.
+        - `channel_admin_required` (403) means that only the channel's owners and admins may do this.
+        - `scope_required` (403) means that the API token lacks a scope.
+        - `limit_reached` (409) means that there are too many of something. Remove one first.
+        - `invite_invalid` (403) means that the invite is unknown or was revoked.
+        - `invite_expired` (403) means that the invite has expired.
+        - `invite_exhausted` (403) means that the invite has no uses left.
+        - `join_policy_required` (403) means that the claim lacks a valid receipt for the join policy.
+        - `join_policy_not_accepted` (400) means that the version is outdated or the age is not confirmed.
+        - `join_policy_not_configured` (404) means that the relay has no such policy.
+        - `host_taken` (409) means that the hostname belongs to another community or to the operator API.
+        - `host_retired` (409) means that the hostname belonged to a deleted community and is still reserved.
+        - `owner_conflict` (409) means that the community has another owner than the expected one.
+        - `not_archived` (409) means that the community must be archived first.
+        - `moved` (409) means that another cell serves the community.
+        - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
+        - `no_members` (409) means that closing the community would lock everyone out.
+        - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+    Community:
+      properties:
+        community_id: {type: string}
+        hosts:
+          items: {type: string}
+          type: array
+          description: hosts has the primary hostname, and then the aliases in alphabetical order.
+        name: {type: string}
+        access: {$ref: '#/components/schemas/Access'}
+        members: {type: integer}
+        created_at: {type: integer}
+        archived_at: {oneOf: [{type: integer}, {type: "null"}]}
+        deleting: {type: boolean}
+      type: object
+      required:
+        - community_id
+        - name
+        - access
+        - members
+        - created_at
+        - archived_at
+        - deleting
+      description: Community is an entry in the list of all communities. Times are in Unix seconds.
+    CommunityMember:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        role: {type: string}
+        since: {type: integer, description: since is in Unix seconds.}
+      type: object
+      required: [pubkey, role, since]
+      description: CommunityMember is an entry of MemberPage.
+    CommunityPage:
+      properties:
+        communities: {items: {$ref: '#/components/schemas/Community'}, type: array}
+        next: {type: string, description: next is empty on the last page.}
+      type: object
+      required: [communities, next]
+      description: CommunityPage is a page of communities.
+    CommunityRef:
+      properties: {community_id: {type: string}, host: {type: string}}
+      type: object
+      description: CommunityRef selects a community by its ID or, if that is empty, by any of its hostnames.
+    CommunityRequest:
+      properties:
+        host: {type: string}
+        aliases: {items: {type: string}, type: array}
+        initial_owner_pubkey: {type: string}
+        create_only:
+          type: boolean
+          description: create_only fails if the hostname has a community. It requires an owner.
+        keep_owner:
+          type: boolean
+          description: keep_owner leaves an existing community unchanged. Otherwise its owner becomes an admin.
+        access:
+          $ref: '#/components/schemas/Access'
+          description: access defaults to closed, or to open without an owner.
+        name: {type: string}
+        description: {type: string}
+      type: object
+      required: [host]
+      description: 'CommunityRequest describes a community to create. Hostnames must be normalized: lowercase, with no trailing dot or default port.'
+    Count:
+      properties:
+        count: {type: integer}
+        hll:
+          type: string
+          description: hll holds HyperLogLog registers in hex, if the filter allows them (NIP-45).
+      type: object
+      required: [count]
+      description: Count is a number of events.
+    CreatedCommunity:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        status: {type: string, description: status is created or existed.}
+        owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        max_communities_per_owner: {type: integer}
+        differences:
+          items: {type: string}
+          type: array
+          description: differences names the attributes in which an existing community differs from the request.
+      type: object
+      required: [community_id, host, status, max_communities_per_owner]
+      description: CreatedCommunity is a new or existing community.
+    Deletion:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        request_id: {type: string}
+        stage: {type: string, description: 'stage is requested, purging or deleted.'}
+        requested_at: {type: integer, description: requested_at is in Unix seconds.}
+        removed:
+          type: integer
+          description: removed is the number of rows purged so far.
+      type: object
+      required: [community_id, host, request_id, stage, requested_at, removed]
+      description: Deletion is the progress of a deletion.
+    DeletionRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        owner_pubkey: {type: string}
+        request_id:
+          type: string
+          description: request_id is an idempotency key of 1 to 128 bytes.
+      type: object
+      required: [owner_pubkey, request_id]
+      description: DeletionRequest confirms a deletion with the community's owner.
+    Descriptor:
       properties:
         url: {type: string}
-        sha256: {$ref: "#/components/schemas/Hex32"}
+        sha256: {type: string, pattern: '^[0-9a-f]{64}$'}
         size: {type: integer}
         type: {type: string}
-        uploaded: {$ref: "#/components/schemas/UnixTime"}
+        uploaded: {type: integer}
         dim: {type: string}
         blurhash: {type: string}
         thumb: {type: string}
         duration: {type: number}
-        warning: {type: string, description: Why metadata such as a GPS position could not be removed.}
-        nip94: {type: array, items: {type: array, items: {type: string}}}
-    Usage:
+        nip94: {$ref: '#/components/schemas/Tags'}
+        warning:
+          type: string
+          description: warning is set in response to an upload whose metadata, such as a GPS position, should have been removed but could not be. Show it to the user before sharing the file.
       type: object
+      required: [url, sha256, size, type, uploaded]
+      description: Descriptor describes a stored blob (BUD-02). The optional fields have the same names as in Buzz.
+    Device:
       properties:
-        pubkey: {$ref: "#/components/schemas/Hex32"}
+        id:
+          type: string
+          description: id is the first 16 bytes of the endpoint's SHA-256, in hex.
+        name: {type: string}
+        created_at: {type: integer, description: created_at is in Unix seconds.}
+        failing:
+          type: boolean
+          description: failing is set if the push service did not accept the latest notification.
+      type: object
+      required: [id, name, created_at, failing]
+      description: Device is a registered push subscription, without its secrets.
+    Email:
+      properties:
+        available:
+          type: boolean
+          description: available is set if the operator has configured an SMTP server.
+        address:
+          type: string
+          description: address is the verified address, or empty.
+        subscribed:
+          type: boolean
+          description: subscribed is set if address receives digests.
+        pending:
+          type: string
+          description: pending is an address that waits for its code, or empty.
+        suggested:
+          type: string
+          description: suggested is the address that the sign-in provider has verified, or empty. It needs no code.
+      type: object
+      required: [available, address, subscribed, pending, suggested]
+      description: Email is the state of a user's email notifications.
+    EmailRequest:
+      properties: {address: {type: string}}
+      type: object
+      required: [address]
+      description: EmailRequest asks for digests at an address. Unless the address is already verified, the relay sends it a code.
+    EmailVerification:
+      properties: {code: {type: string}}
+      type: object
+      required: [code]
+      description: EmailVerification proves control of Email.Pending.
+    Empty:
+      properties: {}
+      type: object
+      description: Empty is the input of an operation that has none, and the response {}.
+    Error:
+      properties:
+        code: {$ref: '#/components/schemas/Code'}
+        error:
+          type: string
+          description: error is a message for people. Where Buzz's clients expect a code in this field, it repeats code.
+        message: {type: string, description: message is set if error repeats code.}
+        reason:
+          type: string
+          description: reason is policy_version or age, for join_policy_not_accepted.
+        max_communities_per_owner:
+          type: integer
+          description: max_communities_per_owner is set if an owner has too many communities.
+        propagation:
+          type: string
+          description: propagation is "pending" if a community was archived while the gateways could not be told. The remaining fields then describe it.
+        community_id: {type: string}
+        host: {type: string}
+        archived_at: {type: integer}
+        status: {type: string}
+      type: object
+      required: [code, error]
+      description: Error is the body of every error response, except those that SCIM and Git define.
+    Event:
+      properties:
+        id: {type: string, pattern: '^[0-9a-f]{64}$'}
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        created_at: {type: integer, description: created_at is in Unix seconds.}
+        kind: {type: integer}
+        tags: {items: {items: {type: string}, type: array}, type: array}
+        content: {type: string}
+        sig: {type: string, pattern: '^[0-9a-f]{128}$'}
+      type: object
+      required: [id, pubkey, created_at, kind, tags, content, sig]
+      description: Event is the form of a signed event (NIP-01). Go programs decode one with package wire.
+    Expired:
+      properties:
+        events: {type: integer}
+        files: {type: integer}
+        file_bytes: {type: integer}
+      type: object
+      required: [events, files, file_bytes]
+      description: Expired counts what a retention policy deletes.
+    Fragment:
+      properties: {text: {type: string}, match: {type: boolean}}
+      type: object
+      required: [text]
+      description: Fragment is a part of a snippet.
+    Group:
+      properties:
+        handle:
+          type: string
+          description: handle identifies the group in its community. It never changes.
+        name: {type: string}
+        source: {$ref: '#/components/schemas/GroupSource'}
+        claim:
+          type: string
+          description: claim is the provider's name for a group whose source is claim.
+        member_count: {type: integer, description: member_count is 0 for guests.}
+        joined:
+          type: boolean
+          description: joined reports whether the caller is a member.
+      type: object
+      required: [handle, name, source, member_count, joined]
+      description: Group describes a group.
+    GroupDetails:
+      properties:
+        handle:
+          type: string
+          description: handle identifies the group in its community. It never changes.
+        name: {type: string}
+        source: {$ref: '#/components/schemas/GroupSource'}
+        claim:
+          type: string
+          description: claim is the provider's name for a group whose source is claim.
+        member_count: {type: integer, description: member_count is 0 for guests.}
+        joined:
+          type: boolean
+          description: joined reports whether the caller is a member.
+        members:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: members is in order of joining.
+        channels:
+          items: {type: string}
+          type: array
+          description: channels holds the IDs of the linked channels that the caller can see.
+      type: object
+      required: [handle, name, source, member_count, joined, members, channels]
+      description: GroupDetails is a group with its members and channels.
+    GroupList:
+      properties: {groups: {items: {$ref: '#/components/schemas/Group'}, type: array}}
+      type: object
+      required: [groups]
+      description: GroupList is sorted by handle.
+    GroupRequest:
+      properties:
+        handle: {type: string}
+        name:
+          type: string
+          description: name is optional. The default is the handle.
+        claim:
+          type: string
+          description: claim, if set, fills the group from the provider's groups claim.
+      type: object
+      required: [handle]
+      description: GroupRequest describes a group to create.
+    GroupSource:
+      type: string
+      enum: [manual, claim, scim]
+      description: |-
+        GroupSource says who decides a group's members.
+
+        - `manual` groups are edited by the community's owners and admins.
+        - `claim` groups hold the people whose groups claim has a certain value.
+        - `scim` groups are created and edited by the identity provider.
+    GroupUpdate:
+      properties:
+        name: {type: string}
+        add: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}
+        remove: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}
+      type: object
+      description: GroupUpdate changes a group. Empty fields change nothing. Remove applies after Add.
+    HistoryPage:
+      properties:
+        messages:
+          items: {$ref: '#/components/schemas/Event'}
+          type: array
+          description: messages is in arrival order.
+        related:
+          items: {$ref: '#/components/schemas/Event'}
+          type: array
+          description: related holds the messages' reactions, edits, deletions and thread summaries, and a thread's root.
+        has_older: {type: boolean}
+        has_newer: {type: boolean}
+      type: object
+      required: [messages, related, has_older, has_newer]
+      description: HistoryPage is a part of a timeline.
+    HistoryRequest:
+      properties:
+        channel: {type: string}
+        thread:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: thread is the ID of the thread's root, or zero for the top level.
+        before:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: before, after and around are anchors. At most one may be set. Only around includes the anchor.
+        after: {type: string, pattern: '^[0-9a-f]{64}$'}
+        around: {type: string, pattern: '^[0-9a-f]{64}$'}
+        limit: {type: integer}
+        kinds:
+          items: {type: integer}
+          type: array
+          description: kinds defaults to [MessageKinds].
+      type: object
+      required: [channel]
+      description: HistoryRequest selects a page. Without an anchor, it selects the newest messages.
+    HostRequest:
+      properties: {host: {type: string}}
+      type: object
+      required: [host]
+      description: HostRequest selects a hostname.
+    HostSettings:
+      properties:
+        name:
+          type: string
+          description: 'name is shown to clients (NIP-11). Changed by: moderator.'
+        description:
+          type: string
+          description: 'description is shown to clients (NIP-11). Changed by: moderator.'
+        icon:
+          type: string
+          description: 'icon is an http or https URL, an image as a data URL, or empty. Changed by: moderator.'
+        min_pow:
+          type: integer
+          description: 'min_pow is the proof of work that events need, in bits (NIP-13). Changed by: moderator.'
+        outgoing_webhooks:
+          type: boolean
+          description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
+        downloads:
+          type: string
+          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+        attachments:
+          type: string
+          description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
+        hide_notification_text:
+          type: boolean
+          description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        access:
+          $ref: '#/components/schemas/Access'
+          description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
+        retention_days:
+          type: integer
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+        agents:
+          type: string
+          description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        unknown_kinds:
+          type: string
+          description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allowed_access:
+          items: {$ref: '#/components/schemas/Access'}
+          type: array
+          description: 'allowed_access lists the values of access that an owner may choose. Changed by: operator.'
+        min_retention_days:
+          type: integer
+          description: 'min_retention_days is the shortest period that an owner may choose. Changed by: operator.'
+        max_retention_days:
+          type: integer
+          description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        quotas:
+          additionalProperties: {type: integer}
+          type: object
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+      type: object
+      description: HostSettings changes the settings of the community at a hostname.
+    IDList:
+      properties: {ids: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}}
+      type: object
+      required: [ids]
+      description: IDList lists events.
+    Invite:
+      properties:
+        id:
+          type: string
+          description: id has 16 hex digits, and also identifies the invite in the audit log.
+        role: {type: string, description: role is member or guest.}
+        created_by: {type: string, pattern: '^[0-9a-f]{64}$'}
+        expires_at: {type: integer, description: expires_at is in Unix seconds.}
+        uses: {type: integer, description: uses is the number of claims so far.}
+        max_uses:
+          type: integer
+          description: max_uses is omitted for an unlimited invite.
+      type: object
+      required: [id, role, created_by, expires_at, uses]
+      description: Invite is an invite that can still be claimed.
+    InviteList:
+      properties: {invites: {items: {$ref: '#/components/schemas/Invite'}, type: array}}
+      type: object
+      required: [invites]
+      description: InviteList lists invites.
+    InviteRequest:
+      properties:
+        ttl_secs:
+          type: integer
+          description: ttl_secs is how long the code is valid. The default is three days, and the maximum is 30.
+        max_uses:
+          type: integer
+          description: max_uses is the number of keys that can join with the code. The default is unlimited.
+        role:
+          type: string
+          description: role is member, which is the default, or guest.
+      type: object
+      description: InviteRequest limits a new invite. The zero value is valid.
+    JoinPolicy:
+      properties:
+        terms_markdown:
+          type: string
+          description: terms_markdown and privacy_markdown are in Markdown. Either may be empty.
+        privacy_markdown: {type: string}
+        age_attestation_required:
+          type: boolean
+          description: age_attestation_required is set if users must confirm that they meet the minimum age.
+        version: {type: string, description: version changes whenever the policy does.}
+      type: object
+      required: [terms_markdown, privacy_markdown, age_attestation_required, version]
+      description: JoinPolicy holds the terms that a user must accept before claiming an invite.
+    JoinPolicyResponse:
+      properties: {policy: {$ref: '#/components/schemas/JoinPolicy'}}
+      type: object
+      description: JoinPolicyResponse holds the relay's policy, if it has one.
+    Keys:
+      properties:
+        p256dh: {type: string, description: p256dh is an uncompressed P-256 point.}
+        auth: {type: string, description: auth has 16 bytes.}
+      type: object
+      required: [p256dh, auth]
+      description: Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding.
+    ManagementCall:
+      properties: {method: {type: string}, params: {items: true, type: array}}
+      type: object
+      required: [method]
+      description: ManagementCall is a NIP-86 request. Unknown fields are ignored.
+    ManagementResult:
+      properties:
+        result: true
+        admitted_by:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: admitted_by extends NIP-86. It is the owner through which a removed agent still has access (NIP-OA).
+      type: object
+      required: [result]
+      description: ManagementResult is a NIP-86 response.
+    Mark:
+      properties:
+        channel: {type: string}
+        thread:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: thread is the ID of the thread's root, or zero for the top level.
+        message:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: message is the last message that was read, or zero for everything so far.
+        unread:
+          type: boolean
+          description: unread puts the position just before message. Without it, the position never moves back.
+      type: object
+      required: [channel]
+      description: Mark moves a read position.
+    MemberPage:
+      properties:
+        members: {items: {$ref: '#/components/schemas/CommunityMember'}, type: array}
+        next: {type: string, description: next is empty on the last page.}
+      type: object
+      required: [members, next]
+      description: MemberPage is a page of members.
+    MemberRef:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        pubkey: {type: string}
+      type: object
+      required: [pubkey]
+      description: MemberRef selects a key in a community.
+    MemberRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        pubkey: {type: string}
+        role: {type: string, description: 'role is owner, admin, member or guest.'}
+      type: object
+      required: [pubkey, role]
+      description: MemberRequest gives a key a role.
+    MirrorRequest:
+      properties: {url: {type: string}}
+      type: object
+      required: [url]
+      description: MirrorRequest names the file to copy.
+    ModerationAction:
+      properties:
+        id: {type: string}
+        actor_pubkey: {oneOf: [{type: string}, {type: "null"}]}
+        action: {type: string}
+        target_pubkey: {oneOf: [{type: string}, {type: "null"}]}
+        target_event_id: {oneOf: [{type: string}, {type: "null"}]}
+        public_reason: {oneOf: [{type: string}, {type: "null"}]}
+        created_at: {type: string, format: date-time}
+        command_id: {type: string}
+        report_id: {type: string}
+        subject: {type: string}
+        expires_at: {type: string, format: date-time}
+        channel_id:
+          oneOf: [{type: string}, {type: "null"}]
+          description: channel_id and the remaining fields are always null, because the log does not record them.
+        reason_code: {oneOf: [{type: string}, {type: "null"}]}
+        private_reason: {oneOf: [{type: string}, {type: "null"}]}
+        matched_principal: {oneOf: [{type: string}, {type: "null"}]}
+      type: object
+      required:
+        - id
+        - actor_pubkey
+        - action
+        - target_pubkey
+        - target_event_id
+        - public_reason
+        - created_at
+        - channel_id
+        - reason_code
+        - private_reason
+        - matched_principal
+      description: ModerationAction is an entry of the moderation log. Keys and event IDs are in hex.
+    NewInvite:
+      properties:
+        code: {type: string}
+        expires_at: {type: integer, description: expires_at is in Unix seconds.}
+        max_uses:
+          oneOf: [{type: integer}, {type: "null"}]
+          description: max_uses and uses_remaining are null for an unlimited invite.
+        uses_remaining: {oneOf: [{type: integer}, {type: "null"}]}
+        url: {type: string}
+      type: object
+      required: [code, expires_at, max_uses, uses_remaining, url]
+      description: NewInvite is an invite with its code, which the relay does not store.
+    NotificationAccount:
+      properties:
+        hide_text:
+          type: boolean
+          description: hide_text repeats the community's setting hide_notification_text.
+        preferences: {$ref: '#/components/schemas/Preferences'}
+        devices:
+          items: {$ref: '#/components/schemas/Device'}
+          type: array
+          description: devices is ordered by age, oldest first.
+        email: {$ref: '#/components/schemas/Email'}
+        push_key:
+          type: string
+          description: 'push_key is the community''s VAPID public key (RFC 8292): an uncompressed P-256 point in base64url.'
+      type: object
+      required: [hide_text, preferences, devices, email, push_key]
+      description: NotificationAccount is a user's notification state in one community.
+    NotificationLevel:
+      type: string
+      enum: [default, all, mentions, none]
+      description: |-
+        NotificationLevel selects the messages of a channel that notify.
+
+        - `default` is All in a conversation, and Mentions elsewhere.
+        - `all` adds every top-level message to Mentions.
+        - `mentions` covers mentions, keywords, approval requests and replies in followed threads.
+        - `none` mutes the channel.
+    OwnedCommunities:
+      properties:
+        owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        max_communities_per_owner:
+          type: integer
+          description: max_communities_per_owner is 0 if there is no limit.
+        communities: {items: {$ref: '#/components/schemas/OwnedCommunity'}, type: array}
+      type: object
+      required: [owner_pubkey, max_communities_per_owner, communities]
+      description: OwnedCommunities lists the communities of one owner, except those that are being deleted.
+    OwnedCommunity:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        created_at: {type: integer}
+        archived_at: {oneOf: [{type: integer}, {type: "null"}]}
+      type: object
+      required: [community_id, host, created_at, archived_at]
+      description: OwnedCommunity is an entry of OwnedCommunities. Times are in Unix seconds.
+    OwnedRef:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        owner_pubkey:
+          type: string
+          description: owner_pubkey is required, unless any_owner is set.
+        any_owner: {type: boolean}
+      type: object
+      description: OwnedRef selects a community only if it has the expected owner.
+    OwnerInvite:
+      properties: {code: {type: string}}
+      type: object
+      required: [code]
+      description: OwnerInvite is valid for a day.
+    People:
+      properties:
+        people: {items: {$ref: '#/components/schemas/Person'}, type: array}
+        next:
+          type: string
+          description: next is the value of the "after" parameter for the next page, or "" on the last one.
+      type: object
+      required: [people]
+      description: People is one page of a community's people, ordered by ID.
+    Person:
+      properties:
+        id: {type: string}
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name: {type: string}
+        email:
+          type: string
+          description: email is empty unless the provider has verified it.
+        escrowed:
+          type: boolean
+          description: escrowed is true if the relay keeps the key.
+        active:
+          type: boolean
+          description: active is false for a person who was deactivated through SCIM.
+        access_until:
+          type: integer
+          description: access_until is when the lease ends, in Unix seconds, or 0 if it has ended.
+        renews:
+          type: boolean
+          description: renews is true if the relay has a refresh token with which to extend the lease.
+      type: object
+      required: [id, pubkey, name, email, escrowed, active, access_until, renews]
+      description: Person is an account that has signed in.
+    PolicyAcceptance:
+      properties:
+        code: {type: string, description: code is the invite's.}
+        policy_version: {type: string}
+        age_confirmed: {type: boolean}
+      type: object
+      required: [code, policy_version]
+      description: PolicyAcceptance is a user's consent to a version of the join policy.
+    PolicyReceipt:
+      properties: {receipt: {type: string}}
+      type: object
+      required: [receipt]
+      description: PolicyReceipt is bound to an invite code, a community and a version of the policy.
+    Preferences:
+      properties:
+        channels:
+          additionalProperties: {$ref: '#/components/schemas/NotificationLevel'}
+          type: object
+          description: channels has the levels that are not Default, by channel ID.
+        keywords:
+          items: {type: string}
+          type: array
+          description: keywords are in lowercase. They match whole words in the channels that the user has joined.
+        quiet_hours: {$ref: '#/components/schemas/QuietHours'}
+        paused_until:
+          type: integer
+          description: paused_until is the end of "do not disturb", in Unix seconds.
+        updated_at:
+          type: integer
+          description: updated_at is when channels last changed, in Unix seconds.
+      type: object
+      required: [channels, keywords, paused_until, updated_at]
+      description: Preferences holds a user's choices for all of their devices and their email.
+    PreferencesChange:
+      properties:
+        channels:
+          additionalProperties: {$ref: '#/components/schemas/NotificationLevel'}
+          type: object
+        keywords: {items: {type: string}, type: array}
+        quiet_hours: {$ref: '#/components/schemas/QuietHours'}
+        paused_until: {type: integer}
+      type: object
+      description: PreferencesChange updates Preferences. Absent fields and channels keep their values.
+    Problem:
+      properties:
+        line: {type: integer}
+        column: {type: integer}
+        message: {type: string}
+      type: object
+      required: [line, column, message]
+      description: Problem is an error in a definition. Line and Column start at 1.
+    Provider:
+      properties:
+        issuer:
+          type: string
+          description: issuer is the provider's URL, exactly as it appears in ID tokens.
+        client_id: {type: string}
+        client_secret:
+          type: string
+          description: client_secret is never returned. Omit it to keep the current one, unless issuer changes.
+        scopes:
+          items: {type: string}
+          type: array
+          description: scopes are requested in addition to openid. The default is profile, email and offline_access.
+        prompt_consent:
+          type: boolean
+          description: prompt_consent sends prompt=consent, without which some providers issue no refresh token.
+        groups_claim:
+          type: string
+          description: groups_claim names the claim that lists a person's groups. Dots select a nested claim. The default is "groups".
+        external_id_claim:
+          type: string
+          description: external_id_claim names the claim that SCIM's externalId matches. The default is "sub".
+        admin_groups:
+          items: {type: string}
+          type: array
+          description: admin_groups, member_groups and guest_groups give their roles, in that order of precedence. If member_groups is empty, an account in none of the groups is a member. Otherwise it is refused.
+        member_groups: {items: {type: string}, type: array}
+        guest_groups: {items: {type: string}, type: array}
+        required:
+          type: boolean
+          description: required denies access to members who have not signed in, except exempt_key. It needs a closed community.
+        forbid_escrow:
+          type: boolean
+          description: forbid_escrow makes everyone link a key of their own.
+        exempt_key:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: exempt_key is an owner's key for emergencies, which never depends on the provider. The default is the current one, or else the caller's.
+      type: object
+      required:
+        - issuer
+        - client_id
+        - scopes
+        - prompt_consent
+        - groups_claim
+        - external_id_claim
+        - admin_groups
+        - member_groups
+        - guest_groups
+        - required
+        - forbid_escrow
+      description: Provider holds a community's settings. Only an owner can change them.
+    Provisioning:
+      properties:
+        url:
+          type: string
+          description: url is the base url of the community's SCIM service.
+        users:
+          type: integer
+          description: users and groups count what the identity provider has provisioned.
+        groups: {type: integer}
+        matched:
+          type: integer
+          description: matched counts the users who have signed in. unmatched counts the active people who have signed in but match no user, and whom SCIM therefore cannot deactivate.
+        unmatched: {type: integer}
+      type: object
+      required: [url, users, groups, matched, unmatched]
+      description: Provisioning is the state of a community's SCIM service.
+    Published:
+      properties:
+        event_id: {type: string, pattern: '^[0-9a-f]{64}$'}
+        accepted: {type: boolean}
+        message: {type: string}
+      type: object
+      required: [event_id, accepted, message]
+      description: Published is the equivalent of an OK message.
+    PushSubscription:
+      properties:
+        name: {type: string}
+        endpoint: {type: string}
+        keys: {$ref: '#/components/schemas/Keys'}
+      type: object
+      required: [name, endpoint, keys]
+      description: PushSubscription registers a device. Endpoint and Keys are those of the Push API's PushSubscription.
+    QuietHours:
+      properties:
+        start:
+          type: string
+          description: start and end have the form 15:04. The period spans midnight if end is before start.
+        end: {type: string}
+        time_zone:
+          type: string
+          description: time_zone is an IANA name, such as Europe/Berlin.
+      type: object
+      required: [start, end, time_zone]
+      description: QuietHours is a daily period without notifications. The zero value means none.
+    ReadUpdate:
+      properties:
+        marks: {items: {$ref: '#/components/schemas/Mark'}, type: array}
+        client:
+          type: string
+          description: client lets a device recognize its own updates.
+      type: object
+      required: [marks]
+      description: ReadUpdate moves read positions. It is also the content of a kind 20078 event.
+    ReindexProgress:
+      properties: {scanned: {type: integer}, done: {type: boolean}}
+      type: object
+      required: [scanned, done]
+      description: ReindexProgress describes the latest rebuild.
+    ReindexStarted:
+      properties:
+        events:
+          type: integer
+          description: events is the number of events to scan, or 0 if counting them took too long.
+      type: object
+      required: [events]
+      description: ReindexStarted describes a rebuild that was just requested.
+    Released:
+      properties:
+        host: {type: string}
+        status:
+          type: string
+          description: status is released, or free if the hostname was not reserved.
+      type: object
+      required: [host, status]
+      description: Released is the result of releasing a hostname.
+    Removal:
+      properties:
+        removed:
+          type: boolean
+          description: removed is false if the key was in neither the community nor any of its channels.
+        admitted_by:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: admitted_by is the owner through whom an agent still has access.
+      type: object
+      required: [removed]
+      description: Removal is the result of removing a member.
+    Report:
+      properties:
+        id:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: id and report_event_id are both the report's event id.
+        report_event_id: {type: string, pattern: '^[0-9a-f]{64}$'}
+        reporter_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        target_kind: {type: string, description: 'target_kind is event, blob or pubkey.'}
+        target: {type: string}
+        channel_id:
+          oneOf: [{type: string}, {type: "null"}]
+          description: channel_id is null unless the moderator can read the reported event's channel.
+        report_type: {type: string}
+        note: {oneOf: [{type: string}, {type: "null"}]}
+        status: {type: string}
+        resolved_by: {oneOf: [{type: string}, {type: "null"}]}
+        resolved_at: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
+        action_id:
+          oneOf: [{type: string}, {type: "null"}]
+          description: action_id is always null. Entries of the log refer to reports instead.
+        created_at: {type: string, format: date-time}
+        action: {type: string}
+      type: object
+      required:
+        - id
+        - report_event_id
+        - reporter_pubkey
+        - target_kind
+        - target
+        - channel_id
+        - report_type
+        - note
+        - status
+        - resolved_by
+        - resolved_at
+        - action_id
+        - created_at
+      description: Report is a NIP-56 report and its resolution.
+    Restriction:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        banned: {type: boolean}
+        ban_expires_at: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
+        ban_reason: {oneOf: [{type: string}, {type: "null"}]}
+        muted_until: {oneOf: [{type: string, format: date-time}, {type: "null"}]}
+        mute_reason: {oneOf: [{type: string}, {type: "null"}]}
+        actor_pubkey:
+          oneOf: [{type: string}, {type: "null"}]
+          description: actor_pubkey and updated_at describe the newer of the two.
+        updated_at: {type: string, format: date-time}
+      type: object
+      required:
+        - pubkey
+        - banned
+        - ban_expires_at
+        - ban_reason
+        - muted_until
+        - mute_reason
+        - actor_pubkey
+        - updated_at
+      description: Restriction holds one user's ban, timeout or both.
+    Retention:
+      properties:
+        days: {type: integer}
+        channels:
+          additionalProperties: {type: integer}
+          type: object
+          description: channels has the channels with their own period, by ID.
+        expired:
+          $ref: '#/components/schemas/Expired'
+          description: expired is set only in a preview.
+      type: object
+      required: [days, channels]
+      description: Retention holds periods in days. 0 means forever.
+    RetentionChange:
+      properties:
+        host: {type: string}
+        channel: {type: string}
+        days:
+          type: integer
+          description: days is 0 for forever, and -1 for the community's period. A preview can omit it.
+      type: object
+      required: [host]
+      description: RetentionChange gives a period to a channel or, in a preview without one, to the community.
+    Run:
+      properties:
+        id: {type: string, format: uuid}
+        workflow_id: {type: string, format: uuid}
+        version:
+          type: string
+          description: version is the hex id of the kind 30620 event that the run executes.
+        trigger: {type: string}
+        status:
+          $ref: '#/components/schemas/RunStatus'
+          description: status is never StatusWaiting, which Buzz clients do not know. Such a run is reported as StatusRunning.
+        current_step:
+          type: integer
+          description: current_step is a zero-based index. It equals the number of steps once the run completes.
+        execution_trace: {items: {$ref: '#/components/schemas/StepResult'}, type: array}
+        error_code: {type: string}
+        error_message: {type: string}
+        created_at: {type: integer}
+        started_at: {oneOf: [{type: integer}, {type: "null"}]}
+        completed_at: {oneOf: [{type: integer}, {type: "null"}]}
+      type: object
+      required:
+        - id
+        - workflow_id
+        - version
+        - trigger
+        - status
+        - current_step
+        - execution_trace
+        - created_at
+        - started_at
+        - completed_at
+      description: Run is one execution of a workflow. Times are in Unix seconds.
+    RunCursor:
+      properties:
+        before: {type: string, format: date-time}
+        before_id: {type: string, format: uuid}
+      type: object
+      required: [before, before_id]
+      description: RunCursor holds the query parameters for the next page of runs.
+    RunList:
+      properties:
+        runs:
+          items: {$ref: '#/components/schemas/Run'}
+          type: array
+          description: runs is ordered from newest to oldest.
+        next:
+          oneOf: [{$ref: '#/components/schemas/RunCursor'}, {type: "null"}]
+          description: next is nil on the last page.
+        skipped: {items: {$ref: '#/components/schemas/Skip'}, type: array}
+      type: object
+      required: [runs, next, skipped]
+      description: RunList is a page of runs.
+    RunStatus:
+      type: string
+      enum:
+        - pending
+        - running
+        - waiting
+        - waiting_approval
+        - completed
+        - failed
+        - cancelled
+        - skipped
+        - granted
+        - denied
+        - expired
+      description: RunStatus is the state of a run, step or approval.
+    SearchHit:
+      properties:
+        event: {$ref: '#/components/schemas/Event'}
+        edit:
+          $ref: '#/components/schemas/Event'
+          description: edit is the event's latest edit, if it has one.
+        snippet: {items: {$ref: '#/components/schemas/Fragment'}, type: array}
+      type: object
+      required: [event, snippet]
+      description: SearchHit is a matching event.
+    SearchPage:
+      properties:
+        hits: {items: {$ref: '#/components/schemas/SearchHit'}, type: array}
+        next_cursor: {type: string, description: next_cursor is empty on the last page.}
+      type: object
+      required: [hits]
+      description: SearchPage is a page of matches.
+    SearchRequest:
+      properties:
+        query:
+          type: string
+          description: query has the syntax that search.md describes.
+        prefix: {type: boolean, description: prefix treats the last word as a prefix.}
+        sort:
+          type: string
+          description: sort is relevance, which is the default, or recent.
+        kinds: {items: {type: integer}, type: array}
+        channels: {items: {type: string}, type: array}
+        limit: {type: integer, description: limit defaults to 20.}
+        cursor: {type: string, description: cursor is the previous page's NextCursor.}
+      type: object
+      required: [query]
+      description: SearchRequest selects a page of matches.
+    SecretValue:
+      properties:
+        origin:
+          type: string
+          description: origin is a URL with the only scheme, host and port to which the secret may be sent.
+        value: {type: string}
+      type: object
+      required: [origin, value]
+      description: SecretValue is a secret to store.
+    Settings:
+      properties:
+        name:
+          type: string
+          description: 'name is shown to clients (NIP-11). Changed by: moderator.'
+        description:
+          type: string
+          description: 'description is shown to clients (NIP-11). Changed by: moderator.'
+        icon:
+          type: string
+          description: 'icon is an http or https URL, an image as a data URL, or empty. Changed by: moderator.'
+        min_pow:
+          type: integer
+          description: 'min_pow is the proof of work that events need, in bits (NIP-13). Changed by: moderator.'
+        outgoing_webhooks:
+          type: boolean
+          description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
+        downloads:
+          type: string
+          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+        attachments:
+          type: string
+          description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
+        hide_notification_text:
+          type: boolean
+          description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        access:
+          $ref: '#/components/schemas/Access'
+          description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
+        retention_days:
+          type: integer
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+        agents:
+          type: string
+          description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        unknown_kinds:
+          type: string
+          description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allowed_access:
+          items: {$ref: '#/components/schemas/Access'}
+          type: array
+          description: 'allowed_access lists the values of access that an owner may choose. Changed by: operator.'
+        min_retention_days:
+          type: integer
+          description: 'min_retention_days is the shortest period that an owner may choose. Changed by: operator.'
+        max_retention_days:
+          type: integer
+          description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        quotas:
+          additionalProperties: {type: integer}
+          type: object
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+      type: object
+      description: Settings holds a community's settings. In an update, an absent field keeps its value. Each field is the column of ingest.communities that has its JSON name. The role tag is the lowest role that may change it. Only moderators see the operator's fields.
+    SettingsView:
+      properties:
+        name:
+          type: string
+          description: 'name is shown to clients (NIP-11). Changed by: moderator.'
+        description:
+          type: string
+          description: 'description is shown to clients (NIP-11). Changed by: moderator.'
+        icon:
+          type: string
+          description: 'icon is an http or https URL, an image as a data URL, or empty. Changed by: moderator.'
+        min_pow:
+          type: integer
+          description: 'min_pow is the proof of work that events need, in bits (NIP-13). Changed by: moderator.'
+        outgoing_webhooks:
+          type: boolean
+          description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
+        downloads:
+          type: string
+          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+        attachments:
+          type: string
+          description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
+        hide_notification_text:
+          type: boolean
+          description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        access:
+          $ref: '#/components/schemas/Access'
+          description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
+        retention_days:
+          type: integer
+          description: 'retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner.'
+        agents:
+          type: string
+          description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        unknown_kinds:
+          type: string
+          description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allowed_access:
+          items: {$ref: '#/components/schemas/Access'}
+          type: array
+          description: 'allowed_access lists the values of access that an owner may choose. Changed by: operator.'
+        min_retention_days:
+          type: integer
+          description: 'min_retention_days is the shortest period that an owner may choose. Changed by: operator.'
+        max_retention_days:
+          type: integer
+          description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        quotas:
+          additionalProperties: {type: integer}
+          type: object
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+        editable:
+          items: {type: string}
+          type: array
+          description: editable names the settings that the caller may change.
+      type: object
+      required: [editable]
+      description: SettingsView is a community's settings as one caller sees them.
+    SignInFinish:
+      properties: {code: {type: string}, state: {type: string}}
+      type: object
+      required: [code, state]
+      description: SignInFinish completes a sign-in. A state is accepted once.
+    SignInFinished:
+      properties:
+        pubkey:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: pubkey is the person's key, and role is its role in the community.
+        role: {type: string}
+        key:
+          type: string
+          description: key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a sign-in with Link.
+        escrowed:
+          type: boolean
+          description: escrowed is true if the relay keeps the key. Otherwise the person must keep a copy.
+        name:
+          type: string
+          description: name and picture come from the provider. The client publishes them if the key has no profile. picture is a PNG or JPEG file, and is sent only at the first sign-in.
+        picture: {type: string, contentEncoding: base64}
+      type: object
+      required: [pubkey, role, escrowed]
+      description: SignInFinished is the response to [SignInFinish].
+    SignInInfo:
+      properties:
+        enabled:
+          type: boolean
+          description: enabled is true if the community has a provider.
+        required:
+          type: boolean
+          description: required is true if members have no access until they sign in.
+        escrow:
+          type: boolean
+          description: escrow is true if the relay keeps keys, so that a sign-in does not need one.
+      type: object
+      required: [enabled, required, escrow]
+      description: SignInInfo tells anyone how to sign in to a community.
+    SignInStart:
+      properties:
+        link:
+          type: boolean
+          description: link makes the signing key the person's own. Otherwise it is a one-time key, to which the relay encrypts the key from escrow.
+        port:
+          type: integer
+          description: port is where a native client listens for the code, on 127.0.0.1 (RFC 8252). 0 selects the web app.
+      type: object
+      description: SignInStart begins a sign-in.
+    SignInStarted:
+      properties:
+        url: {type: string, description: url is the provider's page.}
+        state:
+          type: string
+          description: state accompanies the code. The client must ignore a code that comes with any other state.
+      type: object
+      required: [url, state]
+      description: SignInStarted is the response to [SignInStart]. It is valid for ten minutes.
+    Skip:
+      properties:
+        reason: {type: string}
+        count: {type: integer}
+        message:
+          type: string
+          description: message, message_id and last_at (Unix seconds) describe the latest such trigger.
+        message_id: {type: string}
+        last_at: {type: integer}
+      type: object
+      required: [reason, count, message, last_at]
+      description: Skip summarizes the triggers that started no run for one reason.
+    StepResult:
+      properties:
+        step_id: {type: string}
+        status: {$ref: '#/components/schemas/RunStatus'}
+        output:
+          type: object
+          description: output holds strings, integers and Booleans.
+        error:
+          type: string
+          description: error describes the last attempt if it failed.
+        attempts: {type: integer}
+        started_at: {type: integer}
+        completed_at: {type: integer}
+      type: object
+      required: [step_id, status]
+      description: StepResult is the trace entry of one step. Times are in Unix seconds.
+    Tag: {items: {type: string}, type: array}
+    Tags: {items: {$ref: '#/components/schemas/Tag'}, type: array}
+    Token:
+      properties:
+        id: {type: string}
+        token:
+          type: string
+          description: token is the credential. The relay returns it only when it creates the token.
+        name: {type: string}
+        issuer: {type: string, pattern: '^[0-9a-f]{64}$'}
+        scopes: {items: {type: string}, type: array}
+        channels:
+          items: {type: string}
+          type: array
+          description: channels limits the token to these channel IDs, unless it is empty.
+        created_at: {type: integer}
+        expires_at: {type: integer}
+        last_used_at:
+          type: integer
+          description: last_used_at is accurate to a minute. It is zero if the token was never used.
+      type: object
+      required: [id, name, issuer, scopes, created_at, expires_at]
+      description: Token describes an API token. Times are in Unix seconds.
+    TokenList:
+      properties: {tokens: {items: {$ref: '#/components/schemas/Token'}, type: array}}
+      type: object
+      required: [tokens]
+      description: TokenList lists tokens.
+    TokenRequest:
+      properties:
+        name:
+          type: string
+          description: name describes the token's purpose. It need not be unique.
+        scopes: {items: {type: string}, type: array}
+        channels:
+          items: {type: string}
+          type: array
+          description: channels limits the token to these channel IDs, unless it is empty.
+        ttl_secs:
+          type: integer
+          description: ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL.
+      type: object
+      required: [name, scopes]
+      description: TokenRequest describes a token to create.
+    TransferRequest:
+      properties:
+        community_id: {type: string}
+        host: {type: string}
+        new_owner_pubkey: {type: string}
+        expected_owner_pubkey:
+          type: string
+          description: expected_owner_pubkey is required, unless any_owner is set.
+        any_owner:
+          type: boolean
+          description: any_owner replaces the longest-serving owner, if there is one.
+      type: object
+      required: [new_owner_pubkey]
+      description: TransferRequest names a community's next owner.
+    Transferred:
+      properties:
+        community_id: {type: string}
+        new_owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        status: {type: string, description: status is transferred or already_owner.}
+        previous_owner: {type: string, pattern: '^[0-9a-f]{64}$'}
+      type: object
+      required: [community_id, new_owner_pubkey, status]
+      description: Transferred is the result of a transfer.
+    Triggered:
+      properties:
+        run_id: {type: string, format: uuid}
+        workflow_id: {type: string, format: uuid}
+        status: {$ref: '#/components/schemas/RunStatus'}
+      type: object
+      required: [run_id, workflow_id, status]
+      description: Triggered identifies the run that a request started.
+    Unread:
+      properties:
+        channel: {type: string}
+        thread:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: thread is the ID of the thread's root, or zero for the top level.
+        unread:
+          type: integer
+          description: unread includes mentions. Both stop at MaxUnreadCount.
+        mentions: {type: integer}
+        first_unread: {type: string, pattern: '^[0-9a-f]{64}$'}
+        last_unread: {type: string, pattern: '^[0-9a-f]{64}$'}
+        mention_ids:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: mention_ids lists the newest unread mentions, oldest first.
+      type: object
+      required: [channel, unread, mentions, first_unread, last_unread, mention_ids]
+      description: Unread describes the unread messages of a timeline.
+    UnreadSummary:
+      properties:
+        channels: {items: {$ref: '#/components/schemas/Unread'}, type: array}
+        threads: {items: {$ref: '#/components/schemas/Unread'}, type: array}
+        following:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: following lists the roots of the threads whose replies count, whether or not any are unread.
+      type: object
+      required: [channels, threads, following]
+      description: UnreadSummary lists the timelines that have unread messages, most recent first.
+    Usage:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
         blobs: {type: integer}
         bytes: {type: integer}
         quota: {type: integer}
-        keys: {type: array, items: {$ref: "#/components/schemas/Usage"}}
-    MediaSettings:
+        keys: {items: {$ref: '#/components/schemas/Usage'}, type: array}
       type: object
-      properties: {downloads: {enum: [auto, members, public]}, attachments: {enum: [local, any]}}
-    Replica:
+      required: [blobs, bytes, quota]
+      description: Usage is the storage that a community or one of its keys uses.
+    Validation:
+      properties: {problems: {items: {$ref: '#/components/schemas/Problem'}, type: array}}
       type: object
+      required: [problems]
+      description: Validation lists the first problem of a definition, if it has one.
+    Webhook:
       properties:
-        id: {type: string}
-        service: {type: string}
-        host: {type: string}
-        version: {type: string}
-        state: {enum: [starting, ready, draining, unresponsive]}
-        start_time: {type: string, format: date-time}
-        time: {type: string, format: date-time}
-        dependencies:
-          type: array
-          items: {type: object, properties: {name: {type: string}, error: {type: string}}}
-        stats: {type: object}
-    Community:
-      type: object
-      properties:
-        community_id: {type: string}
-        hosts: {type: array, items: {type: string}}
+        id: {type: string, format: uuid}
+        channel: {type: string}
         name: {type: string}
-        access: {enum: [open, closed, public]}
-        members: {type: integer}
-        created_at: {$ref: "#/components/schemas/UnixTime"}
-        archived_at: {type: [integer, "null"]}
-        deleting: {type: boolean}
-    OwnedCommunity:
+        creator:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: creator is the user whose permissions apply to the webhook's messages.
+        created_at: {type: integer}
+        last_posted_at:
+          type: integer
+          description: last_posted_at is 0 if the webhook has never posted.
+        paused:
+          type: boolean
+          description: paused is set while the channel is archived or the creator cannot post there as an admin.
+        url:
+          type: string
+          description: url contains secret. Both are set only in the response that creates the webhook.
+        secret:
+          type: string
+          description: secret also works as a Bearer token, and is the key of GitHub's signatures.
       type: object
-      required: [owner_pubkey]
-      properties: {host: {type: string}, community_id: {type: string}, owner_pubkey: {type: string}}
+      required: [id, channel, name, creator, created_at, last_posted_at, paused]
+      description: Webhook describes an incoming webhook. Times are in Unix seconds.
+    WebhookList:
+      properties:
+        webhooks:
+          items: {$ref: '#/components/schemas/Webhook'}
+          type: array
+          description: webhooks is sorted oldest first.
+      type: object
+      required: [webhooks]
+      description: WebhookList lists webhooks.
+    WebhookRequest:
+      properties:
+        channel:
+          type: string
+          description: channel is the ID of a channel that the caller owns or administers.
+        name:
+          type: string
+          description: name is shown as the author of the webhook's messages.
+      type: object
+      required: [channel, name]
+      description: WebhookRequest describes a webhook to create.
+    WorkflowSecret:
+      properties:
+        name: {type: string}
+        origin:
+          type: string
+          description: origin is the only scheme, host and port to which the secret is sent.
+        updated_at: {type: integer, description: updated_at is in Unix seconds.}
+      type: object
+      required: [name, origin, updated_at]
+      description: WorkflowSecret describes a stored secret. No API returns its value.
+    WorkflowState:
+      properties:
+        suspended:
+          type: boolean
+          description: suspended reports whether a channel admin has disabled the workflow.
+        secrets:
+          items: {$ref: '#/components/schemas/WorkflowSecret'}
+          type: array
+          description: secrets is sorted by name. It is empty for all users except the workflow's owner.
+      type: object
+      required: [suspended, secrets]
+      description: WorkflowState is what a workflow's definition does not show.
+  securitySchemes:
+    apiToken:
+      description: An API token with one of the scopes.
+      scheme: bearer
+      type: http
+    blossom:
+      description: A kind 24242 event in base64 (BUD-11).
+      scheme: Nostr
+      type: http
+    nip98:
+      description: A kind 27235 event in base64 (NIP-98).
+      scheme: Nostr
+      type: http

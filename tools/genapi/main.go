@@ -1,0 +1,94 @@
+// Command genapi writes the OpenAPI file from the declarations in pkg/api:
+//
+//	genapi [ROOT]
+//
+// Types come from reflection. Names and descriptions come from the source's comments, and the version
+// from the chart.
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Paths relative to the root of the repository.
+const (
+	outputFile = "services/docs/reference/openapi.yaml"
+	chartFile  = "charts/apiary/Chart.yaml"
+)
+
+func main() {
+	flag.Parse()
+	root := cmp.Or(flag.Arg(0), ".")
+	text, err := generate(root)
+	if err == nil {
+		err = os.WriteFile(filepath.Join(root, outputFile), []byte(text), 0o644) //nolint:gosec // part of the repository
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "genapi:", err)
+		os.Exit(1)
+	}
+}
+
+func generate(root string) (string, error) {
+	var chart struct {
+		Version string `yaml:"appVersion"`
+	}
+	data, err := os.ReadFile(filepath.Join(root, chartFile)) //nolint:gosec // part of the repository
+	if err != nil {
+		return "", err
+	}
+	if err := yaml.Unmarshal(data, &chart); err != nil {
+		return "", fmt.Errorf("read %s: %w", chartFile, err)
+	}
+	src, err := readSource(root)
+	if err != nil {
+		return "", err
+	}
+	doc, err := newDocument(src, strings.TrimPrefix(chart.Version, "v"))
+	if err != nil {
+		return "", err
+	}
+	return toYAML(doc)
+}
+
+// toYAML goes through JSON, because schemas marshal only to that.
+func toYAML(v any) (string, error) {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return "", err
+	}
+	var root yaml.Node
+	if err := yaml.Unmarshal(data, &root); err != nil {
+		return "", err
+	}
+	restyle(&root)
+	var text strings.Builder
+	text.WriteString("# Generated from pkg/api by \"make gen\". Do not edit.\n")
+	e := yaml.NewEncoder(&text)
+	e.SetIndent(2)
+	err = e.Encode(&root)
+	return text.String(), err
+}
+
+// maxInline is the length up to which a collection stays on one line.
+const maxInline = 70
+
+// restyle removes JSON's quotes, and breaks long collections into lines. It returns the node's length.
+func restyle(n *yaml.Node) int {
+	length := len(n.Value)
+	for _, child := range n.Content {
+		length += restyle(child) + len(", ")
+	}
+	if n.Kind == yaml.ScalarNode || length > maxInline {
+		n.Style = 0
+	}
+	return length
+}
