@@ -109,3 +109,67 @@ const (
 	// SignInEnforced (409) means that the community must stay closed while it requires company sign-in.
 	SignInEnforced Code = "sign_in_enforced"
 )
+
+// Codes for a user's standing.
+const (
+	// ClockSkew (401) means that the authentication event is too old or from the future.
+	ClockSkew Code = "clock_skew"
+	// Banned (403) means that the user is banned from the community, or that their key was replaced.
+	Banned Code = "banned"
+	// SignInRequired (403) means that the user must sign in with their company account again.
+	SignInRequired Code = "sign_in_required"
+	// UserTimedOut (403) means that a moderator timed the user out. The message ends with the time at
+	// which the timeout expires, in Unix seconds.
+	UserTimedOut Code = "user_timed_out"
+	// ChannelAccessRevoked closes a subscription whose reader lost access to one of its channels.
+	ChannelAccessRevoked Code = "channel_access_revoked"
+)
+
+// Codes for rejected events. The status of a rejected event follows from its NIP-01 prefix, as in Buzz.
+// It can therefore be 400 even if the code is that of a refusal.
+const (
+	// TimestampOutOfRange means that the event's created_at is too far from the relay's time.
+	TimestampOutOfRange Code = "timestamp_out_of_range"
+	// KindNotAccepted means that the community does not accept the event's kind.
+	KindNotAccepted Code = "kind_not_accepted"
+	// StaleVersion means that the command is based on a version that was replaced.
+	StaleVersion Code = "stale_version"
+	// ChannelMembershipRequired means that the user is not in the channel, or that it does not exist.
+	ChannelMembershipRequired Code = "channel_membership_required"
+	// ChannelOwnerRequired means that only the channel's owners may do this.
+	ChannelOwnerRequired Code = "channel_owner_required"
+	// ChannelInviteRequired means that joining needs an invite code, or that the channel does not exist.
+	ChannelInviteRequired Code = "channel_invite_required"
+	// ChannelArchived means that the channel is read-only.
+	ChannelArchived Code = "channel_archived"
+	// LastOwner means that the change would leave the channel without an owner.
+	LastOwner Code = "last_owner"
+	// TooManyParticipants means that a conversation would have more than nine participants.
+	TooManyParticipants Code = "too_many_participants"
+	// AlreadyMember means that the target is already a member of the community, with another role.
+	AlreadyMember Code = "already_member"
+	// TargetNotMember means that the target is not a member of the community.
+	TargetNotMember Code = "target_not_member"
+	// TargetNotInChannel means that the target is not a member of the channel.
+	TargetNotInChannel Code = "target_not_in_channel"
+	// TargetProtected means that the command cannot apply to its author or to an owner.
+	TargetProtected Code = "target_protected"
+	// TargetBanned means that the target's ban must be lifted first.
+	TargetBanned Code = "target_banned"
+	// TargetOwnerBanned means that the target is an agent whose owner's ban must be lifted first.
+	TargetOwnerBanned Code = "target_owner_banned"
+	// TargetEventNotFound means that the target event is missing, hidden or not the author's to delete.
+	TargetEventNotFound Code = "target_event_not_found"
+	// ParentNotFound means that the event replies to one that is missing or hidden.
+	ParentNotFound Code = "parent_not_found"
+	// ReactionExists means that the author has already added this reaction.
+	ReactionExists Code = "reaction_exists"
+	// AgentNotAddable means that the agent lets nobody add it to channels.
+	AgentNotAddable Code = "agent_not_addable"
+	// AgentOwnerRequired means that the agent lets only its owner add it to channels.
+	AgentOwnerRequired Code = "agent_owner_required"
+	// ApproverRequired means that the author is not one of the request's approvers.
+	ApproverRequired Code = "approver_required"
+	// SuccessorRequired means that the transfer must name the new key.
+	SuccessorRequired Code = "successor_required"
+)
