@@ -78,7 +78,9 @@ func PrepareError(h http.Header, err error) (status int) {
 }
 
 // NotFound responds to a request for an unknown host or path.
-func NotFound(w http.ResponseWriter, _ *http.Request) { Fail(w, fault.New(fault.NotFound, "")) }
+func NotFound(w http.ResponseWriter, _ *http.Request) {
+	Fail(w, fault.New(fault.NotFound, "").WithCode(errcode.UnknownRoute))
+}
 
 // printableASCII replaces the characters that are not safe in a header value.
 func printableASCII(r rune) rune {

@@ -5,12 +5,16 @@
 // authenticates with NIP-42 over WebSocket and NIP-98 over HTTP, and verifies every event that it
 // receives. To act as a user's agent (NIP-OA), put the tag from auth.Attest in Config.AuthTags.
 //
+// A Client is also an [api.Client], so it can call every operation of the HTTP API:
+//
+//	list, err := api.ListGroups.Call(ctx, client, api.GroupQuery{})
+//
 // # Retries
 //
 // Calls retry temporary failures with exponential backoff, waiting at least as long as the relay
 // asks, until their context is done. There are two exceptions. Reads fail immediately if the Client
-// has never reached the relay, which usually means a wrong URL. HTTP writes that are not idempotent
-// are retried only after a rate limit.
+// has never reached the relay, which usually means a wrong URL. HTTP operations that change
+// something are retried only after a rate limit.
 //
 // Messages, names and errors contain untrusted text. Remove control characters before writing them
 // to a terminal.
@@ -28,6 +32,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -200,19 +205,12 @@ func (c *Client) Publish(ctx context.Context, event *nostr.Event) (Receipt, erro
 	return receipt, err
 }
 
-// Call sends a signed request to a route that has no method of its own. request, unless nil, is
-// sent as JSON, and the JSON response is decoded into result.
-func (c *Client) Call(ctx context.Context, method, path string, request, result any) (err error) {
-	retryable := c.canRetryRead
-	body := []byte(nil)
-	if method != http.MethodGet {
-		retryable = isRateLimited
-		body = []byte{} // the token must cover even an empty body
+// Send implements [api.Client]. Use it through an operation, as in api.ListGroups.Call(ctx, c, query).
+// Events in the response are not verified.
+func (c *Client) Send(ctx context.Context, request api.Request, result any) error {
+	retryable := isRateLimited
+	if request.Route.Method() == http.MethodGet || request.Route.ReadOnly {
+		retryable = c.canRetryRead
 	}
-	if request != nil {
-		if body, err = json.Marshal(request); err != nil {
-			return err
-		}
-	}
-	return c.Retry(ctx, retryable, func() error { return c.http.Call(ctx, method, path, body, result) })
+	return c.Retry(ctx, retryable, func() error { return c.http.Send(ctx, request, result) })
 }

@@ -2,8 +2,8 @@ package sdk
 
 import (
 	"context"
-	"net/http"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -19,6 +19,6 @@ type Info struct {
 
 // Info returns the relay's information document.
 func (c *Client) Info(ctx context.Context) (info Info, err error) {
-	err = c.Call(ctx, http.MethodGet, "/info", nil, &info)
+	err = c.Send(ctx, api.Request{Route: api.GetInfo, Path: api.GetInfo.Path()}, &info)
 	return info, err
 }

@@ -2,44 +2,16 @@ package sdk
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"regexp"
 	"strings"
-	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
-
-// InviteOptions limits an invite code. The zero value uses the relay's defaults.
-type InviteOptions struct {
-	// TTL is how long the code is valid, rounded down to seconds.
-	TTL time.Duration
-	// MaxUses is the maximum number of keys that can join with the code. Nil means unlimited.
-	MaxUses *uint32
-	// Role is "member" or "guest". The default is "member".
-	Role string
-}
-
-// Invite creates an invite code for the community (NIP-43). It requires an owner or admin.
-func (c *Client) Invite(ctx context.Context, opts InviteOptions) (string, error) {
-	request := struct {
-		TTL     *int64  `json:"ttl_secs,omitempty"`
-		MaxUses *uint32 `json:"max_uses,omitempty"`
-		Role    string  `json:"role,omitempty"`
-	}{MaxUses: opts.MaxUses, Role: opts.Role}
-	if opts.TTL > 0 {
-		request.TTL = new(int64(opts.TTL / time.Second))
-	}
-	var response struct {
-		Code string `json:"code"`
-	}
-	err := c.Call(ctx, http.MethodPost, "/api/invites", request, &response)
-	return response.Code, err
-}
 
 // Policy describes the terms that a user must accept before joining with an invite.
 type Policy struct {
@@ -74,13 +46,6 @@ func (e *PolicyError) Error() string {
 	return "the accepted version is not the current join policy"
 }
 
-// Error codes of the join policy API.
-const (
-	policyRequired      = "join_policy_required"
-	policyNotAccepted   = "join_policy_not_accepted"
-	policyNotConfigured = "join_policy_not_configured"
-)
-
 var errPolicyChanged = errors.New("the join policy just changed; try again in a few seconds")
 
 // validVersion excludes shell syntax and flags, because users copy the version into a command.
@@ -89,9 +54,9 @@ var validVersion = regexp.MustCompile(`^[\w.][\w.-]{0,127}$`)
 // Join redeems an invite code (NIP-43). The error wraps a *PolicyError if the relay has a join
 // policy that acceptance does not satisfy.
 func (c *Client) Join(ctx context.Context, code string, acceptance Acceptance) error {
-	api := client.NewHTTP(Config{URL: c.cfg.URL, Addr: c.cfg.Addr, DialContext: c.cfg.DialContext}) // unsigned
-	defer api.Close()
-	receipt, err := acceptPolicy(ctx, api, code, acceptance)
+	unsigned := client.NewHTTP(Config{URL: c.cfg.URL, Addr: c.cfg.Addr, DialContext: c.cfg.DialContext})
+	defer unsigned.Close()
+	receipt, err := acceptPolicy(ctx, unsigned, code, acceptance)
 	if err != nil {
 		return fmt.Errorf("accept join policy: %w", err)
 	}
@@ -100,13 +65,13 @@ func (c *Client) Join(ctx context.Context, code string, acceptance Acceptance) e
 		request.Tags = append(request.Tags, nostr.Tag{"policy_receipt", receipt})
 	}
 	_, joinErr := c.Publish(ctx, request)
-	if !rejectedWith(joinErr, policyRequired) {
+	if !rejectedWith(joinErr, errcode.JoinPolicyRequired) {
 		return joinErr
 	}
 	if receipt != "" {
 		return errPolicyChanged
 	}
-	policy, err := fetchPolicy(ctx, api)
+	policy, err := fetchPolicy(ctx, unsigned)
 	if err != nil {
 		return fmt.Errorf("fetch join policy: %w", err)
 	}
@@ -123,23 +88,17 @@ func LeaveCommunity() *nostr.Event {
 	return event
 }
 
-func rejectedWith(err error, code string) bool {
+// rejectedWith reports whether err has one of Buzz's codes. Buzz and a WebSocket's OK have no field for
+// it, and end the message with it instead.
+func rejectedWith(err error, code errcode.Code) bool {
 	rejected, ok := errors.AsType[*client.RejectedError](err)
-	return ok && strings.HasSuffix(rejected.Message, code)
+	return ok && (rejected.Code == code || strings.HasSuffix(rejected.Message, string(code)))
 }
 
 // fetchPolicy returns the relay's join policy, or nil if it has none.
-func fetchPolicy(ctx context.Context, api *client.HTTPClient) (*Policy, error) {
-	var response struct {
-		Policy *struct {
-			Terms       string `json:"terms_markdown"`
-			Privacy     string `json:"privacy_markdown"`
-			RequiresAge bool   `json:"age_attestation_required"`
-			Version     string `json:"version"`
-		} `json:"policy"`
-	}
+func fetchPolicy(ctx context.Context, relay *client.HTTPClient) (*Policy, error) {
 	// Other relay implementations do not have this route.
-	err := api.Call(ctx, http.MethodGet, "/api/join-policy", nil, &response)
+	response, err := api.GetJoinPolicy.Call(ctx, relay, api.Empty{})
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return nil, err
 	}
@@ -152,41 +111,33 @@ func fetchPolicy(ctx context.Context, api *client.HTTPClient) (*Policy, error) {
 	}
 	policy := &Policy{Version: p.Version, RequiresAge: p.RequiresAge}
 	if p.Terms != "" {
-		policy.TermsURL = api.URL("/terms")
+		policy.TermsURL = relay.URL(api.GetTerms.Path())
 	}
 	if p.Privacy != "" {
-		policy.PrivacyURL = api.URL("/privacy")
+		policy.PrivacyURL = relay.URL(api.GetPrivacy.Path())
 	}
 	return policy, nil
 }
 
 // acceptPolicy submits an acceptance and returns the receipt to present with the code. The receipt
 // is empty if the user accepted nothing or the relay has no policy.
-func acceptPolicy(ctx context.Context, api *client.HTTPClient, code string, a Acceptance) (string, error) {
+func acceptPolicy(ctx context.Context, relay *client.HTTPClient, code string, a Acceptance) (string, error) {
 	if a.Version == "" {
 		return "", nil
 	}
-	policy, err := fetchPolicy(ctx, api)
+	policy, err := fetchPolicy(ctx, relay)
 	if policy == nil {
 		return "", err
 	}
 	if policy.Version != a.Version || policy.RequiresAge && !a.AgeConfirmed {
 		return "", &PolicyError{Policy: *policy, Acceptance: a}
 	}
-	body, err := json.Marshal(map[string]any{
-		"code": code, "policy_version": a.Version, "age_confirmed": a.AgeConfirmed,
-	})
-	if err != nil {
-		return "", err
-	}
-	var response struct {
-		Receipt string `json:"receipt"`
-	}
-	err = api.Call(ctx, http.MethodPost, "/api/invites/accept-policy", body, &response)
+	accepted := api.PolicyAcceptance{Code: code, Version: a.Version, AgeConfirmed: a.AgeConfirmed}
+	response, err := api.AcceptJoinPolicy.Call(ctx, relay, accepted)
 	switch {
-	case rejectedWith(err, policyNotConfigured):
+	case rejectedWith(err, errcode.JoinPolicyNotConfigured):
 		return "", nil
-	case rejectedWith(err, policyNotAccepted):
+	case rejectedWith(err, errcode.JoinPolicyNotAccepted):
 		return "", errPolicyChanged
 	}
 	return response.Receipt, err

@@ -8,7 +8,6 @@ import (
 	"hash"
 	"io"
 	"iter"
-	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
@@ -109,39 +108,9 @@ func (c *Client) DeleteBlob(ctx context.Context, blob blossom.Hash) error {
 	return c.explainNotFound(err, "you have no such upload")
 }
 
-// BlockBlob removes a blob and prevents it from being uploaded again. It requires an admin.
-func (c *Client) BlockBlob(ctx context.Context, blob blossom.Hash) error {
-	return c.Call(ctx, http.MethodPut, "/api/media/blocked/"+blob.String(), nil, &struct{}{})
-}
-
-// UnblockBlob allows a blocked blob to be uploaded again. It requires an admin.
-func (c *Client) UnblockBlob(ctx context.Context, blob blossom.Hash) error {
-	err := c.Call(ctx, http.MethodDelete, "/api/media/blocked/"+blob.String(), nil, &struct{}{})
-	return c.explainNotFound(err, "the file is not blocked")
-}
-
-// MediaUsage returns the storage used by the community and its largest users. It requires an admin.
-func (c *Client) MediaUsage(ctx context.Context) (usage blossom.Usage, err error) {
-	err = c.Call(ctx, http.MethodGet, "/api/media/usage", nil, &usage)
-	return usage, err
-}
-
-// MediaSettings applies the non-empty fields of update, if any, and returns the community's media
-// policy. It requires an admin.
-func (c *Client) MediaSettings(ctx context.Context, update blossom.Settings) (s blossom.Settings, err error) {
-	method := http.MethodGet
-	request := any(nil)
-	if update != (blossom.Settings{}) {
-		method = http.MethodPut
-		request = update
-	}
-	err = c.Call(ctx, method, "/api/media/settings", request, &s)
-	return s, err
-}
-
-// explainNotFound replaces a 404 error, which would otherwise look like an unknown community.
+// explainNotFound replaces the message of a missing blob, which names no resource.
 func (c *Client) explainNotFound(err error, message string) error {
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, ErrNotFound) && !errors.Is(err, ErrNoCommunity) {
 		return alsoError{errors.New(message + " at " + c.cfg.URL), ErrNotFound}
 	}
 	return err

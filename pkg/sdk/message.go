@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -166,33 +167,25 @@ func (w *window) add(events []Event) {
 // Search returns up to limit messages, best match first. The query supports "phrases", OR, -word,
 // word*, from:USER, in:CHANNEL, before:DATE, after:DATE and has:link.
 func (c *Client) Search(ctx context.Context, query string, limit int) ([]Message, error) {
-	type part struct {
-		Text string `json:"text"`
-	}
 	var events []Event
 	var snippets []string
-	request := map[string]any{"query": query, "kinds": messageKinds}
+	request := api.SearchRequest{Query: query, Kinds: messageKinds}
 	for more := true; more && len(events) < limit; {
-		var response struct {
-			Hits []struct {
-				Event   Event  `json:"event"`
-				Snippet []part `json:"snippet"`
-			} `json:"hits"`
-			Next string `json:"next_cursor"`
-		}
-		request["limit"] = min(limit-len(events), searchPageSize)
-		if err := c.read(ctx, "/search", request, &response); err != nil {
+		request.Limit = min(limit-len(events), searchPageSize)
+		page, err := api.SearchText.Call(ctx, c, request)
+		if err != nil {
 			return nil, err
 		}
-		for _, hit := range response.Hits {
-			if hit.Event.Event == nil {
-				return nil, errors.New("search result has no event")
+		for _, hit := range page.Hits {
+			var event Event
+			if err := event.UnmarshalJSON(hit.Event); err != nil {
+				return nil, err
 			}
-			events = append(events, hit.Event)
-			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(p part) string { return p.Text }), ""))
+			events = append(events, event)
+			snippets = append(snippets, strings.Join(convert(hit.Snippet, func(f api.Fragment) string { return f.Text }), ""))
 		}
-		request["cursor"] = response.Next
-		more = response.Next != ""
+		request.Cursor = page.NextCursor
+		more = page.NextCursor != ""
 	}
 	messages, err := c.render(ctx, events)
 	for i := range messages {

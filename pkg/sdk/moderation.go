@@ -29,12 +29,6 @@ func RevokeAgent(agent nostr.PubKey) *nostr.Event {
 	return newCommand(nostr.KindRevokeAgent, "p", agent.String())
 }
 
-// AllowWebhooks builds a command that allows or forbids outgoing webhooks in the community's
-// workflows. It requires a moderator.
-func AllowWebhooks(allow bool) *nostr.Event {
-	return newCommand(nostr.KindRelaySetProfile, "outgoing_webhooks", strconv.FormatBool(allow))
-}
-
 // Timeout builds a command that prevents a user from posting for up to 365 days.
 func Timeout(user nostr.PubKey, duration time.Duration, reason string) *nostr.Event {
 	return newCommand(nostr.KindTimeout, "p", user.String(), "expiration", expiration(duration), "reason", reason)

@@ -3,12 +3,13 @@ package sdk
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"iter"
 	"math"
-	"net/http"
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -119,14 +120,16 @@ func (c *Client) supersede(ctx context.Context, previous nostr.Filter, event *no
 	return c.Publish(ctx, event)
 }
 
-// read posts a request that has no side effects.
-func (c *Client) read(ctx context.Context, path string, request, result any) error {
-	return c.Retry(ctx, c.canRetryRead, func() error { return c.Call(ctx, http.MethodPost, path, request, result) })
-}
-
 // queryExtended runs a filter that uses the extensions of POST /query.
 func (c *Client) queryExtended(ctx context.Context, filter map[string]any) (events []Event, err error) {
-	err = c.read(ctx, "/query", []any{filter}, &events)
+	filters, err := json.Marshal([]any{filter})
+	if err != nil {
+		return nil, err
+	}
+	response, err := api.QueryEvents.Call(ctx, c, filters)
+	if err == nil {
+		err = json.Unmarshal(response, &events)
+	}
 	return events, err
 }
 

@@ -4,43 +4,34 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Unread summarizes what the user has not read, in all channels or in up to 100 given ones.
-func (c *Client) Unread(ctx context.Context, channels ...string) (summary api.UnreadSummary, err error) {
-	path := "/api/unread"
-	if len(channels) > 0 {
-		path += "?" + url.Values{"channel": channels}.Encode()
-	}
-	err = c.Call(ctx, http.MethodGet, path, nil, &summary)
-	return summary, err
-}
-
-// Mark moves up to 100 of the user's read positions, and returns what remains unread in their
-// channels. It skips marks that refer to anything missing or hidden. The user's other devices receive
-// a nostr.KindReadPositions event.
-func (c *Client) Mark(ctx context.Context, marks ...api.Mark) (summary api.UnreadSummary, err error) {
-	err = c.Call(ctx, http.MethodPost, "/api/read", api.ReadUpdate{Marks: marks}, &summary)
-	return summary, err
+// TimelinePage is an [api.HistoryPage] with verified events.
+type TimelinePage struct {
+	Messages []Event `json:"messages"`
+	Related  []Event `json:"related"`
+	HasOlder bool    `json:"has_older"`
+	HasNewer bool    `json:"has_newer"`
 }
 
 // Timeline returns a page of a channel or thread in arrival order, which is the order of read
 // positions. It returns ErrNotFound if the channel or the anchor is missing or hidden.
-func (c *Client) Timeline(ctx context.Context, request api.HistoryRequest) (page api.HistoryPage[Event], err error) {
-	err = c.read(ctx, "/api/history", request, &page)
+func (c *Client) Timeline(ctx context.Context, request api.HistoryRequest) (page TimelinePage, err error) {
+	encoded, err := api.GetHistory.Encode(request)
+	if err == nil {
+		err = c.Send(ctx, encoded, &page)
+	}
 	return page, err
 }
 
 // UnreadMessages returns up to limit (at most 100) messages of a timeline, starting with the first
 // unread one. It does not mark them read.
 func (c *Client) UnreadMessages(ctx context.Context, in api.Timeline, limit int) ([]Message, error) {
-	summary, err := c.Unread(ctx, in.Channel)
+	summary, err := api.GetUnread.Call(ctx, c, api.UnreadQuery{Channels: []string{in.Channel}})
 	timelines := slices.Concat(summary.Channels, summary.Threads)
 	i := slices.IndexFunc(timelines, func(u api.Unread) bool { return u.Timeline == in })
 	if i < 0 {

@@ -40,6 +40,8 @@ const (
 const (
 	// UnknownParameter (400) means that the operation has no such query parameter or body field.
 	UnknownParameter Code = "unknown_parameter"
+	// UnknownRoute (404) means that no community has the hostname, or that no operation has the path.
+	UnknownRoute Code = "unknown_route"
 	// MethodNotAllowed (405) means that the path does not support the method.
 	MethodNotAllowed Code = "method_not_allowed"
 	// UploadTooSlow (408) means that the body stopped arriving.

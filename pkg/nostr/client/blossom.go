@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 )
@@ -40,13 +41,13 @@ func (c Config) BlossomAuthorization(verb blossom.Verb, hash blossom.Hash) (stri
 
 // Upload streams a blob with the given size and hash. verb is blossom.Upload to store it unchanged,
 // or blossom.Media to have its metadata stripped. If the relay cannot do that, it stores the blob
-// unchanged and sets the descriptor's Warning. Errors are as for [HTTPClient.Call].
+// unchanged and sets the descriptor's Warning. Errors are as for [HTTPClient.Send].
 func (c *HTTPClient) Upload(
 	ctx context.Context, verb blossom.Verb, body io.Reader, size int64, hash blossom.Hash,
 ) (d blossom.Descriptor, err error) {
-	path := "/upload"
+	path := api.UploadBlob.Path()
 	if verb == blossom.Media {
-		path = "/media?fallback=original"
+		path = api.UploadMedia.Path() + "?fallback=original"
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPut, c.URL(path), io.NopCloser(body))
 	if err != nil {

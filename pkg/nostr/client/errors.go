@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
 
@@ -31,7 +32,7 @@ var (
 	ErrInvalid     = errors.New("invalid request")
 	ErrRateLimited = errors.New("rate limited")
 	ErrNotFound    = errors.New("not found")
-	// ErrNoCommunity is an ErrNotFound that names no resource, so the host or route is unknown.
+	// ErrNoCommunity is an ErrNotFound for an unknown host or path, which the relay does not tell apart.
 	ErrNoCommunity = errors.New("no such community")
 )
 
@@ -67,6 +68,8 @@ func RetryAfter(err error) time.Duration {
 // RejectedError is an explicit rejection by the relay: a negative OK, a CLOSED, or an HTTP error
 // with a reason.
 type RejectedError struct {
+	// Code is empty if the relay sent none, as over WebSocket.
+	Code errcode.Code
 	// Message is the relay's reason, including any NIP-01 prefix such as "restricted:".
 	Message string
 	// StatusCode is the HTTP status, or 0 for a rejection received over WebSocket.
@@ -82,7 +85,7 @@ func (e *RejectedError) Error() string { return e.Message }
 func (e *RejectedError) Is(target error) bool {
 	prefix, _, _ := strings.Cut(e.Message, ":")
 	return target == cmp.Or(prefixClasses[prefix], statusClasses[e.StatusCode]) ||
-		target == ErrNoCommunity && e.Message == "not found"
+		target == ErrNoCommunity && e.Code == errcode.UnknownRoute
 }
 
 // Temporary reports whether the same request may succeed later.

@@ -99,19 +99,18 @@ func (c *HTTPClient) Do(ctx context.Context, method, path string, header http.He
 	return Response{StatusCode: resp.StatusCode, Header: resp.Header, Body: data}, nil
 }
 
-// Call sends a JSON body, which may be nil, and decodes a 2xx JSON response into result. An error
-// response of the form {"error": reason} is a *RejectedError, wrapped with ErrAuth for status 401.
-// Any other response is a *StatusError.
-func (c *HTTPClient) Call(ctx context.Context, method, path string, body []byte, result any) error {
-	return c.call(ctx, method, path, "application/json", body, result)
-}
-
-func (c *HTTPClient) call(ctx context.Context, method, path, contentType string, body []byte, result any) error {
+// Send implements [api.Client]. An error response in the form of [api.Error] is a *RejectedError,
+// wrapped with ErrAuth for status 401. Any other response without a 2xx status is a *StatusError.
+func (c *HTTPClient) Send(ctx context.Context, request api.Request, result any) error {
+	method := request.Route.Method()
+	body := request.Body
 	var header http.Header
 	if body != nil {
-		header = http.Header{"Content-Type": {contentType}}
+		header = http.Header{"Content-Type": {request.ContentType()}}
+	} else if method != http.MethodGet {
+		body = []byte{} // the token must cover even an empty body
 	}
-	resp, err := c.Do(ctx, method, path, header, body)
+	resp, err := c.Do(ctx, method, request.Path, header, body)
 	if err != nil {
 		return err
 	}
@@ -124,24 +123,12 @@ func (c *HTTPClient) call(ctx context.Context, method, path, contentType string,
 	return nil
 }
 
-// Send implements api.Client. It has the errors of [HTTPClient.Call].
-func (c *HTTPClient) Send(ctx context.Context, request api.Request, result any) error {
-	body := request.Body
-	if body == nil && request.Route.Method() != http.MethodGet {
-		body = []byte{} // the token must cover even an empty body
-	}
-	return c.call(ctx, request.Route.Method(), request.Path, request.ContentType(), body, result)
-}
-
 func responseError(resp Response) error {
-	var body struct {
-		Error   string `json:"error"`
-		Message string `json:"message"` // set if Error is only a code
-	}
+	var body api.Error
 	if json.Unmarshal(resp.Body, &body) != nil || body.Error == "" {
 		return &StatusError{resp}
 	}
-	rejected := &RejectedError{Message: cmp.Or(body.Message, body.Error), StatusCode: resp.StatusCode}
+	rejected := &RejectedError{Code: body.Code, Message: cmp.Or(body.Message, body.Error), StatusCode: resp.StatusCode}
 	rejected.retryAfter = resp.Header.Get("Retry-After")
 	if resp.StatusCode == http.StatusUnauthorized {
 		return fmt.Errorf("%w: %w", ErrAuth, rejected)
@@ -151,11 +138,8 @@ func responseError(resp Response) error {
 
 // Publish is like [Client.Publish] but uses POST /events.
 func (c *HTTPClient) Publish(ctx context.Context, event *nostr.Event) (string, error) {
-	var verdict struct {
-		Accepted bool   `json:"accepted"`
-		Message  string `json:"message"`
-	}
-	if err := c.Call(ctx, http.MethodPost, "/events", event.AppendJSON(nil), &verdict); err != nil {
+	verdict, err := api.PublishEvent.Call(ctx, c, event.AppendJSON(nil))
+	if err != nil {
 		return "", err
 	}
 	if !verdict.Accepted {
@@ -173,9 +157,13 @@ func (c *HTTPClient) Query(ctx context.Context, filters ...nostr.Filter) ([]Even
 		}
 		body = filters[i].AppendJSON(body)
 	}
-	var results []json.RawMessage
-	if err := c.Call(ctx, http.MethodPost, "/query", append(body, ']'), &results); err != nil {
+	response, err := api.QueryEvents.Call(ctx, c, append(body, ']'))
+	if err != nil {
 		return nil, err
+	}
+	var results []json.RawMessage
+	if err := json.Unmarshal(response, &results); err != nil {
+		return nil, fmt.Errorf("decode response: %w", err)
 	}
 	var events []Event
 	for _, raw := range results {

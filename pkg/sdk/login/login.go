@@ -52,9 +52,9 @@ func Run(ctx context.Context, cfg sdk.Config, open func(page string)) (result Re
 	defer listener.Close()
 	relay := sdk.New(cfg)
 	defer relay.Close()
-	var started api.SignInStarted
 	start := api.SignInStart{Link: link, Port: uint16(listener.Addr().(*net.TCPAddr).Port)}
-	if err := relay.Call(ctx, http.MethodPost, api.StartPath, start, &started); err != nil {
+	started, err := api.StartSignIn.Call(ctx, relay, start)
+	if err != nil {
 		return result, err
 	}
 	if page, err := url.Parse(started.URL); err != nil || page.Scheme != "https" && page.Scheme != "http" {
@@ -68,7 +68,7 @@ func Run(ctx context.Context, cfg sdk.Config, open func(page string)) (result Re
 		return result, fmt.Errorf("the provider refused the sign-in: %q", answer.Get("error"))
 	}
 	finish := api.SignInFinish{Code: answer.Get("code"), State: started.State}
-	if err := relay.Call(ctx, http.MethodPost, api.FinishPath, finish, &result.SignInFinished); err != nil {
+	if result.SignInFinished, err = api.FinishSignIn.Call(ctx, relay, finish); err != nil {
 		return result, err
 	}
 	result.SecretKey = cfg.Key

@@ -7,14 +7,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
@@ -199,10 +198,8 @@ func activeKeys(ctx context.Context, c *sdk.Client) ([]nostr.PubKey, error) {
 // Event returns the only readable event whose ID starts with prefix, which must satisfy
 // [IsShortID]. The errors are those of [Channel].
 func Event(ctx context.Context, c *sdk.Client, prefix string) (nostr.ID, error) {
-	var response struct {
-		IDs []nostr.ID `json:"ids"`
-	}
-	if err := c.Call(ctx, http.MethodGet, "/api/ids/"+url.PathEscape(prefix), nil, &response); err != nil {
+	response, err := api.CompleteID.Call(ctx, c, api.IDPrefix{Prefix: prefix})
+	if err != nil {
 		return nostr.ID{}, err
 	}
 	matches := map[nostr.ID]string{}

@@ -28,6 +28,7 @@ type Commands struct {
 	SignIn    member.SignIn   `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
 	MCP       member.MCP      `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
 	Agent     member.Agent    `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`
+	Configure member.Settings `cmd:"" name:"settings" group:"Administer a community" help:"Show or change a community's settings."`
 	Audit     member.Audit    `cmd:"" group:"Administer a community" help:"Read, export and verify a community's audit log."`
 	Workflow  member.Workflow `cmd:"" group:"Work in a community" help:"Validate, deploy and operate workflows."`
 	Webhook   member.Webhook  `cmd:"" group:"Work in a community" help:"Manage the URLs at which other systems post to a channel."`
@@ -127,7 +128,11 @@ func (c *Commands) Report(err error, stderr io.Writer) (exitCode int, printed bo
 	if !c.JSON && !slices.Contains(flags, "--json") {
 		return int(code), false
 	}
-	_ = command.WriteJSON(stderr, command.Fields{"error": code.String(), "message": err.Error()})
+	fields := command.Fields{"error": code.String(), "message": err.Error()}
+	if relayCode := command.RelayCode(err); relayCode != "" {
+		fields["code"] = relayCode
+	}
+	_ = command.WriteJSON(stderr, fields)
 	return int(code), true
 }
 

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -60,4 +62,15 @@ func CodeOf(err error) Code {
 		return Unavailable
 	}
 	return Failed
+}
+
+// RelayCode returns the code with which a relay or service refused a request, or "" if err has none.
+func RelayCode(err error) errcode.Code {
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok {
+		return rejected.Code
+	}
+	if refused, ok := errors.AsType[*fault.Error](err); ok {
+		return fault.CodeOf(refused)
+	}
+	return ""
 }

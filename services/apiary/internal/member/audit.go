@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -24,19 +24,19 @@ type Audit struct {
 	Checkpoint auditCheckpointCmd `cmd:"" help:"Print the latest signed checkpoint. Any member can keep it to detect later changes."`
 }
 
-// pastTime is a flag for a time, a UTC date or a duration before now. It holds RFC 3339 text.
-type pastTime string
+// pastTime is a flag for a time, a UTC date or a duration before now.
+type pastTime time.Time
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (p *pastTime) UnmarshalText(text []byte) error {
 	var ago command.Duration
 	if ago.UnmarshalText(text) == nil {
-		*p = pastTime(time.Now().Add(-time.Duration(ago)).Format(time.RFC3339))
+		*p = pastTime(time.Now().Add(-time.Duration(ago)))
 		return nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {
 		if t, err := time.Parse(layout, string(text)); err == nil {
-			*p = pastTime(t.Format(time.RFC3339Nano))
+			*p = pastTime(t)
 			return nil
 		}
 	}
@@ -65,12 +65,11 @@ func (f *auditFlags) print(ctx context.Context, env command.Env, follow bool) er
 	} else if id, err := command.ParseID(object); err == nil {
 		object = id.String()
 	}
-	filter := url.Values{
-		"action": {f.Action}, "object": {object}, "channel": {f.Channel.ID},
-		"since": {string(f.Since)}, "until": {string(f.Until)},
+	filter := api.AuditQuery{
+		Action: f.Action, Object: object, Channel: f.Channel.ID, Since: time.Time(f.Since), Until: time.Time(f.Until),
 	}
 	if f.Actor.Text != "" {
-		filter.Set("actor", f.Actor.Key.String())
+		filter.Actor = f.Actor.Key.String()
 	}
 	return f.With(ctx, env, "read audit log", func(ctx context.Context, relay *sdk.Client) error {
 		p := &auditPrinter{log: auditlog.Client{HTTP: relay.HTTP()}, env: env, filter: filter, limit: f.Limit, follow: follow}

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -26,8 +24,8 @@ const auditPollInterval = time.Second
 type auditPrinter struct {
 	log    auditlog.Client
 	env    command.Env
-	filter url.Values // parameters of GET /audit/entries
-	limit  int        // maximum number of existing entries
+	filter api.AuditQuery
+	limit  int // maximum number of existing entries
 	follow bool
 	next   int64 // first sequence number that has not been examined
 }
@@ -47,14 +45,14 @@ func (p *auditPrinter) run(ctx context.Context, relay *sdk.Client) error {
 }
 
 // pending returns the query for the entries from p.next to the current end of the log.
-func (p *auditPrinter) pending(ctx context.Context) (query url.Values, end int64, err error) {
+func (p *auditPrinter) pending(ctx context.Context) (query api.AuditQuery, end int64, err error) {
 	_, head, err := p.log.Checkpoint(ctx, nil)
 	if err == nil && head.Size < p.next {
 		p.env.Notef("warning: the log shrank from %d to %d entries", p.next, head.Size)
 	}
-	query = maps.Clone(p.filter)
-	query.Set("from", strconv.FormatInt(p.next, 10))
-	query.Set("to", strconv.FormatInt(head.Size, 10))
+	query = p.filter
+	query.From = p.next
+	query.To = &head.Size
 	return query, head.Size, err
 }
 
@@ -64,8 +62,8 @@ func (p *auditPrinter) printLatest(ctx context.Context) error {
 	if err != nil || p.limit == 0 {
 		return err
 	}
-	query.Set("order", "desc")
-	query.Set("limit", strconv.Itoa(min(p.limit, api.MaxAuditPage)))
+	query.Order = "desc"
+	query.Limit = new(int64(min(p.limit, api.MaxAuditPage)))
 	var lines [][]byte
 	for line, err := range p.log.Entries(ctx, query) {
 		if err != nil {

@@ -41,7 +41,7 @@ type Client struct {
 	Delete    deleteCmd        `cmd:"" help:"Delete one of your events, or any event in a channel you administer."`
 	Upload    uploadCmd        `cmd:"" help:"Upload a file and print its URL."`
 	Download  downloadCmd      `cmd:"" help:"Download a file and verify its hash."`
-	Media     mediaCommands    `cmd:"" help:"Manage uploaded files and the community's media policy."`
+	Media     mediaCommands    `cmd:"" help:"Manage uploaded files."`
 	Channel   channelCommands  `cmd:"" help:"Manage channels and their members."`
 	DM        dmCommands       `cmd:"" name:"dm" help:"Manage direct message conversations."`
 	Huddle    huddleCommands   `cmd:"" help:"List, start and end huddles (voice rooms)."`

@@ -31,12 +31,12 @@ type groupArg struct {
 
 func (a *groupArg) handle() string { return strings.TrimPrefix(a.Handle, "@") }
 
-// change calls fn, and prints done with the handle in place of its verb.
-func (a *groupArg) change(
-	ctx context.Context, env command.Env, done string, fn func(context.Context, *sdk.Client) error,
+// changeGroup calls an operation, and prints done with the handle in place of its verb.
+func changeGroup[In any](
+	ctx context.Context, env command.Env, a *groupArg, done string, op api.Operation[In, api.Empty], in In,
 ) error {
 	return a.Do(ctx, env, "change group", func(ctx context.Context, relay *sdk.Client) error {
-		if err := fn(ctx, relay); err != nil {
+		if _, err := op.Call(ctx, relay, in); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"handle": a.handle()}, done, a.handle())
@@ -44,9 +44,8 @@ func (a *groupArg) change(
 }
 
 func (a *groupArg) update(ctx context.Context, env command.Env, u api.GroupUpdate) error {
-	return a.change(ctx, env, "Updated @%s.", func(ctx context.Context, relay *sdk.Client) error {
-		return relay.UpdateGroup(ctx, a.handle(), u)
-	})
+	u.Handle = a.handle()
+	return changeGroup(ctx, env, a, "Updated @%s.", api.UpdateGroup, u)
 }
 
 type groupListCmd struct {
@@ -56,11 +55,11 @@ type groupListCmd struct {
 
 func (c *groupListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list groups", func(ctx context.Context, relay *sdk.Client) error {
-		list, err := relay.Groups(ctx, c.Channel.ID)
+		list, err := api.ListGroups.Call(ctx, relay, api.GroupQuery{Channel: c.Channel.ID})
 		if err != nil {
 			return err
 		}
-		return command.List(env, list, []any{"HANDLE", "NAME", "SOURCE", "MEMBERS"}, func(g api.Group) []any {
+		return command.List(env, list.Groups, []any{"HANDLE", "NAME", "SOURCE", "MEMBERS"}, func(g api.Group) []any {
 			return []any{g.Handle, g.Name, g.Source, g.MemberCount}
 		})
 	})
@@ -72,7 +71,7 @@ type groupShowCmd struct {
 
 func (c *groupShowCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "read group", func(ctx context.Context, relay *sdk.Client) error {
-		g, err := relay.Group(ctx, c.handle())
+		g, err := api.GetGroup.Call(ctx, relay, api.GroupRef{Handle: c.handle()})
 		if err != nil {
 			return err
 		}
@@ -96,7 +95,7 @@ type groupCreateCmd struct {
 
 func (c *groupCreateCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create group", func(ctx context.Context, relay *sdk.Client) error {
-		g, err := relay.CreateGroup(ctx, api.GroupRequest{Handle: c.handle(), Name: c.Name, Claim: c.Claim})
+		g, err := api.CreateGroup.Call(ctx, relay, api.GroupRequest{Handle: c.handle(), Name: c.Name, Claim: c.Claim})
 		if err != nil {
 			return err
 		}
@@ -134,17 +133,15 @@ type linkCmd struct {
 }
 
 func (c *linkCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, "Linked @%s.", func(ctx context.Context, relay *sdk.Client) error {
-		return relay.LinkGroup(ctx, c.handle(), c.Channel.ID)
-	})
+	link := api.GroupLink{Handle: c.handle(), Channel: c.Channel.ID}
+	return changeGroup(ctx, env, &c.groupArg, "Linked @%s.", api.LinkGroup, link)
 }
 
 type unlinkCmd linkCmd
 
 func (c *unlinkCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, "Unlinked @%s.", func(ctx context.Context, relay *sdk.Client) error {
-		return relay.UnlinkGroup(ctx, c.handle(), c.Channel.ID)
-	})
+	link := api.GroupLink{Handle: c.handle(), Channel: c.Channel.ID}
+	return changeGroup(ctx, env, &c.groupArg, "Unlinked @%s.", api.UnlinkGroup, link)
 }
 
 type groupDeleteCmd struct {
@@ -152,9 +149,7 @@ type groupDeleteCmd struct {
 }
 
 func (c *groupDeleteCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, "Deleted @%s.", func(ctx context.Context, relay *sdk.Client) error {
-		return relay.DeleteGroup(ctx, c.handle())
-	})
+	return changeGroup(ctx, env, &c.groupArg, "Deleted @%s.", api.DeleteGroup, api.GroupRef{Handle: c.handle()})
 }
 
 type scimCmd struct {
@@ -163,7 +158,7 @@ type scimCmd struct {
 
 func (c *scimCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "read SCIM status", func(ctx context.Context, relay *sdk.Client) error {
-		s, err := relay.Provisioning(ctx)
+		s, err := api.GetProvisioning.Call(ctx, relay, api.Empty{})
 		if err != nil {
 			return err
 		}

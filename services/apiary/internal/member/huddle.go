@@ -7,7 +7,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/huddles"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -25,7 +24,7 @@ type huddleListCmd struct {
 
 func (c *huddleListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list huddles", func(ctx context.Context, relay *sdk.Client) error {
-		list, err := huddles.Client{Client: relay}.List(ctx, c.Channel.ID)
+		list, err := relay.Huddles(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -37,7 +36,7 @@ func (c *huddleListCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil {
 			return err
 		}
-		return command.List(env, list, []any{"ID", "STARTED", "PARTICIPANTS"}, func(h huddles.Huddle) []any {
+		return command.List(env, list, []any{"ID", "STARTED", "PARTICIPANTS"}, func(h sdk.Huddle) []any {
 			var participants []string
 			for _, user := range h.Participants {
 				participants = append(participants, formatUser(user, names[user]))
@@ -53,7 +52,7 @@ type huddleStartCmd struct {
 
 func (c *huddleStartCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "start huddle", func(ctx context.Context, relay *sdk.Client) error {
-		id, err := huddles.Client{Client: relay}.Start(ctx, c.Channel.ID)
+		id, err := relay.StartHuddle(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -67,5 +66,5 @@ type huddleEndCmd struct {
 }
 
 func (c *huddleEndCmd) Run(ctx context.Context, env command.Env) error {
-	return c.execute(ctx, env, huddles.End(c.Channel.ID, c.ID), "ended huddle %s", c.ID)
+	return c.execute(ctx, env, sdk.EndHuddle(c.Channel.ID, c.ID), "ended huddle %s", c.ID)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -20,12 +21,12 @@ type invitesListCmd struct {
 
 func (c *invitesListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list invites", func(ctx context.Context, relay *sdk.Client) error {
-		invites, err := relay.Invites(ctx)
+		list, err := api.ListInvites.Call(ctx, relay, api.Empty{})
 		if err != nil {
 			return err
 		}
 		header := []any{"ID", "ROLE", "USES", "EXPIRES", "CREATED BY"}
-		return command.List(env, invites, header, func(i sdk.OpenInvite) []any {
+		return command.List(env, list.Invites, header, func(i api.Invite) []any {
 			uses := strconv.FormatUint(uint64(i.Uses), 10)
 			if i.MaxUses > 0 {
 				uses += fmt.Sprintf(" of %d", i.MaxUses)
@@ -43,7 +44,7 @@ type invitesRevokeCmd struct {
 
 func (c *invitesRevokeCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "revoke invite", func(ctx context.Context, relay *sdk.Client) error {
-		if err := relay.RevokeInvite(ctx, c.ID); err != nil {
+		if _, err := api.RevokeInvite.Call(ctx, relay, api.InviteRef{ID: c.ID}); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"id": c.ID}, "Revoked invite %s.", c.ID)

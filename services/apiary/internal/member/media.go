@@ -14,6 +14,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -22,12 +23,11 @@ import (
 
 // mediaCommands are the subcommands of "apiary client media".
 type mediaCommands struct {
-	List     mediaListCmd     `cmd:"" help:"List your uploads, newest first."`
-	Delete   mediaDeleteCmd   `cmd:"" help:"Delete one of your uploads."`
-	Usage    mediaUsageCmd    `cmd:"" help:"Show the storage used by the community and its largest users (admins)."`
-	Settings mediaSettingsCmd `cmd:"" help:"Show or change the community's media policy (admins)."`
-	Block    mediaBlockCmd    `cmd:"" help:"Remove a file and prevent it from being uploaded again (admins)."`
-	Unblock  mediaUnblockCmd  `cmd:"" help:"Allow a blocked file to be uploaded again (admins)."`
+	List    mediaListCmd    `cmd:"" help:"List your uploads, newest first."`
+	Delete  mediaDeleteCmd  `cmd:"" help:"Delete one of your uploads."`
+	Usage   mediaUsageCmd   `cmd:"" help:"Show the storage used by the community and its largest users (admins)."`
+	Block   mediaBlockCmd   `cmd:"" help:"Remove a file and prevent it from being uploaded again (admins)."`
+	Unblock mediaUnblockCmd `cmd:"" help:"Allow a blocked file to be uploaded again (admins)."`
 }
 
 type uploadCmd struct {
@@ -178,7 +178,7 @@ func (c *mediaUsageCmd) Run(ctx context.Context, env command.Env) error {
 		return []any{u.Blobs, humanize.IBytes(uint64(u.Bytes)), quota, owner}
 	}
 	return c.Do(ctx, env, "get media usage", func(ctx context.Context, relay *sdk.Client) error {
-		usage, err := relay.MediaUsage(ctx)
+		usage, err := api.GetMediaUsage.Call(ctx, relay, api.Empty{})
 		if err != nil {
 			return err
 		}
@@ -190,37 +190,29 @@ func (c *mediaUsageCmd) Run(ctx context.Context, env command.Env) error {
 	})
 }
 
-type mediaSettingsCmd struct {
-	command.RequestFlags `embed:""`
-	Downloads            string `help:"Download access: public, members, or auto for members only while the community is closed." env:"-" placeholder:"POLICY"`
-	Attachments          string `help:"Attachments allowed in channel messages: local for files uploaded to the community, or any." env:"-" placeholder:"POLICY"`
-}
-
-func (c *mediaSettingsCmd) Run(ctx context.Context, env command.Env) error {
-	return c.Do(ctx, env, "manage media settings", func(ctx context.Context, relay *sdk.Client) error {
-		s, err := relay.MediaSettings(ctx, blossom.Settings{Downloads: c.Downloads, Attachments: c.Attachments})
-		if err != nil {
-			return err
-		}
-		return env.Table(s, [][]any{{"downloads", s.Downloads}, {"attachments", s.Attachments}})
-	})
-}
-
 // blobFlags are shared by the commands that change one stored file.
 type blobFlags struct {
 	command.RequestFlags `embed:""`
 	blobArg              `embed:""`
 }
 
-func (f *blobFlags) change(
-	ctx context.Context, env command.Env, fn func(*sdk.Client, context.Context, blossom.Hash) error, verb, done string,
-) error {
+// blobFunc changes a stored file.
+type blobFunc func(context.Context, *sdk.Client, blossom.Hash) error
+
+func onBlob(op api.Operation[api.BlobRef, api.Blocked]) blobFunc {
+	return func(ctx context.Context, relay *sdk.Client, hash blossom.Hash) error {
+		_, err := op.Call(ctx, relay, api.BlobRef{Blob: hash.String()})
+		return err
+	}
+}
+
+func (f *blobFlags) change(ctx context.Context, env command.Env, fn blobFunc, verb, done string) error {
 	hash, err := f.hash()
 	if err != nil {
 		return err
 	}
 	return f.Do(ctx, env, verb+" file", func(ctx context.Context, relay *sdk.Client) error {
-		if err := fn(relay, ctx, hash); err != nil {
+		if err := fn(ctx, relay, hash); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"status": done, "sha256": hash}, "%s %s", done, hash)
@@ -232,7 +224,10 @@ type mediaDeleteCmd struct {
 }
 
 func (c *mediaDeleteCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, (*sdk.Client).DeleteBlob, "delete", "deleted")
+	remove := func(ctx context.Context, relay *sdk.Client, hash blossom.Hash) error {
+		return relay.DeleteBlob(ctx, hash)
+	}
+	return c.change(ctx, env, remove, "delete", "deleted")
 }
 
 type mediaBlockCmd struct {
@@ -240,7 +235,7 @@ type mediaBlockCmd struct {
 }
 
 func (c *mediaBlockCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, (*sdk.Client).BlockBlob, "block", "blocked")
+	return c.change(ctx, env, onBlob(api.BlockBlob), "block", "blocked")
 }
 
 type mediaUnblockCmd struct {
@@ -248,5 +243,5 @@ type mediaUnblockCmd struct {
 }
 
 func (c *mediaUnblockCmd) Run(ctx context.Context, env command.Env) error {
-	return c.change(ctx, env, (*sdk.Client).UnblockBlob, "unblock", "unblocked")
+	return c.change(ctx, env, onBlob(api.UnblockBlob), "unblock", "unblocked")
 }

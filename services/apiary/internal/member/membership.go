@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/sdk/lookup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -22,12 +23,16 @@ type inviteCmd struct {
 // Run prints only the link, so that scripts can capture it.
 func (c *inviteCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create invite", func(ctx context.Context, relay *sdk.Client) error {
-		code, err := relay.Invite(ctx, sdk.InviteOptions{TTL: time.Duration(c.For), MaxUses: c.Uses, Role: c.Role})
+		request := api.InviteRequest{MaxUses: c.Uses, Role: c.Role}
+		if c.For > 0 {
+			request.TTLSeconds = new(int64(time.Duration(c.For) / time.Second))
+		}
+		invite, err := api.CreateInvite.Call(ctx, relay, request)
 		if err != nil {
 			return err
 		}
-		link := relay.HTTP().URL("/invite/" + code)
-		return env.Print(command.Fields{"code": code, "url": link}, "%s", command.Printable(link))
+		link := relay.HTTP().URL(strings.Replace(api.OpenInvitePage.Path(), "{code}", invite.Code, 1))
+		return env.Print(command.Fields{"code": invite.Code, "url": link}, "%s", command.Printable(link))
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -23,31 +22,19 @@ type notifyCommands struct {
 	Email        setEmailCmd       `cmd:"" help:"Get email about unread messages. The relay sends a code to a new address."`
 	Verify       verifyEmailCmd    `cmd:"" help:"Confirm your email address with its code."`
 	RemoveEmail  removeEmailCmd    `cmd:"" help:"Delete your email address."`
-	HideText     hideTextCmd       `cmd:"" help:"Keep message text out of everyone's notifications. Requires an owner or admin."`
 }
 
-// accountFlags are shared by the commands that print the user's notification state.
-type accountFlags struct {
-	command.RequestFlags `embed:""`
-}
-
-// run prints the state that call returns.
-func (c *accountFlags) run(
-	ctx context.Context, env command.Env, action string,
-	call func(context.Context, *sdk.Client) (api.NotificationAccount, error),
+// printAccount calls an operation and prints the user's notification state.
+func printAccount[In any](
+	ctx context.Context, env command.Env, flags *command.RequestFlags, action string,
+	op api.Operation[In, api.NotificationAccount], in In,
 ) error {
-	return c.Do(ctx, env, action, func(ctx context.Context, relay *sdk.Client) error {
-		account, err := call(ctx, relay)
+	return flags.Do(ctx, env, action, func(ctx context.Context, relay *sdk.Client) error {
+		account, err := op.Call(ctx, relay, in)
 		if err != nil {
 			return err
 		}
 		return env.Table(account, accountRows(&account))
-	})
-}
-
-func (c *accountFlags) change(ctx context.Context, env command.Env, change api.PreferencesChange) error {
-	return c.run(ctx, env, "set preferences", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).SetPreferences(ctx, change)
 	})
 }
 
@@ -76,21 +63,19 @@ func accountRows(a *api.NotificationAccount) [][]any {
 }
 
 type showAccountCmd struct {
-	accountFlags `embed:""`
+	command.RequestFlags `embed:""`
 }
 
 func (c *showAccountCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "read preferences", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).Account(ctx)
-	})
+	return printAccount(ctx, env, &c.RequestFlags, "read preferences", api.GetNotifications, api.Empty{})
 }
 
 type setPreferencesCmd struct {
-	accountFlags `embed:""`
-	Keyword      []string `help:"Word or phrase that notifies you. Repeat it to set the whole list." env:"-" xor:"keywords" placeholder:"WORD"`
-	NoKeywords   bool     `help:"Remove all keywords." env:"-" xor:"keywords"`
-	QuietHours   string   `help:"Daily period without notifications, such as 22:00-07:00, or off." env:"-" placeholder:"PERIOD"`
-	TimeZone     string   `help:"IANA time zone of the quiet hours, such as Europe/Berlin." env:"-" placeholder:"ZONE"`
+	command.RequestFlags `embed:""`
+	Keyword              []string `help:"Word or phrase that notifies you. Repeat it to set the whole list." env:"-" xor:"keywords" placeholder:"WORD"`
+	NoKeywords           bool     `help:"Remove all keywords." env:"-" xor:"keywords"`
+	QuietHours           string   `help:"Daily period without notifications, such as 22:00-07:00, or off." env:"-" placeholder:"PERIOD"`
+	TimeZone             string   `help:"IANA time zone of the quiet hours, such as Europe/Berlin." env:"-" placeholder:"ZONE"`
 }
 
 func (c *setPreferencesCmd) Run(ctx context.Context, env command.Env) error {
@@ -104,25 +89,23 @@ func (c *setPreferencesCmd) Run(ctx context.Context, env command.Env) error {
 		start, end, _ := strings.Cut(c.QuietHours, "-")
 		change.QuietHours = &api.QuietHours{Start: start, End: end, TimeZone: c.TimeZone}
 	}
-	return c.change(ctx, env, change)
+	return printAccount(ctx, env, &c.RequestFlags, "set preferences", api.SetPreferences, change)
 }
 
 type levelCmd struct {
-	accountFlags `embed:""`
-	Channel      command.Channel       `arg:"" help:"Channel or conversation."`
-	Level        api.NotificationLevel `arg:"" help:"all, mentions, none or default." enum:"all,mentions,none,default"`
+	command.RequestFlags `embed:""`
+	Channel              command.Channel       `arg:"" help:"Channel or conversation."`
+	Level                api.NotificationLevel `arg:"" help:"all, mentions, none or default." enum:"all,mentions,none,default"`
 }
 
 func (c *levelCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "set level", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		levels := map[string]api.NotificationLevel{c.Channel.ID: c.Level}
-		return notifications.For(relay).SetPreferences(ctx, api.PreferencesChange{Channels: levels})
-	})
+	change := api.PreferencesChange{Channels: map[string]api.NotificationLevel{c.Channel.ID: c.Level}}
+	return printAccount(ctx, env, &c.RequestFlags, "set level", api.SetPreferences, change)
 }
 
 type pauseCmd struct {
-	accountFlags `embed:""`
-	Duration     time.Duration `arg:"" help:"How long to pause notifications, such as 2h. 0 resumes them."`
+	command.RequestFlags `embed:""`
+	Duration             time.Duration `arg:"" help:"How long to pause notifications, such as 2h. 0 resumes them."`
 }
 
 func (c *pauseCmd) Run(ctx context.Context, env command.Env) error {
@@ -130,60 +113,41 @@ func (c *pauseCmd) Run(ctx context.Context, env command.Env) error {
 	if c.Duration > 0 {
 		until = time.Now().Add(c.Duration).Unix()
 	}
-	return c.change(ctx, env, api.PreferencesChange{PausedUntil: &until})
+	change := api.PreferencesChange{PausedUntil: &until}
+	return printAccount(ctx, env, &c.RequestFlags, "set preferences", api.SetPreferences, change)
 }
 
 type removeDeviceCmd struct {
-	accountFlags `embed:""`
-	ID           string `arg:"" help:"Device ID, as shown by notifications show."`
+	command.RequestFlags `embed:""`
+	ID                   string `arg:"" help:"Device ID, as shown by notifications show."`
 }
 
 func (c *removeDeviceCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "remove device", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).RemoveDevice(ctx, c.ID)
-	})
+	return printAccount(ctx, env, &c.RequestFlags, "remove device", api.RemoveDevice, api.DeviceRef{ID: c.ID})
 }
 
 type setEmailCmd struct {
-	accountFlags `embed:""`
-	Address      string `arg:"" help:"Your email address."`
+	command.RequestFlags `embed:""`
+	Address              string `arg:"" help:"Your email address."`
 }
 
 func (c *setEmailCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "set address", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).SetEmail(ctx, c.Address)
-	})
+	return printAccount(ctx, env, &c.RequestFlags, "set address", api.SetEmail, api.EmailRequest{Address: c.Address})
 }
 
 type verifyEmailCmd struct {
-	accountFlags `embed:""`
-	Code         string `arg:"" help:"Code from the verification email."`
+	command.RequestFlags `embed:""`
+	Code                 string `arg:"" help:"Code from the verification email."`
 }
 
 func (c *verifyEmailCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "verify address", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).VerifyEmail(ctx, c.Code)
-	})
+	return printAccount(ctx, env, &c.RequestFlags, "verify address", api.VerifyEmail, api.EmailVerification{Code: c.Code})
 }
 
 type removeEmailCmd struct {
-	accountFlags `embed:""`
+	command.RequestFlags `embed:""`
 }
 
 func (c *removeEmailCmd) Run(ctx context.Context, env command.Env) error {
-	return c.run(ctx, env, "remove address", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).RemoveEmail(ctx)
-	})
-}
-
-type hideTextCmd struct {
-	accountFlags `embed:""`
-	State        string `arg:"" help:"on or off." enum:"on,off"`
-}
-
-func (c *hideTextCmd) Run(ctx context.Context, env command.Env) error {
-	settings := api.NotificationSettings{HideText: c.State == "on"}
-	return c.run(ctx, env, "change settings", func(ctx context.Context, relay *sdk.Client) (api.NotificationAccount, error) {
-		return notifications.For(relay).SetSettings(ctx, settings)
-	})
+	return printAccount(ctx, env, &c.RequestFlags, "remove address", api.RemoveEmail, api.Empty{})
 }

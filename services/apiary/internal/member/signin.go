@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -29,8 +28,8 @@ type signInShowCmd struct {
 
 func (c *signInShowCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "read sign-in settings", func(ctx context.Context, relay *sdk.Client) error {
-		var p api.Provider
-		if err := relay.Call(ctx, http.MethodGet, api.ProviderPath, nil, &p); err != nil {
+		p, err := api.GetProvider.Call(ctx, relay, api.Empty{})
+		if err != nil {
 			return err
 		}
 		return printProvider(env, c.Relay, p)
@@ -46,8 +45,8 @@ func printProvider(env command.Env, relayURL string, p api.Provider) error {
 	return env.Table(p, [][]any{
 		{"issuer", p.Issuer},
 		{"client ID", p.ClientID},
-		{"redirect URI", base + api.CallbackPath},
-		{"logout URI", base + api.LogoutPath},
+		{"redirect URI", base + api.SignInCallback.Path()},
+		{"logout URI", base + api.BackChannelLogout.Path()},
 		{"scopes", list(p.Scopes, "none")},
 		{"prompt consent", p.PromptConsent},
 		{"groups claim", p.GroupsClaim},
@@ -81,14 +80,13 @@ type setCmd struct {
 
 func (c *setCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "change sign-in settings", func(ctx context.Context, relay *sdk.Client) error {
-		var p api.Provider
-		err := relay.Call(ctx, http.MethodGet, api.ProviderPath, nil, &p)
+		p, err := api.GetProvider.Call(ctx, relay, api.Empty{})
 		if err != nil && !errors.Is(err, sdk.ErrNotFound) {
 			return err
 		}
 		c.apply(&p)
-		var saved api.Provider
-		if err := relay.Call(ctx, http.MethodPut, api.ProviderPath, p, &saved); err != nil {
+		saved, err := api.SetProvider.Call(ctx, relay, p)
+		if err != nil {
 			return err
 		}
 		return printProvider(env, c.Relay, saved)
@@ -130,7 +128,7 @@ type signInRemoveCmd struct {
 
 func (c *signInRemoveCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "remove sign-in provider", func(ctx context.Context, relay *sdk.Client) error {
-		if err := relay.Call(ctx, http.MethodDelete, api.ProviderPath, nil, &struct{}{}); err != nil {
+		if _, err := api.RemoveProvider.Call(ctx, relay, api.Empty{}); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"removed": true}, "Removed the sign-in provider.")
@@ -144,16 +142,17 @@ type peopleCmd struct {
 func (c *peopleCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list people", func(ctx context.Context, relay *sdk.Client) error {
 		var all []api.Person
-		for path := api.PeoplePath; ; {
-			var page api.People
-			if err := relay.Call(ctx, http.MethodGet, path, nil, &page); err != nil {
+		var query api.PeopleQuery
+		for {
+			page, err := api.ListPeople.Call(ctx, relay, query)
+			if err != nil {
 				return err
 			}
 			all = append(all, page.People...)
 			if page.Next == "" {
 				break
 			}
-			path = api.PeoplePath + "?after=" + page.Next
+			query.After = page.Next
 		}
 		return command.List(env, all, []any{"PUBKEY", "NAME", "EMAIL", "KEY", "ACCESS"}, func(p api.Person) []any {
 			custody := "self-held"

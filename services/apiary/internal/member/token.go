@@ -35,7 +35,7 @@ func (c *tokenCreateCmd) Run(ctx context.Context, env command.Env) error {
 		return command.WithCode(command.Usage, err)
 	}
 	return c.Do(ctx, env, "create token", func(ctx context.Context, relay *sdk.Client) error {
-		token, err := relay.CreateToken(ctx, request)
+		token, err := api.CreateToken.Call(ctx, relay, request)
 		if err != nil {
 			return err
 		}
@@ -52,17 +52,17 @@ type tokenListCmd struct {
 
 func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list tokens", func(ctx context.Context, relay *sdk.Client) error {
-		tokens, err := relay.Tokens(ctx, cmp.Or(c.Issuer.Key, relay.PubKey()))
+		list, err := api.ListTokens.Call(ctx, relay, api.TokenQuery{Issuer: c.Issuer.Key})
 		if err != nil {
 			return err
 		}
 		var ids []string
-		for _, t := range tokens {
+		for _, t := range list.Tokens {
 			ids = append(ids, t.Channels...)
 		}
 		name := command.ChannelLabels(ctx, env, relay, ids)
 		header := []any{"ID", "NAME", "SCOPES", "CHANNELS", "EXPIRES", "LAST USED"}
-		return command.List(env, tokens, header, func(t api.Token) []any {
+		return command.List(env, list.Tokens, header, func(t api.Token) []any {
 			var names []string
 			for _, id := range t.Channels {
 				names = append(names, name(id))
@@ -87,7 +87,7 @@ func (c *tokenRevokeCmd) Run(ctx context.Context, env command.Env) error {
 		return command.Usagef(`pass the token's ID, not its secret; run "apiary client token list" to find it`)
 	}
 	return c.Do(ctx, env, "revoke token", func(ctx context.Context, relay *sdk.Client) error {
-		if err := relay.RevokeToken(ctx, c.ID); err != nil {
+		if _, err := api.RevokeToken.Call(ctx, relay, api.TokenRef{ID: c.ID}); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"id": c.ID}, "Revoked token %s.", c.ID)

@@ -22,7 +22,7 @@ func (c *unreadCmd) Run(ctx context.Context, env command.Env) error {
 				return channel.Missing
 			}
 		}
-		summary, err := relay.Unread(ctx, command.ChannelIDs(c.Channel)...)
+		summary, err := api.GetUnread.Call(ctx, relay, api.UnreadQuery{Channels: command.ChannelIDs(c.Channel)})
 		if err != nil {
 			return err
 		}
@@ -78,7 +78,8 @@ func (c *readCmd) Run(ctx context.Context, env command.Env) error {
 		if err != nil || c.Peek || len(messages) == 0 {
 			return err
 		}
-		left, err := relay.Mark(ctx, api.Mark{Timeline: in, Message: messages[len(messages)-1].ID})
+		mark := api.Mark{Timeline: in, Message: messages[len(messages)-1].ID}
+		left, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: []api.Mark{mark}})
 		for _, u := range slices.Concat(left.Channels, left.Threads) {
 			if u.Timeline == in {
 				env.Notef("%s more unread", formatCount(u.Count))
@@ -109,7 +110,7 @@ func (c *markReadCmd) Run(ctx context.Context, env command.Env) error {
 				return channel.Missing
 			}
 		}
-		summary, err := relay.Unread(ctx, command.ChannelIDs(c.Channel)...)
+		summary, err := api.GetUnread.Call(ctx, relay, api.UnreadQuery{Channels: command.ChannelIDs(c.Channel)})
 		if err != nil {
 			return err
 		}
@@ -118,7 +119,7 @@ func (c *markReadCmd) Run(ctx context.Context, env command.Env) error {
 			marks = append(marks, api.Mark{Timeline: u.Timeline})
 		}
 		for chunk := range slices.Chunk(marks, api.MaxMarks) {
-			if _, err := relay.Mark(ctx, chunk...); err != nil {
+			if _, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: chunk}); err != nil {
 				return err
 			}
 		}
@@ -145,7 +146,7 @@ func (c *markUnreadCmd) Run(ctx context.Context, env command.Env) error {
 		if mark.Thread == message.ID || broadcast == "1" && mark.Thread == sdk.Parent(message.Event) {
 			mark.Timeline = api.Timeline{Channel: mark.Channel}
 		}
-		if _, err := relay.Mark(ctx, mark); err != nil {
+		if _, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: []api.Mark{mark}}); err != nil {
 			return err
 		}
 		return env.Print(mark, "marked %s unread", abbreviate(message.ID.String()))

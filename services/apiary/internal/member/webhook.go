@@ -31,7 +31,7 @@ type webhookCreateCmd struct {
 
 func (c *webhookCreateCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "create webhook", func(ctx context.Context, relay *sdk.Client) error {
-		created, err := relay.CreateWebhook(ctx, c.Channel.ID, c.Name)
+		created, err := api.CreateWebhook.Call(ctx, relay, api.WebhookRequest{Channel: c.Channel.ID, Name: c.Name})
 		if err != nil {
 			return err
 		}
@@ -46,12 +46,12 @@ type webhookListCmd struct {
 
 func (c *webhookListCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list webhooks", func(ctx context.Context, relay *sdk.Client) error {
-		list, err := relay.Webhooks(ctx, c.Channel.ID)
+		list, err := api.ListWebhooks.Call(ctx, relay, api.WebhookQuery{Channel: c.Channel.ID})
 		if err != nil {
 			return err
 		}
 		header := []any{"ID", "NAME", "CREATOR", "STATE", "LAST MESSAGE"}
-		return command.List(env, list, header, func(w api.Webhook) []any {
+		return command.List(env, list.Webhooks, header, func(w api.Webhook) []any {
 			state := "active"
 			if w.Paused {
 				state = "paused"
@@ -72,7 +72,7 @@ type webhookRevokeCmd struct {
 
 func (c *webhookRevokeCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "revoke webhook", func(ctx context.Context, relay *sdk.Client) error {
-		if err := relay.RevokeWebhook(ctx, c.ID); err != nil {
+		if _, err := api.RevokeWebhook.Call(ctx, relay, api.WebhookRef{ID: c.ID}); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"id": c.ID}, "Revoked webhook %s.", c.ID)

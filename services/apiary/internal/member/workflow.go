@@ -5,8 +5,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -27,30 +27,16 @@ type Workflow struct {
 	Disable  workflowDisableCmd  `cmd:"" help:"Stop any workflow in a channel that you administer."`
 	Enable   workflowEnableCmd   `cmd:"" help:"Reverse workflow disable."`
 	Secret   secretCommands      `cmd:"" help:"Manage the secrets that a workflow sends in webhooks."`
-	Webhooks workflowWebhooksCmd `cmd:"" help:"Show or set whether the community allows outgoing webhooks."`
-}
-
-// workflowFlags are shared by the commands that connect to a relay.
-type workflowFlags struct {
-	command.RequestFlags `embed:""`
-}
-
-func (f *workflowFlags) do(
-	ctx context.Context, env command.Env, op string, fn func(context.Context, workflows.Client) error,
-) error {
-	return f.Do(ctx, env, op, func(ctx context.Context, relay *sdk.Client) error {
-		return fn(ctx, workflows.Client{Client: relay})
-	})
 }
 
 type workflowListCmd struct {
-	workflowFlags `embed:""`
-	Channel       command.Channel `help:"List only this channel's workflows." env:"-" placeholder:"CHANNEL"`
+	command.RequestFlags `embed:""`
+	Channel              command.Channel `help:"List only this channel's workflows." env:"-" placeholder:"CHANNEL"`
 }
 
 func (c *workflowListCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "list workflows", func(ctx context.Context, api workflows.Client) error {
-		list, err := api.List(ctx, c.Channel.ID)
+	return c.Do(ctx, env, "list workflows", func(ctx context.Context, relay *sdk.Client) error {
+		list, err := relay.Workflows(ctx, c.Channel.ID)
 		if err != nil {
 			return err
 		}
@@ -58,20 +44,20 @@ func (c *workflowListCmd) Run(ctx context.Context, env command.Env) error {
 		for _, s := range list {
 			channels = append(channels, s.Channel)
 		}
-		name := command.ChannelLabels(ctx, env, api.Client, channels)
+		name := command.ChannelLabels(ctx, env, relay, channels)
 		header := []any{"ID", "CHANNEL", "TRIGGER", "ENABLED", "NAME"}
-		return command.List(env, list, header, func(s workflows.Summary) []any {
+		return command.List(env, list, header, func(s sdk.Workflow) []any {
 			return []any{s.ID, name(s.Channel), s.Trigger, s.Enabled, s.Name}
 		})
 	})
 }
 
 type workflowApplyCmd struct {
-	workflowFlags `embed:""`
-	File          string          `arg:"" help:"Workflow file, or - for standard input."`
-	Channel       command.Channel `help:"Channel in which the workflow runs." required:"" env:"-" placeholder:"CHANNEL"`
-	ID            uuid.UUID       `name:"id" help:"Workflow ID. Default: your workflow with the same name in the channel, or a new ID." env:"-" placeholder:"UUID"`
-	RotateSecrets bool            `help:"Replace the webhook secret and the signing secret." env:"-"`
+	command.RequestFlags `embed:""`
+	File                 string          `arg:"" help:"Workflow file, or - for standard input."`
+	Channel              command.Channel `help:"Channel in which the workflow runs." required:"" env:"-" placeholder:"CHANNEL"`
+	ID                   uuid.UUID       `name:"id" help:"Workflow ID. Default: your workflow with the same name in the channel, or a new ID." env:"-" placeholder:"UUID"`
+	RotateSecrets        bool            `help:"Replace the webhook secret and the signing secret." env:"-"`
 }
 
 func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
@@ -79,9 +65,9 @@ func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		opts := workflows.ApplyOptions{ID: c.ID, RotateSecrets: c.RotateSecrets}
-		applied, err := api.Apply(ctx, c.Channel.ID, source, opts)
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		opts := sdk.ApplyOptions{ID: c.ID, RotateSecrets: c.RotateSecrets}
+		applied, err := relay.ApplyWorkflow(ctx, c.Channel.ID, source, opts)
 		if err != nil {
 			return err
 		}
@@ -101,8 +87,8 @@ func (c *workflowApplyCmd) Run(ctx context.Context, env command.Env) error {
 
 // workflowArg is embedded by the commands that operate on one workflow.
 type workflowArg struct {
-	workflowFlags `embed:""`
-	Workflow      uuid.UUID `arg:"" help:"Workflow ID."`
+	command.RequestFlags `embed:""`
+	Workflow             uuid.UUID `arg:"" help:"Workflow ID."`
 }
 
 type workflowDeleteCmd struct {
@@ -110,8 +96,8 @@ type workflowDeleteCmd struct {
 }
 
 func (c *workflowDeleteCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		if err := api.Delete(ctx, c.Workflow); err != nil {
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		if err := relay.DeleteWorkflow(ctx, c.Workflow); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"status": "deleted"}, "deleted")
@@ -128,8 +114,8 @@ func (c *workflowTriggerCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		run, err := api.Trigger(ctx, c.Workflow, inputs)
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		run, err := relay.TriggerWorkflow(ctx, c.Workflow, inputs)
 		if err != nil {
 			return err
 		}
@@ -138,9 +124,9 @@ func (c *workflowTriggerCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 type workflowApproveCmd struct {
-	workflowFlags `embed:""`
-	Token         uuid.UUID `arg:"" help:"Approval token, as printed by workflow show."`
-	Note          string    `help:"Reason for the decision, visible in the channel." env:"-" placeholder:"TEXT"`
+	command.RequestFlags `embed:""`
+	Token                uuid.UUID `arg:"" help:"Approval token, as printed by workflow show."`
+	Note                 string    `help:"Reason for the decision, visible in the channel." env:"-" placeholder:"TEXT"`
 }
 
 func (c *workflowApproveCmd) Run(ctx context.Context, env command.Env) error {
@@ -148,8 +134,8 @@ func (c *workflowApproveCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 func (c *workflowApproveCmd) decide(ctx context.Context, env command.Env, outcome api.RunStatus) error {
-	return c.do(ctx, env, "publish", func(ctx context.Context, api workflows.Client) error {
-		if err := api.Decide(ctx, c.Token, outcome == api.StatusGranted, c.Note); err != nil {
+	return c.Do(ctx, env, "publish", func(ctx context.Context, relay *sdk.Client) error {
+		if err := relay.DecideApproval(ctx, c.Token, outcome == api.StatusGranted, c.Note); err != nil {
 			return err
 		}
 		return env.Print(command.Fields{"status": outcome}, "%s", outcome)

@@ -9,8 +9,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
@@ -22,8 +23,8 @@ type workflowRunsCmd struct {
 }
 
 func (c *workflowRunsCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "read runs", func(ctx context.Context, api workflows.Client) error {
-		list, err := api.Runs(ctx, c.Workflow, c.Limit)
+	return c.Do(ctx, env, "read runs", func(ctx context.Context, relay *sdk.Client) error {
+		list, err := api.ListRuns.Call(ctx, relay, api.RunQuery{Workflow: c.Workflow, Limit: &c.Limit})
 		if err != nil {
 			return err
 		}
@@ -48,13 +49,13 @@ type workflowShowCmd struct {
 }
 
 func (c *workflowShowCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "read runs", func(ctx context.Context, api workflows.Client) error {
-		d, err := c.fetch(ctx, api)
+	return c.Do(ctx, env, "read runs", func(ctx context.Context, relay *sdk.Client) error {
+		d, err := c.fetch(ctx, relay)
 		for err == nil && c.Wait && !d.Status.Ended() && !d.NeedsDecision() {
 			if !lifecycle.Sleep(ctx, 250*time.Millisecond) {
 				return command.WithCode(command.Unavailable, errors.New("the run has not ended; see --timeout"))
 			}
-			d, err = c.fetch(ctx, api)
+			d, err = c.fetch(ctx, relay)
 		}
 		if err != nil {
 			return err
@@ -67,18 +68,18 @@ func (c *workflowShowCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 // fetch returns the zero value if the workflow has no runs.
-func (c *workflowShowCmd) fetch(ctx context.Context, api workflows.Client) (d workflows.RunDetails, err error) {
+func (c *workflowShowCmd) fetch(ctx context.Context, relay *sdk.Client) (d sdk.RunDetails, err error) {
 	if c.RunID == uuid.Nil {
-		list, err := api.Runs(ctx, c.Workflow, 1)
+		list, err := api.ListRuns.Call(ctx, relay, api.RunQuery{Workflow: c.Workflow, Limit: new(1)})
 		if err != nil || len(list.Runs) == 0 {
 			return d, err
 		}
 		c.RunID = list.Runs[0].ID
 	}
-	return api.Run(ctx, c.Workflow, c.RunID)
+	return relay.WorkflowRun(ctx, c.Workflow, c.RunID)
 }
 
-func runRows(d *workflows.RunDetails) [][]any {
+func runRows(d *sdk.RunDetails) [][]any {
 	rows := [][]any{{"run:", d.ID}, {"status:", d.Status}}
 	if d.ErrorMessage != "" {
 		rows = append(rows, []any{"error:", d.ErrorMessage})
@@ -104,8 +105,8 @@ type workflowCancelCmd struct {
 }
 
 func (c *workflowCancelCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "cancel run", func(ctx context.Context, api workflows.Client) error {
-		run, err := api.Cancel(ctx, c.Workflow, c.RunID)
+	return c.Do(ctx, env, "cancel run", func(ctx context.Context, relay *sdk.Client) error {
+		run, err := api.CancelRun.Call(ctx, relay, api.RunRef{Workflow: c.Workflow, Run: c.RunID})
 		if err != nil {
 			return err
 		}

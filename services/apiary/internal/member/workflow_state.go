@@ -3,17 +3,17 @@ package member
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// printState prints the state that call returns.
-func (a *workflowArg) printState(
-	ctx context.Context, env command.Env, op string, call func(context.Context, workflows.Client) (api.WorkflowState, error),
+// printState calls an operation and prints the workflow's state.
+func printState[In any](
+	ctx context.Context, env command.Env, a *workflowArg, action string, op api.Operation[In, api.WorkflowState], in In,
 ) error {
-	return a.do(ctx, env, op, func(ctx context.Context, api workflows.Client) error {
-		state, err := call(ctx, api)
+	return a.Do(ctx, env, action, func(ctx context.Context, relay *sdk.Client) error {
+		state, err := op.Call(ctx, relay, in)
 		if err != nil {
 			return err
 		}
@@ -30,9 +30,7 @@ type workflowStateCmd struct {
 }
 
 func (c *workflowStateCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "read state", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
-		return api.State(ctx, c.Workflow)
-	})
+	return printState(ctx, env, &c.workflowArg, "read state", api.GetWorkflow, api.WorkflowRef{ID: c.Workflow})
 }
 
 type workflowDisableCmd struct {
@@ -40,9 +38,7 @@ type workflowDisableCmd struct {
 }
 
 func (c *workflowDisableCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "disable", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
-		return api.SetSuspended(ctx, c.Workflow, true)
-	})
+	return printState(ctx, env, &c.workflowArg, "disable", api.DisableWorkflow, api.WorkflowRef{ID: c.Workflow})
 }
 
 type workflowEnableCmd struct {
@@ -50,9 +46,7 @@ type workflowEnableCmd struct {
 }
 
 func (c *workflowEnableCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "enable", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
-		return api.SetSuspended(ctx, c.Workflow, false)
-	})
+	return printState(ctx, env, &c.workflowArg, "enable", api.EnableWorkflow, api.WorkflowRef{ID: c.Workflow})
 }
 
 type secretCommands struct {
@@ -66,6 +60,8 @@ type secretArgs struct {
 	Name        string `arg:"" help:"Name of the secret, as in {{secrets.NAME}}."`
 }
 
+func (a *secretArgs) ref() api.SecretRef { return api.SecretRef{Workflow: a.Workflow, Name: a.Name} }
+
 type secretSetCmd struct {
 	secretArgs `embed:""`
 	Origin     string `help:"The only origin to which the secret is sent, such as https://api.example.com." required:"" env:"-" placeholder:"URL"`
@@ -77,9 +73,8 @@ func (c *secretSetCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	return c.printState(ctx, env, "set secret", func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
-		return api.SetSecret(ctx, c.Workflow, c.Name, api.SecretValue{Origin: c.Origin, Value: value})
-	})
+	secret := api.SecretValue{SecretRef: c.ref(), Origin: c.Origin, Value: value}
+	return printState(ctx, env, &c.workflowArg, "set secret", api.SetSecret, secret)
 }
 
 type secretDeleteCmd struct {
@@ -87,31 +82,5 @@ type secretDeleteCmd struct {
 }
 
 func (c *secretDeleteCmd) Run(ctx context.Context, env command.Env) error {
-	return c.printState(ctx, env, "delete secret",
-		func(ctx context.Context, api workflows.Client) (api.WorkflowState, error) {
-			return api.DeleteSecret(ctx, c.Workflow, c.Name)
-		})
-}
-
-type workflowWebhooksCmd struct {
-	workflowFlags `embed:""`
-	Action        string `arg:"" help:"One of show, on and off. A change requires a community admin." enum:"show,on,off" default:"show"`
-}
-
-func (c *workflowWebhooksCmd) Run(ctx context.Context, env command.Env) error {
-	return c.do(ctx, env, "configure webhooks", func(ctx context.Context, api workflows.Client) error {
-		if c.Action != "show" {
-			if _, err := api.Publish(ctx, sdk.AllowWebhooks(c.Action == "on")); err != nil {
-				return err
-			}
-		}
-		settings, err := api.Settings(ctx)
-		if err != nil {
-			return err
-		}
-		if settings.OutgoingWebhooks {
-			return env.Print(settings, "outgoing webhooks are on")
-		}
-		return env.Print(settings, "outgoing webhooks are off")
-	})
+	return printState(ctx, env, &c.workflowArg, "delete secret", api.DeleteSecret, c.ref())
 }

@@ -1,5 +1,4 @@
-// Package huddles starts, lists and ends huddles. It carries no audio.
-package huddles
+package sdk
 
 import (
 	"context"
@@ -10,11 +9,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 )
-
-// Client adds the huddle operations to an SDK client.
-type Client struct{ *sdk.Client }
 
 // Huddle is a voice room in progress.
 type Huddle struct {
@@ -40,38 +35,38 @@ func huddleCommand(k nostr.Kind, channel, id string) *nostr.Event {
 	return event
 }
 
-// Start starts a huddle in a channel and returns its ID. The relay ends it unless somebody joins
+// StartHuddle starts a huddle in a channel and returns its ID. The relay ends it unless somebody joins
 // within a minute.
-func (c Client) Start(ctx context.Context, channel string) (id string, err error) {
+func (c *Client) StartHuddle(ctx context.Context, channel string) (id string, err error) {
 	id = uuid.NewString()
-	backing := sdk.CreateChannel(sdk.ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})
+	backing := CreateChannel(ChannelOptions{ID: id, Name: "huddle-" + id[:8], Private: true})
 	backing.Tags = append(backing.Tags, nostr.Tag{"ttl", "3600"})
 	if _, err := c.Publish(ctx, backing); err != nil {
 		return "", err
 	}
 	if _, err := c.Publish(ctx, huddleCommand(nostr.KindHuddleStarted, channel, id)); err != nil {
-		_, _ = c.Publish(ctx, sdk.DeleteChannel(id)) // otherwise the relay archives it after an hour
+		_, _ = c.Publish(ctx, DeleteChannel(id)) // otherwise the relay archives it after an hour
 		return "", err
 	}
 	return id, nil
 }
 
-// End builds a command that ends a huddle for everyone. The relay accepts it from the user who
+// EndHuddle builds a command that ends a huddle for everyone. The relay accepts it from the user who
 // started the huddle, and from the channel's owners and admins.
-func End(channel, id string) *nostr.Event {
+func EndHuddle(channel, id string) *nostr.Event {
 	return huddleCommand(nostr.KindHuddleEnded, channel, id)
 }
 
-// huddleHistory is the number of lifecycle events that List reads.
+// huddleHistory is the number of lifecycle events that Huddles reads.
 const huddleHistory = 2000
 
-// List returns the huddles in progress in a channel, newest first. It considers the channel's latest
+// Huddles returns the huddles in progress in a channel, newest first. It considers the channel's latest
 // 2,000 huddle events.
-func (c Client) List(ctx context.Context, channel string) ([]Huddle, error) {
-	filter := sdk.Tagged('h', []string{channel},
+func (c *Client) Huddles(ctx context.Context, channel string) ([]Huddle, error) {
+	filter := Tagged('h', []string{channel},
 		nostr.KindHuddleStarted, nostr.KindHuddleJoined, nostr.KindHuddleLeft, nostr.KindHuddleEnded)
 	filter.Limit = new(huddleHistory)
-	events, err := sdk.Collect(c.Events(ctx, filter))
+	events, err := Collect(c.Events(ctx, filter))
 	if err != nil {
 		return nil, err
 	}
