@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/testkit/faultproxy"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -75,10 +76,7 @@ func TestPublish_RecoversFromPostgresOutages(t *testing.T) {
 	for _, v := range c.verdicts(c.send(list...)...) {
 		requireVerdict(t, overloaded, "cannot store events at the moment, try again", v)
 	}
-	_, err := r.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{
-		Host: "one.example", Pubkey: list[0].GetPrincipal().GetPubkeys()[0], Role: "member",
-	})
-	require.Equal(t, codes.Unavailable, status.Code(err), err)
+	requireCode(t, errcode.Unavailable, r.putMember(t.Context(), "one.example", "alice", "member"))
 
 	proxy.Heal()
 	for _, v := range c.verdicts(c.send(list...)...) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"testing"
@@ -19,12 +20,17 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -79,9 +85,8 @@ type option func(*options)
 type replica struct {
 	*ingest.Service
 	publisher ingestv1.IngestServiceClient
-	directory ingestv1.DirectoryServiceClient
-	moderator ingestv1.ModerationServiceClient
-	invites   ingestv1.InviteServiceClient
+	tokens    ingestv1.TokenServiceClient
+	operator  httpapi.Client
 	relay     ingestv1.RelayServiceClient
 	pool      *pgxpool.Pool
 	// stop optionally drains the replica, then stops it and returns the result of Run.
@@ -112,6 +117,7 @@ func (h *harness) start(name string, opts ...option) *replica {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(h.tb.Context()))
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
 	server.Register(service.Register)
+	server.HandleHTTP(service)
 	group := lifecycle.NewGroup(lifecycle.Config{OnDraining: func() { close(draining) }})
 	group.Add("ingest", service)
 	group.Add("grpc", server)
@@ -126,12 +132,12 @@ func (h *harness) start(name string, opts ...option) *replica {
 	}
 	conn, err := rpc.Dial("mem:///"+name, rpc.Deps{Memory: h.memory})
 	require.NoError(h.tb, err)
+	transport, err := rpc.NewTransport("mem:///"+name, rpc.Deps{Memory: h.memory})
+	require.NoError(h.tb, err)
 	r := &replica{
 		Service: service, publisher: ingestv1.NewIngestServiceClient(conn),
-		directory: ingestv1.NewDirectoryServiceClient(conn),
-		relay:     ingestv1.NewRelayServiceClient(conn),
-		moderator: ingestv1.NewModerationServiceClient(conn),
-		invites:   ingestv1.NewInviteServiceClient(conn), pool: pool,
+		relay: ingestv1.NewRelayServiceClient(conn), tokens: ingestv1.NewTokenServiceClient(conn), pool: pool,
+		operator: httpapi.Client{Transport: transport, Caller: httpapi.Caller{Operator: true}},
 	}
 	var once sync.Once
 	var stopErr error
@@ -173,13 +179,41 @@ func (h *harness) count(query string, args ...any) int {
 }
 
 // createCommunity creates a community owned by "owner" and returns its ID.
-func (h *harness) createCommunity(r *replica, host string, access ingestv1.Access) int64 {
+func (h *harness) createCommunity(r *replica, host string, access api.Access) int64 {
 	h.tb.Helper()
-	owner := nostrtest.PubKey("owner")
-	got, err := r.directory.CreateCommunity(h.tb.Context(),
-		&ingestv1.CreateCommunityRequest{Host: host, Access: access, Owner: owner[:]})
+	got, err := api.CreateCommunity.Call(h.tb.Context(), r.operator,
+		api.CommunityRequest{Host: host, Access: access, Owner: nostrtest.PubKey("owner").String()})
 	require.NoError(h.tb, err)
-	return got.GetCommunity()
+	return int64(h.count(`SELECT id FROM ingest.communities WHERE uuid = $1`, got.CommunityID))
+}
+
+func (h *harness) aclVersion(community int64) int {
+	h.tb.Helper()
+	return h.count(`SELECT acl_version FROM ingest.communities WHERE id = $1`, community)
+}
+
+// as returns a client for the named user, whom the gateway has admitted from 203.0.113.9.
+func (r *replica) as(community int64, name string) api.Client {
+	return httpapi.Client{Transport: r.operator.Transport, Caller: httpapi.Caller{
+		Community: tenant.ID(community), PubKey: nostrtest.PubKey(name), IP: netip.MustParseAddr("203.0.113.9"),
+		Scheme: "https", Host: "team.example",
+	}}
+}
+
+func memberRef(host, name string) api.MemberRef {
+	return api.MemberRef{CommunityRef: api.CommunityRef{Host: host}, PubKey: nostrtest.PubKey(name).String()}
+}
+
+// putMember gives the named user a role, as the operator.
+func (r *replica) putMember(ctx context.Context, host, name, role string) error {
+	_, err := api.PutCommunityMember.Call(ctx, r.operator, api.MemberRequest{MemberRef: memberRef(host, name), Role: role})
+	return err
+}
+
+func requireCode(tb testing.TB, want errcode.Code, err error, about ...any) {
+	tb.Helper()
+	require.Error(tb, err, about...)
+	require.Equal(tb, want, fault.CodeOf(err), "%v %v", err, about)
 }
 
 // event returns a signed event with the current time.

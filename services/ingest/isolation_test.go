@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -19,19 +18,15 @@ import (
 func TestPublish_LockedCommunityDoesNotStallOthers(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	locked := h.createCommunity(r, "locked.example", ingestv1.Access_ACCESS_OPEN)
-	other := h.createCommunity(r, "other.example", ingestv1.Access_ACCESS_OPEN)
+	locked := h.createCommunity(r, "locked.example", open)
+	other := h.createCommunity(r, "other.example", open)
 	tx, err := pgtest.New(t).Begin(t.Context())
 	require.NoError(t, err)
 	defer func() { _ = tx.Rollback(t.Context()) }()
 	_, err = tx.Exec(t.Context(), `SELECT FROM commitlog.heads WHERE community_id = $1 FOR UPDATE`, locked)
 	require.NoError(t, err)
 
-	putMember := func(host string) error {
-		key := nostrtest.PubKey("bob")
-		_, err := r.directory.PutMember(t.Context(), &ingestv1.PutMemberRequest{Host: host, Pubkey: key[:], Role: "member"})
-		return err
-	}
+	putMember := func(host string) error { return r.putMember(t.Context(), host, "bob", "member") }
 	var calls errgroup.Group
 	for range 10 {
 		calls.Go(func() error { return putMember("locked.example") })
@@ -59,8 +54,8 @@ SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wai
 func TestPublish_SealedCommunityIsReportedAndSparesOthers(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
-	sealed := h.createCommunity(r, "sealed.example", ingestv1.Access_ACCESS_OPEN)
-	other := h.createCommunity(r, "other.example", ingestv1.Access_ACCESS_OPEN)
+	sealed := h.createCommunity(r, "sealed.example", open)
+	other := h.createCommunity(r, "other.example", open)
 	db := pgtest.New(t)
 	_, err := db.Exec(t.Context(),
 		`INSERT INTO commitlog.departures VALUES ($1, 1, 'sealed', now() - interval '1 hour')`, sealed)

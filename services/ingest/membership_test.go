@@ -1,51 +1,55 @@
 package ingest_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 // withKey gives the relay a key.
 func withKey(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) }
+
+// claim returns the status of a claim, or the code of its error, which Buzz's clients read from the message.
+func claim(t *testing.T, c api.Client, in api.Claim) string {
+	t.Helper()
+	claimed, err := api.ClaimInvite.Call(t.Context(), c, in)
+	if err == nil {
+		return claimed.Status
+	}
+	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
+	require.EqualValues(t, fault.CodeOf(err), fault.Message(err))
+	return fault.Message(err)
+}
 
 func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	h := newHarness(t)
 	one, two := h.start("one", withKey), h.start("two", withKey)
 	h.awaitBucket()
 	community := h.createCommunity(one, "team.example", closed)
-	owner, bob, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
-	_, err := two.directory.PutMember(t.Context(),
-		&ingestv1.PutMemberRequest{Host: "team.example", Pubkey: bob[:], Role: "member"})
+	require.NoError(t, two.putMember(t.Context(), "team.example", "bob", "member"))
+	_, err := manage(t, one.as(community, "owner"), "banpubkey", nostrtest.PubKey("bob"))
 	require.NoError(t, err)
-	_, err = one.moderator.Moderate(t.Context(), &ingestv1.ModerateRequest{
-		Community: community, Actor: owner[:], Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
-	})
+	invite, err := api.CreateInvite.Call(t.Context(), two.as(community, "owner"), api.InviteRequest{})
 	require.NoError(t, err)
-	invite, err := two.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{Community: community, Actor: owner[:]})
-	require.NoError(t, err)
-	require.WithinDuration(t, time.Now().Add(72*time.Hour), invite.GetExpiresAt().AsTime(), time.Hour)
-	claim, err := one.invites.ClaimInvite(t.Context(),
-		&ingestv1.ClaimInviteRequest{Community: community, Pubkey: carol[:], Code: invite.GetCode()})
-	require.NoError(t, err)
-	require.Equal(t, ingestv1.ClaimOutcome_CLAIM_OUTCOME_JOINED, claim.GetOutcome())
-	_, err = one.invites.ClaimInvite(t.Context(),
-		&ingestv1.ClaimInviteRequest{Community: community, Pubkey: bob[:], Code: invite.GetCode()})
-	require.Equal(t, codes.PermissionDenied, status.Code(err), "bob is banned")
+	require.WithinDuration(t, time.Now().Add(72*time.Hour), time.Unix(invite.ExpiresAt, 0), time.Hour)
+	require.Equal(t, "joined", claim(t, one.as(community, "carol"), api.Claim{Code: invite.Code}))
+	_, err = api.ClaimInvite.Call(t.Context(), one.as(community, "bob"), api.Claim{Code: invite.Code})
+	requireCode(t, errcode.Blocked, err)
 
 	// A join request is not stored, but a retry on another replica must still be deduplicated.
-	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
+	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.Code))
 	requireVerdict(t, commonv1.Reason_REASON_UNSPECIFIED, "info: welcome to this relay",
 		h.openStream(one).submit(submitAs(community, join, "dave")))
 	requireVerdict(t, commonv1.Reason_REASON_DUPLICATE, "you are already a member of this relay",
@@ -75,54 +79,37 @@ func TestInvites_RejectInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "team.example", closed)
-	owner, nonMember := nostrtest.PubKey("owner"), nostrtest.PubKey("non-member")
-	for name, c := range map[string]struct {
-		req  *ingestv1.MintInviteRequest
-		code codes.Code
-	}{
-		"no actor":     {&ingestv1.MintInviteRequest{Community: community}, codes.InvalidArgument},
-		"no moderator": {&ingestv1.MintInviteRequest{Community: community, Actor: nonMember[:]}, codes.PermissionDenied},
-		"no community": {&ingestv1.MintInviteRequest{Community: community + 9, Actor: owner[:]}, codes.PermissionDenied},
-		"TTL too short": {
-			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Ttl: durationpb.New(0)}, codes.InvalidArgument,
-		},
-		"TTL too long": {
-			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], Ttl: durationpb.New(31 * 24 * time.Hour)},
-			codes.InvalidArgument,
-		},
-		"too many uses": {
-			&ingestv1.MintInviteRequest{Community: community, Actor: owner[:], MaxUses: 10_001}, codes.InvalidArgument,
-		},
+	owner := r.as(community, "owner")
+	for name, in := range map[string]api.InviteRequest{
+		"TTL too short": {TTLSeconds: new(int64(0))},
+		"TTL too long":  {TTLSeconds: new(int64(31 * 24 * 3600))},
+		"no uses":       {MaxUses: new(uint32(0))},
+		"too many uses": {MaxUses: new(uint32(10_001))},
+		"owner role":    {Role: "owner"},
 	} {
-		_, err := r.invites.MintInvite(t.Context(), c.req)
-		require.Equal(t, c.code, status.Code(err), name)
+		_, err := api.CreateInvite.Call(t.Context(), owner, in)
+		requireCode(t, errcode.Invalid, err, name)
 	}
-	// Without a relay key, codes work over RPC, but there is no invite event and join commands fail.
-	invite, err := r.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{
-		Community: community, Actor: owner[:], Ttl: durationpb.New(time.Hour), MaxUses: 1,
-	})
+	for _, caller := range []api.Client{r.as(community, "non-member"), r.as(community+9, "owner")} {
+		_, err := api.CreateInvite.Call(t.Context(), caller, api.InviteRequest{})
+		requireCode(t, errcode.ModeratorRequired, err)
+	}
+	// Without a relay key, codes work over HTTP, but there is no invite event and join commands fail.
+	_, err := api.CreateInviteEvent.Call(t.Context(), owner, api.Empty{})
+	requireCode(t, errcode.Unsupported, err)
+	invite, err := api.CreateInvite.Call(t.Context(), owner,
+		api.InviteRequest{TTLSeconds: new(int64(3600)), MaxUses: new(uint32(1))})
 	require.NoError(t, err)
-	require.Empty(t, invite.GetEvent())
-	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.GetCode()))
+	require.Equal(t, "https://team.example/invite/"+invite.Code, invite.URL)
+	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.Code))
 	got := h.openStream(r).submit(submitAs(community, join, "dave"))
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED,
 		"this command requires a relay signing key, which is not configured", got)
-	for _, c := range []struct {
-		name, code string
-		want       ingestv1.ClaimOutcome
-	}{
-		{"dave", "v2.nothing", ingestv1.ClaimOutcome_CLAIM_OUTCOME_INVALID},
-		{"dave", invite.GetCode(), ingestv1.ClaimOutcome_CLAIM_OUTCOME_JOINED},
-		{"dave", invite.GetCode(), ingestv1.ClaimOutcome_CLAIM_OUTCOME_ALREADY_MEMBER},
-		{"erin", invite.GetCode(), ingestv1.ClaimOutcome_CLAIM_OUTCOME_USED_UP},
-		{"erin", string(make([]byte, 257)), ingestv1.ClaimOutcome_CLAIM_OUTCOME_INVALID},
-	} {
-		key := nostrtest.PubKey(c.name)
-		resp, err := r.invites.ClaimInvite(t.Context(),
-			&ingestv1.ClaimInviteRequest{Community: community, Pubkey: key[:], Code: c.code})
-		require.NoError(t, err)
-		require.Equal(t, c.want, resp.GetOutcome())
-	}
+	require.Equal(t, "invite_invalid", claim(t, r.as(community, "dave"), api.Claim{Code: "v2.nothing"}))
+	require.Equal(t, "joined", claim(t, r.as(community, "dave"), api.Claim{Code: invite.Code}))
+	require.Equal(t, "already_member", claim(t, r.as(community, "dave"), api.Claim{Code: invite.Code}))
+	require.Equal(t, "invite_exhausted", claim(t, r.as(community, "erin"), api.Claim{Code: invite.Code}))
+	require.Equal(t, "invite_invalid", claim(t, r.as(community, "erin"), api.Claim{Code: strings.Repeat("x", 257)}))
 	require.Zero(t, h.count(`SELECT count(*) FROM ingest.events`))
 }
 
@@ -134,54 +121,43 @@ func TestJoinPolicy_ReceiptIsValidOnEveryReplica(t *testing.T) {
 	}
 	one, two := h.start("one", withPolicy), h.start("two", withPolicy)
 	community := h.createCommunity(one, "team.example", closed)
-	owner, carol := nostrtest.PubKey("owner"), nostrtest.PubKey("carol")
-	invite, err := one.invites.MintInvite(t.Context(), &ingestv1.MintInviteRequest{Community: community, Actor: owner[:]})
+	carol := one.as(community, "carol")
+	invite, err := api.CreateInvite.Call(t.Context(), one.as(community, "owner"), api.InviteRequest{})
 	require.NoError(t, err)
-	got, err := two.invites.GetJoinPolicy(t.Context(), &ingestv1.GetJoinPolicyRequest{})
+	got, err := api.GetJoinPolicy.Call(t.Context(), two.as(community, "carol"), api.Empty{})
 	require.NoError(t, err)
-	require.Equal(t, "# Terms", got.GetPolicy().GetTermsMarkdown())
-	require.Empty(t, got.GetPolicy().GetPrivacyMarkdown())
-	require.True(t, got.GetPolicy().GetAgeAttestationRequired())
-	accept := func(code, version string, age bool) (string, error) {
-		resp, err := one.invites.AcceptJoinPolicy(t.Context(), &ingestv1.AcceptJoinPolicyRequest{
-			Community: community, Code: code, Version: version, AgeConfirmed: age,
-		})
-		return resp.GetReceipt(), err
-	}
-	for _, c := range []struct {
-		code, version string
-		age           bool
-		message       string
-	}{
-		{invite.GetCode(), got.GetPolicy().GetVersion(), false, "join_policy_not_accepted: age"},
-		{invite.GetCode(), "", true, "join_policy_not_accepted: policy_version"},
-		{"", got.GetPolicy().GetVersion(), true, "code must have 1 to 256 bytes"},
-		{string(make([]byte, 257)), got.GetPolicy().GetVersion(), true, "code must have 1 to 256 bytes"},
+	version := got.Policy.Version
+	require.Equal(t, &api.JoinPolicy{Terms: "# Terms", RequiresAge: true, Version: version}, got.Policy)
+	for reason, in := range map[string]api.PolicyAcceptance{
+		"age":            {Code: invite.Code, Version: version},
+		"policy_version": {Code: invite.Code, AgeConfirmed: true},
 	} {
-		_, err := accept(c.code, c.version, c.age)
-		require.Equal(t, codes.InvalidArgument, status.Code(err))
-		require.Equal(t, c.message, status.Convert(err).Message())
+		_, err := api.AcceptJoinPolicy.Call(t.Context(), carol, in)
+		requireCode(t, errcode.JoinPolicyNotAccepted, err)
+		var detailed *httpapi.DetailedError
+		require.ErrorAs(t, err, &detailed)
+		require.Equal(t, reason, detailed.Details.Reason)
 	}
-	_, err = accept("unknown codes also get a receipt", got.GetPolicy().GetVersion(), true)
-	require.NoError(t, err)
-	receipt, err := accept(invite.GetCode(), got.GetPolicy().GetVersion(), true)
-	require.NoError(t, err)
-	for _, c := range []struct {
-		receipt string
-		want    ingestv1.ClaimOutcome
-	}{
-		{"", ingestv1.ClaimOutcome_CLAIM_OUTCOME_POLICY_REQUIRED}, {receipt, ingestv1.ClaimOutcome_CLAIM_OUTCOME_JOINED},
-	} {
-		resp, err := two.invites.ClaimInvite(t.Context(), &ingestv1.ClaimInviteRequest{
-			Community: community, Pubkey: carol[:], Code: invite.GetCode(), PolicyReceipt: c.receipt,
-		})
-		require.NoError(t, err)
-		require.Equal(t, c.want, resp.GetOutcome())
+	accept := func(code string) (api.PolicyReceipt, error) {
+		return api.AcceptJoinPolicy.Call(t.Context(), carol,
+			api.PolicyAcceptance{Code: code, Version: version, AgeConfirmed: true})
 	}
-	none := h.start("without")
-	got, err = none.invites.GetJoinPolicy(t.Context(), &ingestv1.GetJoinPolicyRequest{})
+	for _, code := range []string{"", strings.Repeat("x", 257)} {
+		_, err := accept(code)
+		requireCode(t, errcode.Invalid, err)
+		require.Equal(t, "code must have 1 to 256 bytes", fault.Message(err))
+	}
+	_, err = accept("unknown codes also get a receipt")
 	require.NoError(t, err)
-	require.Nil(t, got.GetPolicy())
-	_, err = none.invites.AcceptJoinPolicy(t.Context(), &ingestv1.AcceptJoinPolicyRequest{Community: community, Code: "x"})
-	require.Equal(t, codes.NotFound, status.Code(err))
+	receipt, err := accept(invite.Code)
+	require.NoError(t, err)
+	require.Equal(t, "join_policy_required", claim(t, two.as(community, "carol"), api.Claim{Code: invite.Code}))
+	require.Equal(t, "joined", claim(t, two.as(community, "carol"), api.Claim{Code: invite.Code, Receipt: receipt.Receipt}))
+
+	none := h.start("without").as(community, "carol")
+	got, err = api.GetJoinPolicy.Call(t.Context(), none, api.Empty{})
+	require.NoError(t, err)
+	require.Nil(t, got.Policy)
+	_, err = api.AcceptJoinPolicy.Call(t.Context(), none, api.PolicyAcceptance{Code: "x"})
+	requireCode(t, errcode.JoinPolicyNotConfigured, err)
 }

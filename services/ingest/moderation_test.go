@@ -1,6 +1,7 @@
 package ingest_test
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -10,22 +11,23 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
-// moderate calls Moderate. The actor defaults to the owner.
-func moderate(tb testing.TB, r *replica, req *ingestv1.ModerateRequest) (*ingestv1.ModerateResponse, error) {
-	tb.Helper()
-	if req.Actor == nil {
-		owner := nostrtest.PubKey("owner")
-		req.Actor = owner[:]
-	}
-	return r.moderator.Moderate(tb.Context(), req)
+// manage calls a NIP-86 method.
+func manage(t *testing.T, c api.Client, method string, params ...any) (api.ManagementResult, error) {
+	t.Helper()
+	body, err := json.Marshal(map[string]any{"method": method, "params": params})
+	require.NoError(t, err)
+	return api.ApplyManagement.Call(t.Context(), c, body)
 }
 
-func TestModerate_AppliesEachChange(t *testing.T) {
+func TestManage_AppliesEachChange(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
@@ -33,55 +35,49 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	bob := nostrtest.PubKey("bob")
 	note := event(t, "bob", nostrtest.Content("1"))
 	c.mustAccept(submitAs(community, note, "bob"))
+	var called []string
+	apply := func(method string, params ...any) {
+		t.Helper()
+		result, err := manage(t, r.as(community, "owner"), method, params...)
+		require.NoError(t, err, method)
+		require.Equal(t, api.ManagementResult{Result: json.RawMessage("true")}, result)
+		called = append(called, method)
+	}
 
-	banned, err := moderate(t, r, &ingestv1.ModerateRequest{
-		Community: community, Reason: "spam", Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
-	})
-	require.NoError(t, err)
-	require.EqualValues(t, 2, banned.GetAclVersion())
+	apply("banpubkey", bob, "spam")
+	require.Equal(t, 2, h.aclVersion(community))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.banned_pubkeys WHERE reason = 'spam'`))
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob"), "bob")))
 	h.awaitBucket()
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "you are banned from this community",
 		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(20001)), "bob")))
-	_, err = moderate(t, r, &ingestv1.ModerateRequest{
-		Community: community, Change: &ingestv1.ModerateRequest_AllowPubkey{AllowPubkey: bob[:]},
-	})
-	require.NoError(t, err)
+	apply("allowpubkey", bob, nil)
 	c.mustAccept(submitAs(community, event(t, "bob", nostrtest.Content("2")), "bob"))
 
-	_, err = moderate(t, r, &ingestv1.ModerateRequest{
-		Community: community, Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: note.ID[:]},
-	})
-	require.NoError(t, err)
+	apply("banevent", note.ID, "off topic")
 	requireVerdict(t, commonv1.Reason_REASON_BLOCKED, "event was removed by a moderator",
 		c.submit(submitAs(community, note, "bob")))
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events`))
 
 	for _, text := range []string{"192.0.2.77/24", "::ffff:192.0.2.1/120", "192.0.2.0/24"} {
-		_, err = moderate(t, r, &ingestv1.ModerateRequest{
-			Community: community, Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: text},
-		})
-		require.NoError(t, err, text)
+		apply("blockip", text)
 	}
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.blocked_networks WHERE network = '192.0.2.0/24'`))
 
-	for _, req := range []*ingestv1.ModerateRequest{
-		{Change: &ingestv1.ModerateRequest_UnbanPubkey{UnbanPubkey: bob[:]}},
-		{Change: &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: bob[:]}},
-		{Change: &ingestv1.ModerateRequest_AllowEvent{AllowEvent: note.ID[:]}},
-		{Change: &ingestv1.ModerateRequest_UnblockIp{UnblockIp: "192.0.2.0/24"}},
-		{Change: &ingestv1.ModerateRequest_Name{Name: "Team"}},
-		{Change: &ingestv1.ModerateRequest_Description{Description: "All of us"}},
-		{Change: &ingestv1.ModerateRequest_Icon{Icon: "https://one.example/i.png"}},
-		{Change: &ingestv1.ModerateRequest_Icon{}},
-		{Change: &ingestv1.ModerateRequest_AllowKind{AllowKind: 1}},
-		{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 64}},
-	} {
-		req.Community = community
-		_, err := moderate(t, r, req)
-		require.NoError(t, err, req)
-	}
+	apply("assignrole", bob, "guest", "contractor")
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.community_members WHERE role = 'guest'`))
+	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.moderation_actions WHERE reason = 'contractor'`))
+	apply("unbanpubkey", bob)
+	apply("unallowpubkey", bob)
+	apply("allowevent", note.ID)
+	apply("unblockip", "192.0.2.0/24")
+	apply("changerelayname", "Team")
+	apply("changerelaydescription", "All of us")
+	apply("changerelayicon", "https://one.example/i.png")
+	apply("changerelayicon", "")
+	apply("allowkind", 1)
+	apply("changerelayminpow", 64)
 	require.Equal(t, 1, h.count(`
 	SELECT count(*) FROM ingest.communities
 	WHERE name = 'Team' AND description = 'All of us' AND icon = '' AND min_pow = 64`))
@@ -89,111 +85,73 @@ func TestModerate_AppliesEachChange(t *testing.T) {
 	requireVerdict(t, commonv1.Reason_REASON_RESTRICTED, "kind 7 is not accepted here",
 		c.submit(submitAs(community, event(t, "bob", nostrtest.Kind(7)), "bob")))
 	require.Equal(t, commonv1.Reason_REASON_POW, c.submit(submitAs(community, note, "bob")).GetReason())
-	_, err = moderate(t, r, &ingestv1.ModerateRequest{Community: community, Change: &ingestv1.ModerateRequest_MinPow{}})
-	require.NoError(t, err)
-	_, err = moderate(t, r, &ingestv1.ModerateRequest{
-		Community: community, Change: &ingestv1.ModerateRequest_DisallowKind{DisallowKind: 1},
-	})
-	require.NoError(t, err)
+	apply("changerelayminpow", 0)
+	apply("disallowkind", 1)
 	c.mustAccept(submitAs(community, event(t, "bob", nostrtest.Kind(7)), "bob"))
+	require.Subset(t, called, api.ManagementChanges())
 }
 
-func TestModerate_RejectsInvalidRequests(t *testing.T) {
+func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
+	h := newHarness(t)
+	r := h.start("one")
+	community := h.createCommunity(r, "one.example", closed)
+	require.NoError(t, r.putMember(t.Context(), "one.example", "bob", "member"))
+	agent, bob := nostrtest.PubKey("agent"), nostrtest.PubKey("bob")
+	_, err := h.admin.Exec(t.Context(),
+		`INSERT INTO ingest.agents (community_id, pubkey, owner, valid_until) VALUES ($1, $2, $3, 'infinity')`,
+		community, agent[:], bob[:])
+	require.NoError(t, err)
+	result, err := manage(t, r.as(community, "owner"), "unallowpubkey", agent)
+	require.NoError(t, err)
+	require.Equal(t, &bob, result.AdmittedBy)
+}
+
+func TestManage_RejectsInvalidRequests(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("one")
 	community := h.createCommunity(r, "one.example", open)
-	owner, bob := nostrtest.PubKey("owner"), nostrtest.PubKey("bob")
+	owner := r.as(community, "owner")
+	bob := nostrtest.PubKey("bob").String()
 	for _, c := range []struct {
-		name string
-		req  *ingestv1.ModerateRequest
-		code codes.Code
+		method string
+		params []any
+		want   string
 	}{
-		{"no change", &ingestv1.ModerateRequest{}, codes.InvalidArgument},
-		{
-			"short actor", &ingestv1.ModerateRequest{
-				Actor: bob[:31], Change: &ingestv1.ModerateRequest_Name{Name: "x"},
-			}, codes.InvalidArgument,
-		},
-		{
-			"not an admin", &ingestv1.ModerateRequest{Actor: bob[:], Change: &ingestv1.ModerateRequest_Name{Name: "x"}},
-			codes.PermissionDenied,
-		},
-		{
-			"ban owner", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: owner[:]}},
-			codes.PermissionDenied,
-		},
-		{
-			"long reason", &ingestv1.ModerateRequest{
-				Reason: strings.Repeat("x", 1025), Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:]},
-			}, codes.InvalidArgument,
-		},
-		{
-			"short key", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanPubkey{BanPubkey: bob[:31]}},
-			codes.InvalidArgument,
-		},
-		{
-			"short id", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BanEvent{BanEvent: bob[:31]}},
-			codes.InvalidArgument,
-		},
-		{
-			"kind out of range", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_AllowKind{AllowKind: 65536},
-			}, codes.InvalidArgument,
-		},
-		{
-			"malformed IP", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "192.0.2"},
-			}, codes.InvalidArgument,
-		},
-		{
-			"IP with zone", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "fe80::1%eth0"},
-			}, codes.InvalidArgument,
-		},
-		{
-			"mapped prefix wider than IPv4", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "::ffff:0.0.0.0/90"},
-			}, codes.InvalidArgument,
-		},
-		{
-			"all addresses", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_BlockIp{BlockIp: "0.0.0.0/0"}},
-			codes.InvalidArgument,
-		},
-		{
-			"long name", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_Name{Name: strings.Repeat("x", 257)},
-			}, codes.InvalidArgument,
-		},
-		{
-			"NUL", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_Description{Description: "a\x00"}},
-			codes.InvalidArgument,
-		},
-		{
-			"long description", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_Description{Description: strings.Repeat("x", 4097)},
-			}, codes.InvalidArgument,
-		},
-		{
-			"javascript icon", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_Icon{Icon: "javascript:alert(1)"},
-			}, codes.InvalidArgument,
-		},
-		{
-			"long icon", &ingestv1.ModerateRequest{
-				Change: &ingestv1.ModerateRequest_Icon{Icon: "https://x/" + strings.Repeat("x", 2048)},
-			}, codes.InvalidArgument,
-		},
-		{
-			"difficulty too high", &ingestv1.ModerateRequest{Change: &ingestv1.ModerateRequest_MinPow{MinPow: 65}},
-			codes.InvalidArgument,
-		},
+		{"createrole", []any{1}, "unknown method"},
+		{"banpubkey", nil, "requires a parameter"},
+		{"banpubkey", []any{7}, "must be a string"},
+		{"banpubkey", []any{nil}, "must be a string"},
+		{"banpubkey", []any{strings.ToUpper(bob)}, "hexadecimal"},
+		{"banpubkey", []any{bob, 7}, "must be a string"},
+		{"banpubkey", []any{bob, strings.Repeat("x", 1025)}, "reason must be text"},
+		{"banevent", []any{bob[:62]}, "hexadecimal"},
+		{"assignrole", []any{bob}, "requires a key and a role"},
+		{"assignrole", []any{bob, 7}, "must be a string"},
+		{"assignrole", []any{bob, "king"}, "role"},
+		{"allowkind", []any{"1"}, "a kind must be a number"},
+		{"allowkind", []any{65536}, "from 0 to 65535"},
+		{"allowkind", []any{-1}, "from 0 to 65535"},
+		{"blockip", []any{"203.0.113.0/24"}, "your own address"},
+		{"blockip", []any{"192.0.2"}, "an IP address or network"},
+		{"blockip", []any{"fe80::1%eth0"}, "an IP address or network"},
+		{"blockip", []any{"::ffff:0.0.0.0/90"}, "an IP address or network"},
+		{"blockip", []any{"::/0"}, "/0"},
+		{"changerelayname", []any{strings.Repeat("x", 257)}, "at most 256 bytes"},
+		{"changerelaydescription", []any{"a\x00"}, "must be text"},
+		{"changerelaydescription", []any{strings.Repeat("x", 4097)}, "at most 4096 bytes"},
+		{"changerelayicon", []any{"javascript:alert(1)"}, "icon must be"},
+		{"changerelayicon", []any{"https://x/" + strings.Repeat("x", 2048)}, "icon must be"},
+		{"changerelayminpow", []any{65}, "from 0 to 64"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			c.req.Community = community
-			_, err := moderate(t, r, c.req)
-			require.Equal(t, c.code, status.Code(err), err)
-		})
+		_, err := manage(t, owner, c.method, c.params...)
+		requireCode(t, errcode.Invalid, err, c.method)
+		require.ErrorContains(t, err, c.want, c.method)
 	}
+	_, err := manage(t, r.as(community, "bob"), "changerelayname", "x")
+	requireCode(t, errcode.ModeratorRequired, err)
+	_, err = manage(t, owner, "banpubkey", nostrtest.PubKey("owner"))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
+	require.Zero(t, h.count(`SELECT count(*) FROM ingest.moderation_actions`))
 }
 
 func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
@@ -206,9 +164,9 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 			Community: community, EventId: id, ExpiresAt: timestamppb.New(time.Now().Add(in)),
 		}
 	}
-	_, err := one.moderator.ConsumeToken(t.Context(), token(time.Minute))
+	_, err := one.tokens.ConsumeToken(t.Context(), token(time.Minute))
 	require.NoError(t, err)
-	_, err = two.moderator.ConsumeToken(t.Context(), token(time.Minute))
+	_, err = two.tokens.ConsumeToken(t.Context(), token(time.Minute))
 	require.Equal(t, codes.PermissionDenied, status.Code(err), err)
 	require.ErrorContains(t, err, "token was already used")
 
@@ -217,12 +175,12 @@ func TestConsumeToken_RejectsReplayOnAnotherReplica(t *testing.T) {
 		{Community: community, EventId: id[:5], ExpiresAt: timestamppb.Now()},
 		token(2 * time.Hour),
 	} {
-		_, err := one.moderator.ConsumeToken(t.Context(), req)
+		_, err := one.tokens.ConsumeToken(t.Context(), req)
 		require.Equal(t, codes.InvalidArgument, status.Code(err), err)
 	}
 	elsewhere := token(time.Minute)
 	elsewhere.Community = 999
-	_, err = one.moderator.ConsumeToken(t.Context(), elsewhere)
+	_, err = one.tokens.ConsumeToken(t.Context(), elsewhere)
 	require.Equal(t, codes.NotFound, status.Code(err), err)
 }
 
@@ -233,7 +191,7 @@ func TestConsumeToken_AcceptsRetryOfSameRequest(t *testing.T) {
 	const operator = 0
 	for _, community := range []int64{h.createCommunity(r, "one.example", open), operator} {
 		consume := func(requestID string) error {
-			_, err := r.moderator.ConsumeToken(t.Context(), &ingestv1.ConsumeTokenRequest{
+			_, err := r.tokens.ConsumeToken(t.Context(), &ingestv1.ConsumeTokenRequest{
 				Community: community, EventId: make([]byte, 32), RequestId: requestID,
 				ExpiresAt: timestamppb.New(time.Now().Add(time.Minute)),
 			})
@@ -300,9 +258,9 @@ func TestConsumeToken_RejectsReplayDuringNATSOutage(t *testing.T) {
 		Community: h.createCommunity(one, "one.example", open), EventId: make([]byte, 32),
 		ExpiresAt: timestamppb.New(time.Now().Add(2 * time.Minute)),
 	}
-	_, err := one.moderator.ConsumeToken(t.Context(), req)
+	_, err := one.tokens.ConsumeToken(t.Context(), req)
 	require.NoError(t, err)
 	h.nats.Stop(t)
-	_, err = two.moderator.ConsumeToken(t.Context(), req)
+	_, err = two.tokens.ConsumeToken(t.Context(), req)
 	require.ErrorContains(t, err, "token was already used")
 }

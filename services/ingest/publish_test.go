@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -28,8 +29,8 @@ const (
 	unsupported  = commonv1.Reason_REASON_UNSUPPORTED
 	authRequired = commonv1.Reason_REASON_AUTH_REQUIRED
 	overloaded   = commonv1.Reason_REASON_OVERLOADED
-	open         = ingestv1.Access_ACCESS_OPEN
-	closed       = ingestv1.Access_ACCESS_CLOSED
+	open         = api.AccessOpen
+	closed       = api.AccessClosed
 )
 
 func TestPublish_ReturnsVerdicts(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 func TestPublishAsRelay_AuthorizesAndDeduplicates(t *testing.T) {
 	h := newHarness(t)
 	r := h.start("a", func(o *options) { o.cfg.RelayKey = config.NewSecret(nostrtest.Key("relay").Hex()) })
-	community := h.createCommunity(r, "relay.example", ingestv1.Access_ACCESS_OPEN)
+	community := h.createCommunity(r, "relay.example", open)
 	command := func(kind nostr.Kind, opts ...nostrtest.Option) {
 		ev := event(t, "alice", append(opts, nostrtest.Kind(kind), nostrtest.Channel("ops"))...)
 		h.openStream(r).mustAccept(submitAs(community, ev, "alice"))

@@ -14,6 +14,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -77,11 +78,8 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	h := newHarness(t)
 	replicas := []*replica{h.start("one"), h.start("two")}
 	community := h.createCommunity(replicas[0], "closed.example", closed)
-	alice := nostrtest.PubKey("alice")
-	put, err := replicas[0].directory.PutMember(t.Context(),
-		&ingestv1.PutMemberRequest{Host: "closed.example", Pubkey: alice[:], Role: "member"})
-	require.NoError(t, err)
-	require.EqualValues(t, 2, put.GetAclVersion())
+	require.NoError(t, replicas[0].putMember(t.Context(), "closed.example", "alice", "member"))
+	require.Equal(t, 2, h.aclVersion(community))
 
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -114,10 +112,9 @@ func TestRemoveMember_StopsConcurrentWritesOnAllReplicas(t *testing.T) {
 	}
 	<-started
 	<-started
-	removed, err := replicas[1].directory.RemoveMember(t.Context(),
-		&ingestv1.RemoveMemberRequest{Host: "closed.example", Pubkey: alice[:]})
+	_, err := api.RemoveCommunityMember.Call(t.Context(), replicas[1].operator, memberRef("closed.example", "alice"))
 	require.NoError(t, err)
-	require.EqualValues(t, 3, removed.GetAclVersion())
+	require.Equal(t, 3, h.aclVersion(community))
 	// Each writer exits on its first rejection.
 	count := h.count(`SELECT count(*) FROM ingest.events`)
 	writers.Wait()

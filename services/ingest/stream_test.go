@@ -10,7 +10,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 func TestPublish_LargeEventDelaysOnlyItsClient(t *testing.T) {
@@ -27,7 +26,7 @@ func TestPublish_LargeEventDelaysOnlyItsClient(t *testing.T) {
 			return time.Now()
 		}
 	})
-	community := h.createCommunity(r, "team.example", ingestv1.Access_ACCESS_OPEN)
+	community := h.createCommunity(r, "team.example", open)
 	c := h.openStream(r)
 	c.mustAccept(submitAs(community, event(t, "alice"), "alice"), submitAs(community, event(t, "bob"), "bob"))
 

@@ -15,7 +15,10 @@ import (
 )
 
 // smallTables have at most a few rows per community, so a migration may read them under a lock.
-var smallTables = []string{"commitlog.consumers", "commitlog.cursors", "commitlog.heads", "ingest.communities"}
+var smallTables = []string{
+	"commitlog.consumers", "commitlog.cursors", "commitlog.heads", "ingest.communities", "media.communities",
+	"workflow.notification_settings",
+}
 
 // relations defines the relation of that name, which excludes the catalog.
 const relations = `

@@ -25,6 +25,21 @@ func connect(t *testing.T, url string) *pgx.Conn {
 	return conn
 }
 
+// migrateTo returns a new database with the migrations up to version.
+func migrateTo(t *testing.T, version int64) (*goose.Provider, *pgx.Conn) {
+	t.Helper()
+	url := pgtest.Empty(t)
+	db, err := sql.Open("pgx", url)
+	require.NoError(t, err)
+	t.Cleanup(func() { db.Close() })
+	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrations.FS(),
+		goose.WithGoMigrations(migrations.River()), goose.WithTableName("public.apiary_migrations"))
+	require.NoError(t, err)
+	_, err = provider.UpTo(t.Context(), version)
+	require.NoError(t, err)
+	return provider, connect(t, url)
+}
+
 func TestMigrations_RunBesidePreviousRelease(t *testing.T) {
 	t.Parallel()
 	latest, err := migrations.Latest()
@@ -32,16 +47,7 @@ func TestMigrations_RunBesidePreviousRelease(t *testing.T) {
 	if latest == released {
 		return
 	}
-	url := pgtest.Empty(t)
-	db, err := sql.Open("pgx", url)
-	require.NoError(t, err)
-	defer db.Close()
-	provider, err := goose.NewProvider(goose.DialectPostgres, db, migrations.FS(),
-		goose.WithGoMigrations(migrations.River()), goose.WithTableName("public.apiary_migrations"))
-	require.NoError(t, err)
-	_, err = provider.UpTo(t.Context(), released)
-	require.NoError(t, err)
-	conn := connect(t, url)
+	provider, conn := migrateTo(t, released)
 	for _, source := range provider.ListSources() {
 		if source.Version <= released {
 			continue
