@@ -98,7 +98,7 @@ func TestManage_ReportsOwnerOfRemovedAgent(t *testing.T) {
 	require.NoError(t, r.putMember(t.Context(), "one.example", "bob", "member"))
 	agent, bob := nostrtest.PubKey("agent"), nostrtest.PubKey("bob")
 	_, err := h.admin.Exec(t.Context(),
-		`INSERT INTO ingest.agents (community_id, pubkey, owner, valid_until) VALUES ($1, $2, $3, 'infinity')`,
+		`INSERT INTO ingest.agents (community_id, pubkey, owner) VALUES ($1, $2, $3)`,
 		community, agent[:], bob[:])
 	require.NoError(t, err)
 	result, err := manage(t, r.as(community, "owner"), "unallowpubkey", agent)

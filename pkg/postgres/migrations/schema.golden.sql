@@ -586,6 +586,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.upgrade_settings(community bigint) RETURNS void
+    LANGUAGE sql
+    AS $$
+UPDATE ingest.communities c SET
+    downloads = coalesce((SELECT m.downloads FROM media.communities m WHERE m.id = c.id), c.downloads),
+    attachments = coalesce((SELECT m.attachments FROM media.communities m WHERE m.id = c.id), c.attachments),
+    hide_notification_text =
+        EXISTS (SELECT FROM workflow.notification_settings n WHERE n.community_id = c.id AND n.hide_text),
+    min_retention_days = least(c.min_retention_days, nullif(c.retention_days, 0)),
+    max_retention_days = c.retention_days
+WHERE c.id = community
+$$;
+
 CREATE FUNCTION media.blob_changed() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -668,7 +681,7 @@ $$;
 
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) RETURNS record
     LANGUAGE sql STABLE
-    AS $$ SELECT 128::bigint, '0.1.0' $$;
+    AS $$ SELECT 130::bigint, '0.2.0' $$;
 
 CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
     LANGUAGE sql
@@ -925,6 +938,12 @@ CREATE TABLE ingest.communities (
     retention_started_at timestamp with time zone,
     outgoing_webhooks boolean DEFAULT false NOT NULL,
     index_salt bytea DEFAULT uuid_send(gen_random_uuid()) NOT NULL,
+    downloads text DEFAULT 'auto'::text NOT NULL,
+    attachments text DEFAULT 'local'::text NOT NULL,
+    hide_notification_text boolean DEFAULT false NOT NULL,
+    allowed_access text[] DEFAULT '{closed,open}'::text[] NOT NULL,
+    min_retention_days integer DEFAULT 30 NOT NULL,
+    max_retention_days integer DEFAULT 0 NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -1983,7 +2002,8 @@ CREATE VIEW workflow.channel_moderators AS
 
 CREATE VIEW workflow.communities AS
  SELECT communities.id,
-    communities.outgoing_webhooks
+    communities.outgoing_webhooks,
+    communities.hide_notification_text
    FROM ingest.communities;
 
 CREATE TABLE workflow.definitions (
@@ -3495,7 +3515,6 @@ GRANT SELECT ON TABLE media.blob_ages TO apiary_ingest;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.blocked TO apiary_media;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.communities TO apiary_media;
-GRANT SELECT ON TABLE media.communities TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE media.garbage TO apiary_media;
 
