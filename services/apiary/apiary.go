@@ -8,10 +8,10 @@ import (
 	"net"
 	"time"
 
-	"google.golang.org/grpc"
-
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/config"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
@@ -90,12 +90,13 @@ func (s *Service) Addr() net.Addr { return s.gateway.Addr() }
 // OperatorKey returns the key that authenticates operator calls. It is different on each start.
 func (s *Service) OperatorKey() config.Secret { return s.keys[serviceauth.Operator] }
 
-// Dial returns an in-memory operator connection to the named service. The caller must close it.
-func (s *Service) Dial(service string) (_ *grpc.ClientConn, err error) {
+// Operator returns an in-memory client for the operator's operations on the named service.
+func (s *Service) Operator(service api.Service) (_ api.Client, err error) {
 	deps := s.rpc
-	deps.Service = service
+	deps.Service = string(service)
 	if deps.Credentials, err = serviceauth.New(s.keys.Config(serviceauth.Operator)); err != nil {
 		return nil, err
 	}
-	return rpc.Dial("mem:///"+service, deps)
+	transport, err := rpc.NewTransport("mem:///"+deps.Service, deps)
+	return httpapi.Client{Transport: transport, Caller: httpapi.Caller{Operator: true}}, err
 }

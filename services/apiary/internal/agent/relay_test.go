@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -16,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
@@ -47,12 +47,9 @@ func startRelay(t *testing.T) string {
 		services.Close()
 	})
 
-	conn, err := services.Dial("ingest")
+	ingest, err := services.Operator(api.Ingest)
 	require.NoError(t, err)
-	defer conn.Close()
-	_, err = ingestv1.NewDirectoryServiceClient(conn).CreateCommunity(t.Context(), &ingestv1.CreateCommunityRequest{
-		Host: "localhost", Name: "localhost", Access: ingestv1.Access_ACCESS_OPEN,
-	})
+	_, err = api.CreateCommunity.Call(t.Context(), ingest, api.CommunityRequest{Host: "localhost", Name: "localhost"})
 	require.NoError(t, err)
 	return "ws://" + services.Addr().String()
 }

@@ -22,37 +22,20 @@ import (
 
 // Commands is the kong grammar of the program.
 type Commands struct {
-	Serve     serveCmd        `cmd:"" group:"Run a relay" help:"Run all services in one process."`
-	Client    member.Client   `cmd:"" group:"Work in a community" help:"Read and publish events as a Nostr client."`
-	Login     member.Login    `cmd:"" group:"Work in a community" help:"Sign in with your company account through a browser, and save your key."`
-	SignIn    member.SignIn   `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
-	MCP       member.MCP      `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
-	Agent     member.Agent    `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`
-	Configure member.Settings `cmd:"" name:"settings" group:"Administer a community" help:"Show or change a community's settings."`
-	Audit     member.Audit    `cmd:"" group:"Administer a community" help:"Read, export and verify a community's audit log."`
-	Workflow  member.Workflow `cmd:"" group:"Work in a community" help:"Validate, deploy and operate workflows."`
-	Webhook   member.Webhook  `cmd:"" group:"Work in a community" help:"Manage the URLs at which other systems post to a channel."`
-	Group     member.Group    `cmd:"" group:"Administer a community" help:"Manage groups of people, for mentions, channel membership and approvals."`
-	Git       member.Git      `cmd:"" group:"Work in a community" help:"Manage hosted Git repositories."`
-	Community struct {
-		List         communityListCmd    `cmd:"" help:"List communities."`
-		Create       communityCreateCmd  `cmd:"" help:"Create a community."`
-		Set          communitySetCmd     `cmd:"" help:"Change a community's name, description or policies."`
-		Quota        communityQuotaCmd   `cmd:"" help:"Show or change a community's quotas."`
-		Retention    retentionCmd        `cmd:"" help:"Show or change how long a community keeps messages and files."`
-		Alias        aliasCmd            `cmd:"" help:"Add or remove a hostname."`
-		Transfer     transferCmd         `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
-		Move         operator.Move       `cmd:"" help:"Move a community to another installation while it is in use."`
-		Archive      archiveCmd          `cmd:"" help:"Take a community offline and keep its data."`
-		Unarchive    unarchiveCmd        `cmd:"" help:"Bring an archived community back online."`
-		Delete       communityDeleteCmd  `cmd:"" help:"Permanently delete an archived community. Its hostnames stay reserved."`
-		Release      releaseCmd          `cmd:"" help:"Release a deleted community's hostname for reuse."`
-		Members      communityMembersCmd `cmd:"" help:"List the members of a community."`
-		InviteOwner  inviteOwnerCmd      `cmd:"" help:"Print a single-use invite code that makes its holder an owner."`
-		MemberAdd    memberAddCmd        `cmd:"" help:"Add a member or change a member's role."`
-		MemberRemove memberRemoveCmd     `cmd:"" help:"Remove a member, effective immediately."`
-	} `cmd:"" group:"Operate a relay" help:"Manage communities and their members."`
-	Import struct {
+	Serve     serveCmd           `cmd:"" group:"Run a relay" help:"Run all services in one process."`
+	Client    member.Client      `cmd:"" group:"Work in a community" help:"Read and publish events as a Nostr client."`
+	Login     member.Login       `cmd:"" group:"Work in a community" help:"Sign in with your company account through a browser, and save your key."`
+	SignIn    member.SignIn      `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
+	MCP       member.MCP         `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
+	Agent     member.Agent       `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`
+	Configure member.Settings    `cmd:"" name:"settings" group:"Administer a community" help:"Show or change a community's settings."`
+	Audit     member.Audit       `cmd:"" group:"Administer a community" help:"Read, export and verify a community's audit log."`
+	Workflow  member.Workflow    `cmd:"" group:"Work in a community" help:"Validate, deploy and operate workflows."`
+	Webhook   member.Webhook     `cmd:"" group:"Work in a community" help:"Manage the URLs at which other systems post to a channel."`
+	Group     member.Group       `cmd:"" group:"Administer a community" help:"Manage groups of people, for mentions, channel membership and approvals."`
+	Git       member.Git         `cmd:"" group:"Work in a community" help:"Manage hosted Git repositories."`
+	Community operator.Community `cmd:"" group:"Operate a relay" help:"Manage communities and their members."`
+	Import    struct {
 		Events importer.Import `cmd:"" default:"withargs" help:"Load signed events from a JSON Lines file. This is the default."`
 		Slack  importer.Slack  `cmd:"" help:"Import a Slack export: channels, DMs, threads, reactions and files."`
 		Buzz   buzz.Import     `cmd:"" help:"Copy a community from Buzz's database and bucket. A later run copies the changes."`
@@ -60,10 +43,10 @@ type Commands struct {
 	Export importer.Export `cmd:"" group:"Operate a relay" help:"Write all of a community's events, including private ones, as JSON Lines."`
 	Sync   importer.Sync   `cmd:"" group:"Operate a relay" help:"Copy missing events from or to another relay (NIP-77)."`
 
-	Backup  operator.Backup     `cmd:"" group:"Operate a relay" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
-	Restore operator.Restore    `cmd:"" group:"Operate a relay" help:"Verify a backup and add its communities to a relay."`
-	Objects operator.Objects    `cmd:"" group:"Operate a relay" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
-	Reindex operator.ReindexCmd `cmd:"" group:"Operate a relay" help:"Rebuild a community's search index while it stays online."`
+	Backup  operator.Backup  `cmd:"" group:"Operate a relay" help:"Write an encrypted snapshot of one or all communities while the relay runs."`
+	Restore operator.Restore `cmd:"" group:"Operate a relay" help:"Verify a backup and add its communities to a relay."`
+	Objects operator.Objects `cmd:"" group:"Operate a relay" help:"Find the files and Git packs that are missing from the object store, or orphaned in it."`
+	Reindex operator.Reindex `cmd:"" group:"Operate a relay" help:"Rebuild a community's search index while it stays online."`
 	Migrate struct {
 		Up     migrateUpCmd     `cmd:"" help:"Apply pending migrations."`
 		Status migrateStatusCmd `cmd:"" help:"List applied and pending migrations."`

@@ -77,7 +77,7 @@ func (f *communityFlags) withOr(ctx context.Context, create creator, do func(*co
 		found, err := ingest.FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
 		if status.Code(err) == codes.NotFound && create != nil {
 			if found, err = create(ctx, conn); err != nil {
-				return operator.Explain("create "+f.Host, "ingest", err)
+				return err
 			}
 		}
 		if err != nil {

@@ -13,12 +13,15 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+	"github.com/apiary-relay/apiary/services/apiary/internal/operator"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
 )
 
@@ -50,6 +53,8 @@ type Destination struct {
 
 	env command.Env
 	to  *community
+	// restricted is set once restrictDownloads has succeeded.
+	restricted bool
 }
 
 // Open calls do with the community that the flags select, and prints the report if it succeeds.
@@ -62,25 +67,28 @@ func (f *DestinationFlags) Open(ctx context.Context, env command.Env, do func(*D
 func (f *DestinationFlags) OpenOrCreate(
 	ctx context.Context, env command.Env, owner nostr.PubKey, open bool, do func(*Destination) error,
 ) error {
-	req := &ingestv1.CreateCommunityRequest{Host: f.Host, Access: ingestv1.Access_ACCESS_CLOSED}
-	empty := &ingestv1.FindCommunityResponse{Access: "closed"}
+	host, err := tenant.NormalizeHost(f.Host)
+	if err != nil {
+		return command.Usagef("%q: %v", f.Host, err)
+	}
+	in := api.CommunityRequest{Host: host, Access: api.AccessClosed, KeepOwner: true}
 	if open {
-		req.Access = ingestv1.Access_ACCESS_OPEN
-		empty.Access = "open"
+		in.Access = api.AccessOpen
 	}
 	if !owner.IsZero() {
-		req.Owner = owner[:]
+		in.Owner = owner.String()
 	}
 	return f.open(ctx, env, func(ctx context.Context, conn *grpc.ClientConn) (*ingestv1.FindCommunityResponse, error) {
 		if f.DryRun {
 			env.Notef("%s does not exist and would be created", f.Host)
-			return empty, nil
+			return &ingestv1.FindCommunityResponse{Access: string(in.Access)}, nil
 		}
-		if _, err := ingestv1.NewDirectoryServiceClient(conn).CreateCommunity(ctx, req); err != nil {
+		if _, err := operator.Call(ctx, f.Direct(f.Ingest), "create "+f.Host, api.CreateCommunity, in); err != nil {
 			return nil, err
 		}
-		env.Notef("created %s as a %s community", f.Host, empty.GetAccess())
-		return ingestv1.NewHistoryServiceClient(conn).FindCommunity(ctx, &ingestv1.FindCommunityRequest{Host: f.Host})
+		env.Notef("created %s as a %s community", f.Host, in.Access)
+		return Call(ctx, "look up "+f.Host, ingestv1.NewHistoryServiceClient(conn).FindCommunity,
+			&ingestv1.FindCommunityRequest{Host: f.Host})
 	}, do)
 }
 
@@ -268,6 +276,9 @@ type File struct {
 // the file. It returns no blob if the relay refuses the file, or if a dry run does not find it. A dry
 // run does not use content.
 func (d *Destination) PutFile(ctx context.Context, f File, content io.ReadSeeker) (*importerv1.Blob, error) {
+	if err := d.restrictDownloads(ctx); err != nil {
+		return nil, err
+	}
 	if f.Hash == (blossom.Hash{}) && !d.DryRun {
 		hash := sha256.New()
 		if err := rewindAndCopy(hash, content); err != nil {
@@ -299,6 +310,30 @@ func (d *Destination) PutFile(ctx context.Context, f File, content io.ReadSeeker
 		d.Report.Of("files").Unchanged++
 	}
 	return resp.GetBlob(), nil
+}
+
+// restrictDownloads turns off anonymous downloads, unless a moderator has chosen them, because the sources
+// of imports serve files only to their users.
+func (d *Destination) restrictDownloads(ctx context.Context) error {
+	if d.restricted || d.DryRun {
+		return nil
+	}
+	ingest := d.Direct(d.DestinationFlags.Ingest)
+	action := "restrict the downloads of " + d.Host
+	host := api.HostQuery{Host: d.Host}
+	current, err := operator.Call(ctx, ingest, action, api.GetCommunitySettings, host)
+	if err != nil {
+		return err
+	}
+	if *current.Downloads == "auto" && *current.Access != api.AccessClosed {
+		change := api.HostSettings{HostQuery: host, Settings: api.Settings{Downloads: new("members")}}
+		if _, err := operator.Call(ctx, ingest, action, api.UpdateCommunitySettings, change); err != nil {
+			return err
+		}
+		d.env.Notef("only members can download the files of %s now (downloads=members)", d.Host)
+	}
+	d.restricted = true
+	return nil
 }
 
 func rewindAndCopy(w io.Writer, r io.ReadSeeker) error {

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -14,11 +13,9 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
 const (
@@ -33,23 +30,8 @@ type target struct {
 	Ingest string `help:"Address of an ingest replica, to inspect a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
 }
 
-// with calls do with a new connection to ingest that prints nothing.
-func (t *target) with(do func(*Directory) error) error {
-	return t.WithTarget(serve.Ingest, t.Ingest, func(address string, credentials *serviceauth.Credentials) error {
-		directory, err := Dial(address, credentials, command.Env{Out: io.Discard, Err: io.Discard})
-		if err != nil {
-			return command.Usagef("--ingest: %v", err)
-		}
-		return errors.Join(do(directory), directory.Close())
-	})
-}
-
-func (t *target) status(ctx context.Context, diagnose bool) (resp *statusv1.GetStatusResponse, err error) {
-	err = t.with(func(d *Directory) error {
-		resp, err = d.Status(ctx, diagnose)
-		return err
-	})
-	return resp, err
+func (t *target) status(ctx context.Context, diagnose bool) (*statusv1.GetStatusResponse, error) {
+	return t.getStatus(ctx, &statusv1.GetStatusRequest{Diagnose: diagnose})
 }
 
 // Status is the status command.

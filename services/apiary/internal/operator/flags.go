@@ -18,7 +18,7 @@ type Flags struct {
 	Auth            serviceauth.ClientConfig `embed:"" prefix:"auth." group:"Cluster credentials"`
 }
 
-// WithTarget calls do with the gRPC target of a service and the credentials for it. The target is
+// WithTarget calls do with the address of a service and the credentials for it. The target is
 // remote if that is set, and otherwise the control socket of the all-in-one in the data directory.
 func (f *Flags) WithTarget(service, remote string, do func(string, *serviceauth.Credentials) error) error {
 	call := func(target string, auth serviceauth.ClientConfig) error {
@@ -41,10 +41,9 @@ func (f *Flags) WithTarget(service, remote string, do func(string, *serviceauth.
 	}
 	key, _ := os.ReadFile(serve.ControlKey(socket)) // if this fails, so does the dial, with a better error
 	err = call("unix://"+socket, serviceauth.ClientConfig{Key: config.NewSecret(string(key))})
-	var unreachable *UnreachableError
-	if errors.As(err, &unreachable) {
+	if failed, ok := errors.AsType[*UnreachableError](err); ok {
 		err = fmt.Errorf("%s: no server is running in %s (%s); use --data for another directory or --%s for a cluster",
-			unreachable.Op, data, unreachable.Reason, service)
+			failed.Op, data, failed.Reason, service)
 		return command.WithCode(command.Unavailable, err)
 	}
 	return err

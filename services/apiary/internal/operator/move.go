@@ -4,10 +4,10 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"io"
 	"os/exec"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
@@ -15,7 +15,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/services/apiary/internal/backup"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
 // drainTime is how long gateways take to answer the requests in flight and close the connections.
@@ -66,20 +65,24 @@ func (c *Move) Run(ctx context.Context, env command.Env) error {
 }
 
 func (c *Move) move(ctx context.Context, env command.Env, move *backup.Move) error {
+	flags := &Flags{DataConfig: c.DataConfig, Auth: c.Auth}
+	source := flags.Direct(c.Ingest)
 	move.OnStage = func(stage backup.Stage) { env.Notef("%s", stage) }
 	move.Reroute = func(ctx context.Context) error {
 		if err := c.reroute(ctx, env); err != nil {
 			return err
 		}
 		// Clients would take the archived community's errors as final, so they must leave first.
-		c.tellSource(env, func(d *Directory) error { return d.Reconnect(ctx, string(c.Host)) })
+		_, err := Call(ctx, source, "reconnect the clients of "+string(c.Host), api.ReconnectClients, c.Host.ref())
+		warnOfSource(env, err)
 		lifecycle.Sleep(ctx, drainTime)
 		return nil
 	}
 	if err := move.Run(ctx); err != nil {
 		return err
 	}
-	c.tellSource(env, func(d *Directory) error { return d.Archive(ctx, string(c.Host)) })
+	_, _, err := archive(ctx, source, c.Host)
+	warnOfSource(env, err)
 	return env.Print(command.Fields{"host": c.Host, "status": "moved"},
 		"moved %s; the source keeps an archived copy until you delete it", c.Host)
 }
@@ -108,18 +111,9 @@ func (c *Move) reroute(ctx context.Context, env command.Env) error {
 	}
 }
 
-// tellSource calls the source's ingest service. A failure is only a warning, because the source may be
-// stopped, and its gateways recheck their connections anyway.
-func (c *Move) tellSource(env command.Env, call func(*Directory) error) {
-	flags := Flags{DataConfig: c.DataConfig, Auth: c.Auth}
-	env.Out = io.Discard
-	err := flags.WithTarget(serve.Ingest, c.Ingest, func(target string, credentials *serviceauth.Credentials) error {
-		directory, err := Dial(target, credentials, env)
-		if err != nil {
-			return err
-		}
-		return errors.Join(call(directory), directory.Close())
-	})
+// warnOfSource reports a failed call to the source's ingest service. It is only a warning, because the
+// source may be stopped, and its gateways recheck their connections anyway.
+func warnOfSource(env command.Env, err error) {
 	if err != nil {
 		env.Notef("warning: clients may stay connected to the source for 30 seconds, and then get an error: %v", err)
 	}

@@ -1,274 +1,148 @@
-// Package operator implements the commands of the people who run a relay. They use the operator's
-// service key, or direct access to Postgres and the object store.
+// Package operator implements the commands of the people who run a relay. They call the operator's
+// operations in package api, or use direct access to Postgres and the object store.
 package operator
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"fmt"
-	"strings"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
-	"github.com/apiary-relay/apiary/pkg/tenant"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// callTimeout limits one RPC, including the time to connect.
+// callTimeout limits one call, including the time to connect, unless its route has a timeout.
 const callTimeout = 15 * time.Second
 
-// Directory changes communities through ingest's DirectoryService and prints the results.
-type Directory struct {
-	conn   *grpc.ClientConn
-	client ingestv1.DirectoryServiceClient
-	env    command.Env
+// Endpoint is a way to reach the operator's operations.
+type Endpoint interface {
+	send(ctx context.Context, action string, request api.Request, result any) error
 }
 
-// Dial returns a Directory for target (HOST:PORT or unix:///PATH) that prints to env. It connects
-// lazily.
-func Dial(target string, credentials *serviceauth.Credentials, env command.Env) (*Directory, error) {
-	conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "ingest"})
+// Call performs an operation. Its errors start with action, such as "archive team.example", and keep
+// their codes for fault.CodeOf.
+func Call[In, Out any](ctx context.Context, e Endpoint, action string, op api.Operation[In, Out], in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(op.Timeout, callTimeout))
+	defer cancel()
+	return op.Call(ctx, actionClient{e, action}, in)
+}
+
+// actionClient implements api.Client.
+type actionClient struct {
+	endpoint Endpoint
+	action   string
+}
+
+func (c actionClient) Send(ctx context.Context, request api.Request, result any) error {
+	return c.endpoint.send(ctx, c.action, request, result)
+}
+
+// internalPort reaches a service with the operator's service key.
+type internalPort struct {
+	flags   *Flags
+	address string
+}
+
+// Direct returns the endpoint at a service's address, or at the local control sockets if that is empty.
+func (f *Flags) Direct(address string) Endpoint { return internalPort{f, address} }
+
+func (p internalPort) send(ctx context.Context, action string, request api.Request, result any) error {
+	service := string(request.Route.Service)
+	return p.flags.WithTarget(service, p.address, func(target string, credentials *serviceauth.Credentials) error {
+		transport, err := rpc.NewTransport(target, rpc.Deps{Credentials: credentials, Service: service})
+		if err != nil { // a control socket is always a valid target
+			return command.Usagef("--%s: %v", service, err)
+		}
+		c := httpapi.Client{Transport: transport, Caller: httpapi.Caller{Operator: true}}
+		if err := c.Send(ctx, request, result); err != nil {
+			return explainHTTP(action, service, err)
+		}
+		return nil
+	})
+}
+
+// gatewayFlags select an operator host and the Nostr key to use there.
+type gatewayFlags struct {
+	URL     string `help:"URL of an operator host, such as https://operator.example, to call the relay through its gateway." env:"-" placeholder:"URL" group:"Operator host"`
+	Key     string `help:"File with the secret key of one of --gateway.operator-keys. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE" group:"Operator host"`
+	Connect string `help:"Address to connect to instead of the host in --url, for example before DNS is set up." placeholder:"HOST:PORT" hostport:"empty" group:"Operator host"`
+}
+
+// sendOr sends a request to the operator host, or to direct if there is none.
+func (f *gatewayFlags) sendOr(
+	ctx context.Context, direct internalPort, action string, request api.Request, result any,
+) error {
+	switch {
+	case f.URL == "":
+		return direct.send(ctx, action, request, result)
+	case direct.address != "":
+		return command.Usagef("use either --url or --%s", request.Route.Service)
+	}
+	cfg, err := f.config()
+	if err != nil {
+		return err
+	}
+	gateway := client.NewHTTP(cfg)
+	defer gateway.Close()
+	if err := (httpapi.Client{Transport: signer{gateway}}).Send(ctx, request, result); err != nil {
+		return explainGateway(action, cfg, err)
+	}
+	return nil
+}
+
+func (f *gatewayFlags) config() (cfg client.Config, err error) {
+	if u, err := url.Parse(f.URL); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
+		return cfg, command.Usagef("--url %q is not an http:// or https:// URL", f.URL)
+	}
+	path, err := (&command.KeyFlag{Key: f.Key}).Path()
+	if err != nil {
+		return cfg, err
+	}
+	if _, err := os.Stat(path); err != nil { // a generated key would not be an operator's
+		return cfg, command.Usagef("--url requires an operator's Nostr key: %v; use --key", err)
+	}
+	key, _, err := command.LoadKey(path)
+	return client.Config{URL: f.URL, Addr: f.Connect, Key: key}, err
+}
+
+// signer is a transport that sends only the method, path and body of a request, signed with NIP-98. With
+// it, errors from a gateway have the same form as those from an internal port.
+type signer struct{ gateway *client.HTTPClient }
+
+func (s signer) RoundTrip(r *http.Request) (*http.Response, error) {
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, err
 	}
-	return &Directory{conn: conn, client: ingestv1.NewDirectoryServiceClient(clientConn{conn}), env: env}, nil
-}
-
-// Close closes the connection.
-func (d *Directory) Close() error { return d.conn.Close() }
-
-// Create holds the arguments of CreateCommunity.
-type Create struct {
-	Host, Name, Description string
-	// Aliases are additional hostnames.
-	Aliases []string
-	// Access is open, closed or public.
-	Access string
-	// Owner is a public key, in hex or as npub; it may be empty for an open community.
-	Owner string
-	// IfMissing makes the call succeed if Host belongs to an existing or deleted community.
-	IfMissing bool
-}
-
-// CreateCommunity creates a community. It succeeds if an identical one exists, and fails if an
-// existing one has different settings.
-func (d *Directory) CreateCommunity(ctx context.Context, c Create) error {
-	access, err := parseAccess(c.Access)
+	header := http.Header{"Content-Type": r.Header["Content-Type"]}
+	resp, err := s.gateway.Do(r.Context(), r.Method, r.URL.RequestURI(), header, body)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	request := &ingestv1.CreateCommunityRequest{
-		Host: c.Host, Aliases: c.Aliases, Name: c.Name, Description: c.Description, Access: access,
-	}
-	if c.Owner != "" {
-		if request.Owner, err = parsePubKey(c.Owner); err != nil {
-			return err
-		}
-	}
-	response, err := d.client.CreateCommunity(ctx, request)
-	switch {
-	case c.IfMissing && status.Code(err) == codes.AlreadyExists:
-		return d.print(c.Host, "existed", "%s", status.Convert(err).Message())
-	case err != nil:
-		return Explain("create community "+c.Host, "ingest", err)
-	}
-	differences := response.GetDifferences()
-	switch {
-	case response.GetCreated():
-		return d.print(c.Host, "created", "created %s community %s (%s)", c.Access, canonical(c.Host), cacheNote)
-	case len(differences) > 0 && !c.IfMissing:
-		return fmt.Errorf("create community %s: already exists with different settings (%s); "+
-			"change it with the set, alias, transfer or unarchive command", c.Host, strings.Join(differences, ", "))
-	}
-	return d.print(c.Host, "existed", "community %s already exists", canonical(c.Host))
+	return &http.Response{
+		Status: strconv.Itoa(resp.StatusCode), StatusCode: resp.StatusCode, Header: resp.Header,
+		Body: io.NopCloser(bytes.NewReader(resp.Body)),
+	}, nil
 }
 
-// Update holds the arguments of UpdateCommunity. Zero fields are remaining unchanged.
-type Update struct {
-	Host string
-	// Access is open, closed or public.
-	Access            string
-	Name, Description *string
-	// UnknownKinds is allow or registry-only.
-	UnknownKinds string
-	// Agents is admit or refuse.
-	Agents string
+// apiFlags are shared by the commands that call ingest's operations. They implement Endpoint.
+type apiFlags struct {
+	Flags        `embed:""`
+	Ingest       string `help:"Address of an ingest replica, to manage a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	gatewayFlags `embed:""`
 }
 
-// unknownKinds maps the values of --unknown-kinds.
-var unknownKinds = map[string]ingestv1.UnknownKinds{
-	"":              ingestv1.UnknownKinds_UNKNOWN_KINDS_UNSPECIFIED,
-	"allow":         ingestv1.UnknownKinds_UNKNOWN_KINDS_ALLOW,
-	"registry-only": ingestv1.UnknownKinds_UNKNOWN_KINDS_REGISTRY_ONLY,
-}
-
-// agents maps the values of --agents.
-var agents = map[string]ingestv1.Agents{
-	"":       ingestv1.Agents_AGENTS_UNSPECIFIED,
-	"admit":  ingestv1.Agents_AGENTS_ADMIT,
-	"refuse": ingestv1.Agents_AGENTS_REFUSE,
-}
-
-// UpdateCommunity changes a community.
-func (d *Directory) UpdateCommunity(ctx context.Context, u Update) error {
-	if u == (Update{Host: u.Host}) {
-		return command.Usagef("nothing to change; specify --access, --name, --description, --unknown-kinds or --agents")
-	}
-	kinds, ok := unknownKinds[u.UnknownKinds]
-	if !ok {
-		return fmt.Errorf("--unknown-kinds must be allow or registry-only, got %q", u.UnknownKinds)
-	}
-	admission, ok := agents[u.Agents]
-	if !ok {
-		return fmt.Errorf("--agents must be admit or refuse, got %q", u.Agents)
-	}
-	access, err := parseAccess(u.Access)
-	if err != nil {
-		return err
-	}
-	_, err = d.client.UpdateCommunity(ctx, &ingestv1.UpdateCommunityRequest{
-		Host: u.Host, Access: access, Name: u.Name, Description: u.Description, UnknownKinds: kinds, Agents: admission,
-	})
-	if err != nil {
-		return Explain("update community "+u.Host, "ingest", err)
-	}
-	return d.print(u.Host, "updated", "updated community %s", canonical(u.Host))
-}
-
-// InviteOwner prints a single-use invite code for the owner role.
-// If url, the community's public URL, is not empty, it prints a link instead.
-func (d *Directory) InviteOwner(ctx context.Context, host, url string) error {
-	response, err := d.client.InviteOwner(ctx, &ingestv1.InviteOwnerRequest{Host: host})
-	if err != nil {
-		return Explain("invite an owner to "+host, "ingest", err)
-	}
-	code := response.GetCode()
-	if url == "" {
-		return d.env.Print(command.Fields{"code": code}, "%s", code)
-	}
-	link := strings.TrimSuffix(url, "/") + "/invite/" + code
-	return d.env.Print(command.Fields{"code": code, "link": link}, "%s", link)
-}
-
-// PutMember adds a member or changes its role.
-func (d *Directory) PutMember(ctx context.Context, host, pubkey, role string) error {
-	key, err := parsePubKey(pubkey)
-	if err != nil {
-		return err
-	}
-	_, err = d.client.PutMember(ctx, &ingestv1.PutMemberRequest{Host: host, Pubkey: key, Role: role})
-	if err != nil {
-		return Explain("add member to "+host, "ingest", err)
-	}
-	return d.print(host, "member_added", "%s now has role %s in %s", pubkey, role, canonical(host))
-}
-
-// RemoveMember removes a member, and fails if pubkey is not one. It notes when the key keeps access
-// as another member's agent.
-func (d *Directory) RemoveMember(ctx context.Context, host, pubkey string) error {
-	key, err := parsePubKey(pubkey)
-	if err != nil {
-		return err
-	}
-	response, err := d.client.RemoveMember(ctx, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: key})
-	if err != nil {
-		return Explain("remove member from "+host, "ingest", err)
-	}
-	agentNote := ""
-	if owner := response.GetAdmittedBy(); len(owner) > 0 {
-		agentNote = fmt.Sprintf(", but it still has access as an agent of %x (ban it or remove that owner)", owner)
-	}
-	if !response.GetRemoved() {
-		return fmt.Errorf(`remove member from %s: %s is not a member%s; run "apiary community members %s" to list members`,
-			host, pubkey, agentNote, host)
-	}
-	return d.print(host, "member_removed", "removed %s from %s%s", pubkey, canonical(host), agentNote)
-}
-
-// cacheNote reflects the time for which gateways cache a hostname.
-const cacheNote = "available within 5 seconds"
-
-// canonical returns the normalized form of host, or host itself if it is invalid.
-func canonical(host string) string {
-	if normal, err := tenant.NormalizeHost(host); err == nil {
-		return normal
-	}
-	return host
-}
-
-// print reports the outcome of an operation on host. outcome is a stable word for scripts.
-func (d *Directory) print(host, outcome, format string, args ...any) error {
-	message := fmt.Sprintf(format, args...)
-	return d.env.Print(command.Fields{"host": canonical(host), "status": outcome, "message": message}, "%s", message)
-}
-
-// UnreachableError reports a failure to connect to a service.
-type UnreachableError struct {
-	// Op is the attempted operation, and Service is ingest or search.
-	Op, Service string
-	// Reason is the dial error.
-	Reason string
-}
-
-// Error implements the error interface.
-func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("%s: cannot reach %s (%s): is it running?", e.Op, e.Service, e.Reason)
-}
-
-// Explain converts an RPC error to a message for the operator.
-func Explain(op, service string, err error) error {
-	s := status.Convert(err)
-	if strings.HasPrefix(s.Message(), "the address belongs to") {
-		return fmt.Errorf("%s: %s; check --%s (%s)", op, s.Message(), service, portHint)
-	}
-	if s.Code() == codes.Unavailable {
-		reason := s.Message()
-		if _, dial, found := strings.Cut(reason, "Error while dialing: "); found {
-			reason = strings.TrimSuffix(dial, `"`)
-		}
-		if strings.Contains(reason, "server preface") && !strings.Contains(reason, "tls:") {
-			return fmt.Errorf("%s: the address is not a gRPC server; check --%s (%s), or set --auth.tls-ca if it uses TLS",
-				op, service, portHint)
-		}
-		return command.WithCode(command.Unavailable, &UnreachableError{Op: op, Service: service, Reason: reason})
-	}
-	return command.WithCode(command.CodeOf(err), fmt.Errorf("%s: %s%s", op, s.Message(), remedy(s.Message())))
-}
-
-// remedy returns advice to append to an error message, or "" if there is none.
-func remedy(message string) string {
-	rest, retired := strings.CutPrefix(message, "host_retired: ")
-	if !retired {
-		return ""
-	}
-	host, _, _ := strings.Cut(rest, " ")
-	return fmt.Sprintf(`; once the deletion completes, run "apiary community release %s"`, canonical(host))
-}
-
-func parseAccess(text string) (ingestv1.Access, error) {
-	switch text {
-	case "":
-		return ingestv1.Access_ACCESS_UNSPECIFIED, nil
-	case "open":
-		return ingestv1.Access_ACCESS_OPEN, nil
-	case "closed":
-		return ingestv1.Access_ACCESS_CLOSED, nil
-	case "public":
-		return ingestv1.Access_ACCESS_PUBLIC, nil
-	}
-	return 0, fmt.Errorf("--access must be open, closed or public, got %q", text)
-}
-
-func parsePubKey(text string) ([]byte, error) {
-	key, err := nip19.ParsePubKey(text)
-	if err != nil {
-		return nil, command.Usagef("public key %q: %w", text, err)
-	}
-	return key[:], nil
+func (f *apiFlags) send(ctx context.Context, action string, request api.Request, result any) error {
+	return f.sendOr(ctx, internalPort{&f.Flags, f.Ingest}, action, request, result)
 }

@@ -9,48 +9,43 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/quota"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// Quotas applies changes of the form NAME=VALUE, if any, and prints a community's quotas.
-func (d *Directory) Quotas(ctx context.Context, host string, changes []string) error {
-	update := &ingestv1.UpdateCommunityRequest{Host: host, Quotas: map[string]int64{}}
-	for _, change := range changes {
-		name, text, _ := strings.Cut(change, "=")
+type quotaCmd struct {
+	communityFlags `embed:""`
+	Changes        []string `arg:"" optional:"" name:"name=value" help:"Quotas to set: connections, event-rate, req-rate, http-rate (all rates are per second) or media-size. A value is a limit, unlimited or default."`
+}
+
+func (c *quotaCmd) Run(ctx context.Context, env command.Env) error {
+	var change api.Settings
+	overrides := map[string]int64{}
+	for _, arg := range c.Changes {
+		name, text, _ := strings.Cut(arg, "=")
 		value, err := parseQuota(name, text)
 		if err = cmp.Or(quota.Check(name, value), err); err != nil {
 			return command.Usagef("%v", err)
 		}
-		update.Quotas[name] = value
+		overrides[name] = value
+		change.Quotas = &overrides
 	}
-	if len(changes) > 0 {
-		if _, err := d.client.UpdateCommunity(ctx, update); err != nil {
-			return Explain("set quotas of "+host, "ingest", err)
-		}
-	}
-	response, err := d.client.GetHost(ctx, &ingestv1.GetHostRequest{Host: host})
-	if err == nil && response.GetUuid() == "" {
-		err = status.Error(codes.NotFound, "no community has this host")
-	}
+	view, err := c.settings(ctx, "quotas", change)
 	if err != nil {
-		return Explain("read quotas of "+host, "ingest", err)
+		return err
 	}
+	quotas := *cmp.Or(view.Quotas, &map[string]int64{})
 	rows := [][]any{{"QUOTA", "LIMIT"}}
-	values := command.Fields{}
 	for _, name := range quota.Names() {
 		text := "default"
-		if value, ok := response.GetQuotas()[name]; ok {
+		if value, ok := quotas[name]; ok {
 			text = formatQuota(name, value)
-			values[name] = value
 		}
 		rows = append(rows, []any{name, text})
 	}
-	return d.env.Table(command.Fields{"host": response.GetHost(), "quotas": values}, rows)
+	return env.Table(command.Fields{"host": c.Host, "quotas": quotas}, rows)
 }
 
 func parseQuota(name, text string) (int64, error) {

@@ -4,57 +4,49 @@ import (
 	"context"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/progress"
-	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
-const reindexPollInterval = 250 * time.Millisecond
+// reindexPollInterval stays well below the gateway's rate limit for a key.
+const reindexPollInterval = time.Second
 
-// ReindexCmd is the "apiary reindex" command.
-type ReindexCmd struct {
-	Flags  `embed:""`
-	Host   string `arg:"" optional:"" default:"localhost" help:"Hostname of the community. The default is localhost."`
-	Search string `help:"Address of a search replica, to use a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+// Reindex is the "apiary reindex" command.
+type Reindex struct {
+	Flags        `embed:""`
+	Host         hostname `arg:"" optional:"" default:"localhost" help:"Hostname of the community. The default is localhost."`
+	Search       string   `help:"Address of a search replica, to use a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
+	gatewayFlags `embed:""`
+}
+
+func (c *Reindex) send(ctx context.Context, action string, request api.Request, result any) error {
+	return c.sendOr(ctx, internalPort{&c.Flags, c.Search}, action, request, result)
 }
 
 // Run starts a rebuild and waits for it to finish. Canceling ctx does not stop the rebuild.
-func (c *ReindexCmd) Run(ctx context.Context, env command.Env) error {
-	return c.WithTarget(serve.Search, c.Search, func(target string, credentials *serviceauth.Credentials) error {
-		conn, err := rpc.Dial(target, rpc.Deps{Credentials: credentials, Service: "search"})
-		if err != nil {
-			return command.Usagef("--search: %v", err)
-		}
-		defer conn.Close()
-		if err := c.rebuild(ctx, searchv1.NewIndexServiceClient(clientConn{conn}), env); err != nil {
-			return err
-		}
-		host := canonical(c.Host)
-		return env.Print(command.Fields{"host": host, "status": "reindexed"}, "rebuilt the search index of %s", host)
-	})
+func (c *Reindex) Run(ctx context.Context, env command.Env) error {
+	if err := c.rebuild(ctx, env); err != nil {
+		return err
+	}
+	return env.Print(command.Fields{"host": c.Host, "status": "reindexed"}, "rebuilt the search index of %s", c.Host)
 }
 
-func (c *ReindexCmd) rebuild(ctx context.Context, client searchv1.IndexServiceClient, env command.Env) error {
-	started, err := client.StartReindex(ctx, &searchv1.StartReindexRequest{Host: c.Host})
+func (c *Reindex) rebuild(ctx context.Context, env command.Env) error {
+	in := api.HostRequest{Host: string(c.Host)}
+	started, err := Call(ctx, c, "reindex "+in.Host, api.StartReindex, in)
 	if err != nil {
-		return Explain("reindex "+c.Host, "search", err)
+		return err
 	}
-	total := started.GetEvents()
-	bar := progress.Count(env.Progress(), "reindexing", "events", total)
+	bar := progress.Count(env.Progress(), "reindexing", "events", started.Events)
 	defer func() { _ = bar.Close() }()
 	for {
 		lifecycle.Sleep(ctx, reindexPollInterval)
-		state, err := client.GetReindex(ctx, &searchv1.GetReindexRequest{Host: c.Host})
-		if err != nil {
-			return Explain("wait for the rebuild, which continues in the background", "search", err)
+		state, err := Call(ctx, c, "wait for the rebuild, which continues in the background", api.GetReindex, c.Host.query())
+		if err != nil || state.Done {
+			return err
 		}
-		if state.GetDone() {
-			return nil
-		}
-		_ = bar.Set64(state.GetScanned()) // fails only if the total was too low
+		_ = bar.Set64(state.Scanned) // fails only if the total was too low
 	}
 }

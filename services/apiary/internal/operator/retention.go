@@ -10,48 +10,64 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/retention"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// Retention sets the period of a community or channel, unless period is empty, and prints the
-// resulting policy. A dry run saves nothing and also prints what that policy would delete.
-func (d *Directory) Retention(ctx context.Context, host, channel, period string, dryRun bool) error {
-	request := &ingestv1.UpdateRetentionRequest{Host: host, Channel: channel, DryRun: dryRun}
-	if period != "" || channel != "" {
-		days, err := parsePeriod(period)
-		if err != nil {
+type retentionCmd struct {
+	communityFlags `embed:""`
+	Period         string `arg:"" optional:"" help:"New period: a number of days such as 90d, forever, or default."`
+	Channel        string `help:"Set the period of this channel instead of the community." env:"-" placeholder:"ID"`
+	DryRun         bool   `help:"Count what the resulting policy would delete, and change nothing." env:"-"`
+}
+
+func (c *retentionCmd) Run(ctx context.Context, env command.Env) error {
+	in := api.RetentionChange{Host: string(c.Host), Channel: c.Channel}
+	var days int32
+	if c.Period != "" || c.Channel != "" {
+		var err error
+		if days, err = parsePeriod(c.Period); err != nil {
 			return err
 		}
-		request.Days = &days
+		in.Days = &days
 	}
-	client := ingestv1.NewRetentionServiceClient(clientConn{d.conn})
-	if dryRun {
-		client = ingestv1.NewRetentionServiceClient(d.conn) // the scan can exceed callTimeout
-	}
-	r, err := client.UpdateRetention(ctx, request)
+	out, err := c.apply(ctx, in)
 	if err != nil {
-		return Explain("manage retention of "+host, "ingest", err)
+		return err
 	}
-	rows := [][]any{{"SCOPE", "PERIOD"}, {"community", formatPeriod(r.GetDays())}}
-	channels := command.Fields{}
-	for _, h := range slices.Sorted(maps.Keys(r.GetChannelDays())) {
-		days := r.GetChannelDays()[h]
-		rows = append(rows, []any{"#" + h, formatPeriod(days)})
-		channels[h] = days
+	rows := [][]any{{"SCOPE", "PERIOD"}, {"community", formatPeriod(out.Days)}}
+	for _, h := range slices.Sorted(maps.Keys(out.Channels)) {
+		rows = append(rows, []any{"#" + h, formatPeriod(out.Channels[h])})
 	}
-	result := command.Fields{"host": canonical(host), "days": r.GetDays(), "channels": channels}
-	if dryRun {
-		result["events"] = r.GetEvents()
-		result["files"] = r.GetFiles()
-		result["file_bytes"] = r.GetFileBytes()
+	result := command.Fields{"host": c.Host, "days": out.Days, "channels": out.Channels}
+	if e := out.Expired; e != nil {
+		result["events"] = e.Events
+		result["files"] = e.Files
+		result["file_bytes"] = e.FileBytes
 		rows = append(rows, []any{fmt.Sprintf("dry run: would delete %d events and %d files (%s)",
-			r.GetEvents(), r.GetFiles(), humanize.IBytes(uint64(r.GetFileBytes())))})
-	} else if request.GetDays() != retention.Forever && (request.GetDays() > 0 || r.GetDays() > 0) {
-		d.env.Notef("permanent deletion starts in one hour; preview it with --dry-run")
+			e.Events, e.Files, humanize.IBytes(uint64(e.FileBytes)))})
+	} else if days > 0 || days == retention.Default && out.Days > 0 {
+		env.Notef("permanent deletion starts in one hour; preview it with --dry-run")
 	}
-	return d.env.Table(result, rows)
+	return env.Table(result, rows)
+}
+
+// apply returns the policy that results from a change.
+func (c *retentionCmd) apply(ctx context.Context, in api.RetentionChange) (api.Retention, error) {
+	action := "manage retention of " + in.Host
+	switch {
+	case c.DryRun:
+		return Call(ctx, c, action, api.PreviewRetention, in)
+	case in.Channel != "":
+		return Call(ctx, c, action, api.SetChannelRetention, in)
+	case in.Days != nil:
+		change := api.Settings{RetentionDays: new(max(int(*in.Days), retention.Forever))}
+		if _, err := c.settings(ctx, "retention", change); err != nil {
+			return api.Retention{}, err
+		}
+	}
+	return Call(ctx, c, action, api.GetRetention, c.Host.query())
 }
 
 func parsePeriod(text string) (int32, error) {

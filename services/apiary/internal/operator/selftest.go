@@ -6,16 +6,15 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
@@ -45,14 +44,19 @@ func (c *Selftest) Run(ctx context.Context, env command.Env) error {
 	}
 	owner := key.PubKey().String()
 	host := "selftest-" + owner[:12] + ".invalid"
-	return c.with(func(d *Directory) error {
-		if err := d.CreateCommunity(ctx, Create{Host: host, Access: "closed", Owner: owner}); err != nil {
-			return err
-		}
-		err := c.runSteps(ctx, env, client.Config{URL: "ws://" + host + c.PathPrefix, Addr: c.Gateway, Key: key})
-		ctx := context.WithoutCancel(ctx) // each call has its own timeout
-		return errors.Join(err, d.Archive(ctx, host), d.Delete(ctx, host, owner, uuid.NewString()))
-	})
+	ingest := c.Direct(c.Ingest)
+	community := api.CommunityRequest{Host: host, Owner: owner, CreateOnly: true}
+	if _, err := Call(ctx, ingest, "create community "+host, api.CreateCommunity, community); err != nil {
+		return err
+	}
+	stepErr := c.runSteps(ctx, env, client.Config{URL: "ws://" + host + c.PathPrefix, Addr: c.Gateway, Key: key})
+	ctx = context.WithoutCancel(ctx) // each call has its own timeout
+	if _, _, err := archive(ctx, ingest, hostname(host)); err != nil {
+		return errors.Join(stepErr, err)
+	}
+	deletion := api.DeletionRequest{CommunityRef: hostname(host).ref(), Owner: owner, RequestID: uuid.NewString()}
+	_, err = Call(ctx, ingest, "delete "+host, api.DeleteCommunity, deletion)
+	return errors.Join(stepErr, err)
 }
 
 func (c *Selftest) runSteps(ctx context.Context, env command.Env, cfg client.Config) error {
@@ -146,7 +150,7 @@ func (t *tester) roundTrip(ctx context.Context, author nostr.PubKey, kind nostr.
 }
 
 func (t *tester) info(ctx context.Context) error {
-	return t.http.Call(ctx, http.MethodGet, "/info", nil, &t.relay)
+	return t.http.Send(ctx, api.Request{Route: api.GetInfo, Path: api.GetInfo.Path()}, &t.relay)
 }
 
 func (t *tester) store(ctx context.Context) (err error) {
@@ -167,8 +171,7 @@ func (t *tester) search(ctx context.Context) error {
 }
 
 func (t *tester) audit(ctx context.Context) error {
-	var page struct{ Entries []json.RawMessage }
-	err := t.http.Call(ctx, http.MethodGet, "/audit/entries?object="+t.profile.ID.String(), nil, &page)
+	page, err := api.ListAuditEntries.Call(ctx, t.http, api.AuditQuery{Object: t.profile.ID.String()})
 	if err == nil && len(page.Entries) == 0 {
 		return errors.New("the event has no audit entry")
 	}

@@ -2,15 +2,14 @@ package serve
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/fault"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -19,18 +18,24 @@ import (
 const localHost = "localhost"
 
 // welcome creates the default community, unless it is disabled, and prints the startup banner.
-func (p *process) welcome(ctx context.Context, services *apiary.Service) (err error) {
+func (p *process) welcome(ctx context.Context, services *apiary.Service) error {
+	ingest, err := services.Operator(api.Ingest)
+	if err != nil {
+		return err
+	}
 	created := false
 	if !p.cfg.DisableDefaultCommunity {
-		if created, err = createCommunity(ctx, services, p.operator); err != nil {
+		if created, err = createCommunity(ctx, ingest, p.operator); err != nil {
 			return err
 		}
 	}
 	var ownerCode string
 	if p.cfg.OwnerLink {
-		if ownerCode, err = inviteOwner(ctx, services); err != nil { // the community may have been deleted
+		invite, err := api.InviteOwner.Call(ctx, ingest, api.CommunityRef{Host: localHost})
+		if err != nil { // the community may have been deleted
 			p.cmd.Notef("cannot create an owner link: %s", fault.Message(err))
 		}
+		ownerCode = invite.Code
 	}
 	_, port, _ := net.SplitHostPort(services.Addr().String())
 	ready := command.Fields{
@@ -40,33 +45,15 @@ func (p *process) welcome(ctx context.Context, services *apiary.Service) (err er
 	return p.cmd.Print(ready, "%s", strings.TrimSuffix(banner, "\n"))
 }
 
-func inviteOwner(ctx context.Context, services *apiary.Service) (code string, err error) {
-	conn, err := services.Dial(Ingest)
-	if err != nil {
-		return "", err
-	}
-	request := &ingestv1.InviteOwnerRequest{Host: localHost}
-	response, err := ingestv1.NewDirectoryServiceClient(conn).InviteOwner(ctx, request)
-	return response.GetCode(), errors.Join(err, conn.Close())
-}
-
 // createCommunity creates an open community for localhost, unless one exists or was deleted.
-func createCommunity(ctx context.Context, services *apiary.Service, operator identity) (created bool, err error) {
-	conn, err := services.Dial(Ingest)
-	if err != nil {
-		return false, err
-	}
-	owner := operator.key.PubKey()
-	response, err := ingestv1.NewDirectoryServiceClient(conn).CreateCommunity(ctx, &ingestv1.CreateCommunityRequest{
-		Host: localHost, Name: localHost, Access: ingestv1.Access_ACCESS_OPEN, Owner: owner[:],
+func createCommunity(ctx context.Context, ingest api.Client, operator identity) (created bool, err error) {
+	out, err := api.CreateCommunity.Call(ctx, ingest, api.CommunityRequest{
+		Host: localHost, Name: localHost, Access: api.AccessOpen, Owner: operator.key.PubKey().String(), KeepOwner: true,
 	})
-	switch {
-	case fault.ReasonOf(err) == fault.Exists:
-		err = nil // the operator has deleted it
-	case err != nil:
-		err = fmt.Errorf("create the community for %s: %s", localHost, fault.Message(err))
+	if err != nil && fault.ReasonOf(err) != fault.Exists { // if it exists, the operator has deleted it
+		return false, fmt.Errorf("create the community for %s: %s", localHost, fault.Message(err))
 	}
-	return response.GetCreated(), errors.Join(err, conn.Close())
+	return out.Status == "created", nil
 }
 
 func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) string {
@@ -95,7 +82,7 @@ func (p *process) banner(addr, admin net.Addr, created bool, ownerCode string) s
 		fmt.Fprintf(&b, "Created community %q, open to any key. To restrict it to members:\n", localHost)
 		fmt.Fprintf(&b, "    %s client whoami    # prints your PUBKEY\n", p.cmd.Program)
 		fmt.Fprintf(&b, "    %s community member-add %s PUBKEY%s\n", p.cmd.Program, localHost, dataFlag)
-		fmt.Fprintf(&b, "    %s community set %s --access closed%s\n", p.cmd.Program, localHost, dataFlag)
+		fmt.Fprintf(&b, "    %s community set %s access=closed%s\n", p.cmd.Program, localHost, dataFlag)
 	}
 	fmt.Fprintf(&b, "\ndata    %s\n", p.dir.Path())
 	if admin != nil {
