@@ -135,7 +135,7 @@ services:
   owner-link:
     image: apiary/apiary:dev
     pull_policy: never
-    command: [community, invite-owner, --ingest, "ingest:7401", --url, "http://localhost:3000", localhost]
+    command: [community, invite-owner, --ingest, "ingest:7401", --link, "http://localhost:3000", localhost]
     environment: {APIARY_AUTH_KEY: insecure-evaluation-only-key-operator}
     depends_on:
       community: {condition: service_completed_successfully}

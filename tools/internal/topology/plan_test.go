@@ -139,7 +139,7 @@ func TestState_Hints(t *testing.T) {
     bin/apiary client listen --relay ws://localhost:3000
     bin/apiary client publish --relay ws://localhost:3000 "hello, hive"
     export APIARY_AUTH_KEY_FILE=operator.key
-    bin/apiary community list --search 127.0.0.1:3
+    bin/apiary community list --ingest 127.0.0.1:2
     bin/apiary community member-add localhost PUBKEY --ingest 127.0.0.1:2
 `, out.String())
 }

@@ -86,21 +86,11 @@ func (s State) Hints(w io.Writer, apiary string) error {
 		"    %[1]s client listen --relay %[2]s\n"+
 		"    %[1]s client publish --relay %[2]s \"hello, hive\"\n"+
 		"    export APIARY_AUTH_KEY_FILE=%[3]s\n", apiary, s.URL, s.OperatorKey)
-	if err != nil {
+	i := slices.IndexFunc(s.Processes, func(p ProcessState) bool { return p.Service == "ingest" })
+	if err != nil || i < 0 {
 		return err
 	}
-	for _, command := range []struct{ text, service string }{
-		{"list", "search"},
-		{"member-add localhost PUBKEY", "ingest"},
-	} {
-		i := slices.IndexFunc(s.Processes, func(p ProcessState) bool { return p.Service == command.service })
-		if i < 0 {
-			continue
-		}
-		if _, err := fmt.Fprintf(w, "    %s community %s --%s %s\n", apiary, command.text, command.service,
-			s.Processes[i].Address); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err = fmt.Fprintf(w, "    %[1]s community list --ingest %[2]s\n"+
+		"    %[1]s community member-add localhost PUBKEY --ingest %[2]s\n", apiary, s.Processes[i].Address)
+	return err
 }

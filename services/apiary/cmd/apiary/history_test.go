@@ -49,7 +49,7 @@ func TestHistory(t *testing.T) {
 		"vanish scope": testVanishScope, "channel ID collision": testChannelCollision, "sync hides IDs": testSyncHidesIDs,
 		"local channel": testLocalChannel, "channel origin": testChannelOrigin,
 		"bans": testBans, "Buzz dump": testBuzzDump, "sync without NIP-77": testSyncUnsupported,
-		"Slack": testSlack, "replaced key": testReplacedKey,
+		"Slack": testSlack, "downloads": testImportRestrictsDownloads, "replaced key": testReplacedKey,
 	} {
 		t.Run(name, func(t *testing.T) {
 			test(&historyTest{t, dir, strings.TrimPrefix(s.url, "ws://"), db, time.Now().AddDate(-2, 0, 0).Unix()})

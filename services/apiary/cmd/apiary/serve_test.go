@@ -147,7 +147,7 @@ func TestServe_EndToEnd(t *testing.T) {
 	first := serve(t, dir)
 	require.Contains(t, first.banner, "Generated relay key")
 	require.Contains(t, first.banner, "Generated operator key")
-	require.Contains(t, first.banner, "community set localhost --access closed")
+	require.Contains(t, first.banner, "community set localhost access=closed")
 	require.Regexp(t, `admin   http://127\.0\.0\.1:[1-9]\d*\n`, first.banner)
 	for _, name := range []string{"relay.key", "operator.key", "audit.key", "escrow.key"} {
 		info, err := os.Stat(filepath.Join(dir, "data", name))
@@ -361,7 +361,7 @@ func closeCommunity(t *testing.T, dir, url string) {
 	member := publicKey(t, dir)
 	for _, args := range [][]string{
 		{"community", "member-add", "--data", "data", "localhost", member},
-		{"community", "set", "--data", "data", "localhost", "--access", "closed"},
+		{"community", "set", "--data", "data", "localhost", "access=closed"},
 	} {
 		_, stderr, code := apiary(t, dir, args...)
 		require.Zero(t, code, stderr)

@@ -80,6 +80,32 @@ func (h *historyTest) clientAs(host, user string, args ...string) (string, int) 
 	return out + stderr, code
 }
 
+func testImportRestrictsDownloads(h *historyTest) {
+	writeSlackExport(h.T, h.dir, nil)
+	downloads := func(host string) any { return h.run("community", "set", host)["downloads"] }
+	for _, tt := range []struct{ access, before, after string }{
+		{"open", "auto", "members"}, {"open", "public", "public"}, {"closed", "auto", "auto"},
+	} {
+		host := tt.access + "-" + tt.before + ".test"
+		h.create(host, tt.access)
+		h.run("community", "set", host, "downloads="+tt.before)
+		h.importSlack(host, "--widen-access", "--dry-run")
+		require.Equal(h, tt.before, downloads(host), host)
+
+		// The trigger fails the import if a file is stored before the setting has changed.
+		h.exec(`
+CREATE FUNCTION public.check_downloads() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+    ASSERT (SELECT downloads FROM ingest.communities WHERE id = NEW.community_id) = '` + tt.after + `';
+    RETURN NEW;
+END $$;
+CREATE TRIGGER check_downloads BEFORE INSERT ON media.blobs FOR EACH ROW EXECUTE FUNCTION public.check_downloads()`)
+		files := h.importSlack(host, "--widen-access")["files"]
+		h.exec(`DROP FUNCTION public.check_downloads CASCADE`)
+		require.Equal(h, "1/0", files, host)
+		require.Equal(h, tt.after, downloads(host), host)
+	}
+}
+
 func testSlack(h *historyTest) {
 	const host = "slack.test"
 	h.create(host, "closed")
@@ -194,7 +220,7 @@ func requireSlackOrder(h *historyTest, host string) {
 // requireArchiveKeysRefused checks that the holder of the seed cannot sign in as a claimed or an
 // unclaimed author, even if the community admits everyone.
 func requireArchiveKeysRefused(h *historyTest, host string) {
-	h.run("community", "set", host, "--access", "open")
+	h.run("community", "set", host, "access=open")
 	text, err := os.ReadFile(filepath.Join(h.dir, host+".slack-seed"))
 	require.NoError(h, err)
 	seed, err := hex.DecodeString(strings.TrimSpace(string(text)))

@@ -278,6 +278,26 @@ DELETE FROM ingest.group_channels`)
 	require.Equal(t, 1, restored.number(`count(*) FROM ingest.leases WHERE until = '-infinity'`))
 }
 
+// A move copies columns as they are, so it would lose what a migration has moved, such as the settings.
+func TestMove_RefusesOtherSchemaAndKeepsSettings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("migrates a second database")
+	}
+	source := newSource(t)
+	source.exec(`
+UPDATE ingest.communities SET downloads = 'members', hide_notification_text = true, max_retention_days = 90`)
+	target := newRelay(t, pgtest.Empty(t))
+	for side, r := range map[string]testRelay{"source": source, "target": target} {
+		r.exec(`UPDATE public.apiary_migrations SET version_id = -version_id WHERE version_id >= $1`, settingsSchema)
+		require.ErrorContains(t, newMove(source, target, nil).Run(t.Context()), side+": the database has schema version")
+		require.True(t, source.writable())
+		r.exec(`UPDATE public.apiary_migrations SET version_id = abs(version_id)`)
+	}
+	require.NoError(t, newMove(source, target, nil).Run(t.Context()))
+	require.Equal(t, 1, target.number(`count(*) FROM ingest.communities
+WHERE downloads = 'members' AND hide_notification_text AND max_retention_days = 90`))
+}
+
 func TestCompareObjects_FindsOrphanedAndMissing(t *testing.T) {
 	r := newSource(t)
 	r.put("blobs/1/uploading", "x")

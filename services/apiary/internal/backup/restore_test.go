@@ -11,6 +11,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
 
 // forgery is a valid archive with one empty community, to which a test adds hostile content.
@@ -96,6 +98,29 @@ func TestRestore_ConfinesArchiveToItsCommunities(t *testing.T) {
 
 	require.NoError(t, relay.restore(newForgery(0).encode(t)))
 	require.Equal(t, 3, relay.number(`count(*) FROM ingest.communities`))
+}
+
+func TestRestore_UpgradesSettingsOfOldArchive(t *testing.T) {
+	relay := newRelay(t, pgtest.URL(t))
+	const settings = `SELECT concat_ws(' ', downloads, attachments, hide_notification_text, retention_days,
+    min_retention_days, max_retention_days) FROM ingest.communities WHERE uuid = $1`
+	for schema, want := range map[int]string{
+		settingsSchema - 1: "members any t 7 7 7",
+		settingsSchema:     "auto local f 7 30 0", // its old columns are stale
+	} {
+		f := newForgery(schema)
+		f.Schema = int64(schema)
+		f.rows = nil
+		id := f.Communities[0].UUID
+		f.add("ingest.communities", "uuid retention_days", id+" 7")
+		f.add("media.communities", "downloads attachments", "members any")
+		f.add("commitlog.heads", "seq", "0")
+		f.add("workflow.notification_settings", "public_key private_key hide_text", "public private t")
+		require.NoError(t, relay.restore(f.encode(t)))
+		var got string
+		require.NoError(t, relay.DB.QueryRow(t.Context(), settings, id).Scan(&got))
+		require.Equal(t, want, got, "schema %d", schema)
+	}
 }
 
 func TestOpen_ExplainsHowToConvertOldArchive(t *testing.T) {
