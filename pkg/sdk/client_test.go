@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,7 +14,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/relaytest"
 )
@@ -122,10 +126,36 @@ func TestPublish_ReturnsCreatedChannel(t *testing.T) {
 	}
 }
 
-func TestCall_DoesNotRepeatWrites(t *testing.T) {
+func TestSend_DoesNotRepeatWrites(t *testing.T) {
 	h, cfg := newHTTPRelay(t, cannedResponse{503, `{"error":"try again"}`})
-	require.True(t, IsTemporary(connect(t, cfg).Call(t.Context(), http.MethodPost, "/x", nil, nil)))
+	_, err := api.CreateInvite.Call(t.Context(), connect(t, cfg), api.InviteRequest{})
+	require.True(t, IsTemporary(err))
 	require.Len(t, h.requests, 1)
+}
+
+func TestSend_RetriesReadsAndRateLimitedWrites(t *testing.T) {
+	ok := cannedResponse{200, `{}`}
+	h, cfg := newHTTPRelay(t, cannedResponse{503, `{"code":"unavailable","error":"try again"}`}, ok)
+	_, err := api.SearchText.Call(t.Context(), connect(t, cfg), api.SearchRequest{Query: "x"})
+	require.NoError(t, err)
+	require.Len(t, h.requests, 2)
+
+	h, cfg = newHTTPRelay(t, cannedResponse{429, `{"code":"rate_limited","error":"slow down"}`}, ok)
+	_, err = api.CreateInvite.Call(t.Context(), connect(t, cfg), api.InviteRequest{})
+	require.NoError(t, err)
+	require.Len(t, h.requests, 2)
+}
+
+func TestSend_TellsAnUnknownHostFromAMissingResource(t *testing.T) {
+	for code, want := range map[errcode.Code]bool{errcode.UnknownRoute: true, errcode.NotFound: false} {
+		_, cfg := newHTTPRelay(t, cannedResponse{404, `{"code":"` + string(code) + `","error":"not found"}`})
+		_, err := api.DeleteGroup.Call(t.Context(), connect(t, cfg), api.GroupRef{Handle: "design"})
+		require.ErrorIs(t, err, ErrNotFound)
+		require.Equal(t, want, errors.Is(err, ErrNoCommunity))
+		var rejected *client.RejectedError
+		require.ErrorAs(t, err, &rejected)
+		require.Equal(t, code, rejected.Code)
+	}
 }
 
 func TestEvents_ContinuesAfterShortPages(t *testing.T) {

@@ -9,8 +9,11 @@ import (
 	"net/http/httptest"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
 
@@ -54,6 +57,20 @@ func ExampleClient_Subscribe() {
 	}
 }
 
+// Every operation in package api can be called through a Client.
+func ExampleClient_Send() {
+	relay := connect()
+	defer relay.Close()
+
+	view, err := api.UpdateSettings.Call(context.Background(), relay, api.Settings{RetentionDays: new(90)})
+	if rejected, ok := errors.AsType[*client.RejectedError](err); ok && rejected.Code == errcode.OwnerRequired {
+		log.Panic("ask an owner")
+	} else if err != nil {
+		log.Panic(err)
+	}
+	fmt.Println(*view.RetentionDays)
+}
+
 func ExampleClient_Upload() {
 	ctx, relay := context.Background(), connect()
 	defer relay.Close()
@@ -75,7 +92,7 @@ func ExampleClient_Upload() {
 
 func ExampleClient_Publish_errors() {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, `{"error":"restricted: not a channel member"}`, http.StatusForbidden)
+		http.Error(w, `{"code":"forbidden","error":"restricted: not a channel member"}`, http.StatusForbidden)
 	}))
 	defer server.Close()
 	key, _ := nostr.GenerateSecretKey()

@@ -66,7 +66,7 @@ func (h *httpRelay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestPublish_SendsAttestationOverHTTP(t *testing.T) {
-	h, cfg := newHTTPRelay(t, cannedResponse{200, `{"event_id":"","accepted":true,"message":""}`})
+	h, cfg := newHTTPRelay(t, cannedResponse{200, `{"accepted":true,"message":""}`})
 	tag, err := auth.Attest(nostrtest.Key("bob"), cfg.Key.PubKey(), "")
 	require.NoError(t, err)
 	cfg.AuthTags = nostr.Tags{tag}
@@ -80,7 +80,7 @@ func TestPublish_RetriesOverHTTP(t *testing.T) {
 		cannedResponse{503, `{"error":"error: shutting down, try again"}`},
 		cannedResponse{429, `{"error":"slow down"}`},
 		cannedResponse{502, `<html>`},
-		cannedResponse{200, `{"event_id":"","accepted":true,"message":"info: welcome to this relay"}`},
+		cannedResponse{200, `{"accepted":true,"message":"info: welcome to this relay"}`},
 	)
 	event := &nostr.Event{Kind: nostr.KindText, Content: "hello"}
 	receipt, err := connect(t, cfg).Publish(t.Context(), event)
@@ -106,7 +106,7 @@ func TestHTTP_ReportsRejections(t *testing.T) {
 		_, err = connect(t, cfg).Query(t.Context(), nostr.Filter{})
 		require.ErrorContains(t, err, c.query)
 	}
-	_, cfg := newHTTPRelay(t, cannedResponse{404, `{"error":"not found"}`})
+	_, cfg := newHTTPRelay(t, cannedResponse{404, `{"code":"unknown_route","error":"not found"}`})
 	_, err := connect(t, cfg).Query(t.Context(), nostr.Filter{})
 	require.ErrorIs(t, err, ErrNoCommunity)
 }

@@ -7,10 +7,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -21,11 +21,11 @@ import (
 func TestInvite_ReturnsCodeOrReason(t *testing.T) {
 	h, cfg := newHTTPRelay(t, cannedResponse{200, `{"code":"v2.abc","max_uses":null}`},
 		cannedResponse{403, `{"error":"only relay owners and admins can create invites"}`})
-	code, err := connect(t, cfg).Invite(t.Context(), InviteOptions{})
+	invite, err := api.CreateInvite.Call(t.Context(), connect(t, cfg), api.InviteRequest{})
 	require.NoError(t, err)
-	require.Equal(t, "v2.abc", code)
+	require.Equal(t, "v2.abc", invite.Code)
 	require.Equal(t, []string{"/api/invites {}"}, h.requests)
-	_, err = connect(t, cfg).Invite(t.Context(), InviteOptions{})
+	_, err = api.CreateInvite.Call(t.Context(), connect(t, cfg), api.InviteRequest{})
 	require.EqualError(t, err, "only relay owners and admins can create invites")
 }
 
@@ -33,16 +33,16 @@ func TestInvite_SendsOptionsOverHTTP(t *testing.T) {
 	for _, scheme := range []string{"http", "ws"} {
 		h, cfg := newHTTPRelay(t, cannedResponse{200, `{"code":"v2.abc"}`})
 		cfg.URL = scheme + strings.TrimPrefix(cfg.URL, "http")
-		for opts, want := range map[InviteOptions]string{
-			{TTL: 36 * time.Hour}:                       `{"ttl_secs":129600}`,
-			{MaxUses: new(uint32(3))}:                   `{"max_uses":3}`,
-			{TTL: time.Minute, MaxUses: new(uint32(0))}: `{"ttl_secs":60,"max_uses":0}`, // the relay validates the values
-			{TTL: time.Millisecond}:                     `{"ttl_secs":0}`,
+		for opts, want := range map[api.InviteRequest]string{
+			{TTLSeconds: new(int64(129600))}:                      `{"ttl_secs":129600}`,
+			{MaxUses: new(uint32(3))}:                             `{"max_uses":3}`,
+			{TTLSeconds: new(int64(60)), MaxUses: new(uint32(0))}: `{"ttl_secs":60,"max_uses":0}`, // the relay validates the values
+			{TTLSeconds: new(int64(0))}:                           `{"ttl_secs":0}`,
 		} {
 			h.requests = nil
-			code, err := connect(t, cfg).Invite(t.Context(), opts)
+			invite, err := api.CreateInvite.Call(t.Context(), connect(t, cfg), opts)
 			require.NoError(t, err)
-			require.Equal(t, "v2.abc", code)
+			require.Equal(t, "v2.abc", invite.Code)
 			require.Equal(t, []string{"/api/invites " + want}, h.requests)
 		}
 	}

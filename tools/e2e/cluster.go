@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -17,12 +16,13 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 )
 
@@ -39,8 +39,8 @@ type Cluster struct {
 	dataDir string
 	config  apiary.Config
 	nodes   []*node // in start order
-	// dialDirectory connects to ingest.
-	dialDirectory func() (*grpc.ClientConn, error)
+	// newOperator returns the operator's client of ingest.
+	newOperator func() (api.Client, error)
 }
 
 type options struct {
@@ -102,8 +102,9 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 			c.add(name, c.replica(index, name, peers))
 		}
 	}
-	c.dialDirectory = func() (*grpc.ClientConn, error) {
-		return c.Dial(serviceauth.Operator, "ingest")
+	c.newOperator = func() (api.Client, error) {
+		transport, err := c.Transport(serviceauth.Operator, "ingest")
+		return httpapi.Client{Transport: transport, Caller: httpapi.Caller{Operator: true}}, err
 	}
 	c.start(tb)
 	return c
@@ -112,11 +113,25 @@ func New(tb testing.TB, opts ...Option) *Cluster {
 // Dial connects to the first replica of a service with the key of caller, or without a key if
 // caller is empty. It does not support the all-in-one. The connection must be closed.
 func (c *Cluster) Dial(caller, service string) (*grpc.ClientConn, error) {
-	credentials, err := serviceauth.New(c.keys.Config(caller))
+	deps, err := c.deps(caller, service)
 	if err != nil {
 		return nil, err
 	}
-	return rpc.Dial("mem:///"+service+"-1", rpc.Deps{Memory: c.memory, Credentials: credentials, Service: service})
+	return rpc.Dial("mem:///"+service+"-1", deps)
+}
+
+// Transport is like Dial for the service's HTTP routes.
+func (c *Cluster) Transport(caller, service string) (*rpc.Transport, error) {
+	deps, err := c.deps(caller, service)
+	if err != nil {
+		return nil, err
+	}
+	return rpc.NewTransport("mem:///"+service+"-1", deps)
+}
+
+func (c *Cluster) deps(caller, service string) (rpc.Deps, error) {
+	credentials, err := serviceauth.New(c.keys.Config(caller))
+	return rpc.Deps{Memory: c.memory, Credentials: credentials, Service: service}, err
 }
 
 // AllInOne starts the all-in-one as a single node named apiary. It ignores replica counts.
@@ -178,46 +193,40 @@ func (c *Cluster) start(tb testing.TB) {
 	for _, n := range c.nodes {
 		n.start(tb)
 	}
-	c.createCommunity(tb, &ingestv1.CreateCommunityRequest{
-		Host: "localhost", Name: "localhost", Access: ingestv1.Access_ACCESS_OPEN,
-	})
+	operate(tb, c, api.CreateCommunity, api.CommunityRequest{Host: "localhost", Name: "localhost", Access: api.AccessOpen})
 }
 
 // CreateCommunity creates a closed community and returns host. owner names a nostrtest key.
 func (c *Cluster) CreateCommunity(tb testing.TB, host, owner string) string {
 	tb.Helper()
-	key := nostrtest.PubKey(owner)
-	c.createCommunity(tb, &ingestv1.CreateCommunityRequest{
-		Host: host, Name: host, Access: ingestv1.Access_ACCESS_CLOSED, Owner: key[:],
+	operate(tb, c, api.CreateCommunity, api.CommunityRequest{
+		Host: host, Name: host, Access: api.AccessClosed, Owner: nostrtest.PubKey(owner).String(), CreateOnly: true,
 	})
 	return host
 }
 
-func (c *Cluster) createCommunity(tb testing.TB, request *ingestv1.CreateCommunityRequest) {
+// Set changes settings of the community at host, as the operator.
+func (c *Cluster) Set(tb testing.TB, host string, settings api.Settings) {
 	tb.Helper()
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.CreateCommunity(ctx, request)
-		return err
-	})
+	operate(tb, c, api.UpdateCommunitySettings, api.HostSettings{HostQuery: api.HostQuery{Host: host}, Settings: settings})
 }
 
 // SetAccess changes the access policy of the community at host.
-func (c *Cluster) SetAccess(tb testing.TB, host string, access ingestv1.Access) {
+func (c *Cluster) SetAccess(tb testing.TB, host string, access api.Access) {
 	tb.Helper()
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.UpdateCommunity(ctx, &ingestv1.UpdateCommunityRequest{Host: host, Access: access})
-		return err
-	})
+	c.Set(tb, host, api.Settings{Access: &access})
+}
+
+// SetQuotas changes quotas of the community at host.
+func (c *Cluster) SetQuotas(tb testing.TB, host string, quotas map[string]int64) {
+	tb.Helper()
+	c.Set(tb, host, api.Settings{Quotas: &quotas})
 }
 
 // RemoveMember removes the named nostrtest key from the community at host.
 func (c *Cluster) RemoveMember(tb testing.TB, host, name string) {
 	tb.Helper()
-	key := nostrtest.PubKey(name)
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.RemoveMember(ctx, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: key[:]})
-		return err
-	})
+	operate(tb, c, api.RemoveCommunityMember, memberRef(host, name))
 }
 
 // PutMember adds the named nostrtest key to the community at host.
@@ -229,53 +238,38 @@ func (c *Cluster) PutMember(tb testing.TB, host, name string) {
 // SetRole is like PutMember with another role.
 func (c *Cluster) SetRole(tb testing.TB, host, name, role string) {
 	tb.Helper()
-	key := nostrtest.PubKey(name)
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.PutMember(ctx, &ingestv1.PutMemberRequest{Host: host, Pubkey: key[:], Role: role})
-		return err
-	})
+	operate(tb, c, api.PutCommunityMember, api.MemberRequest{MemberRef: memberRef(host, name), Role: role})
+}
+
+func memberRef(host, name string) api.MemberRef {
+	return api.MemberRef{CommunityRef: api.CommunityRef{Host: host}, PubKey: nostrtest.PubKey(name).String()}
 }
 
 // PutHost adds an alias to the community at host.
 func (c *Cluster) PutHost(tb testing.TB, host, alias string) {
 	tb.Helper()
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.PutHost(ctx, &ingestv1.PutHostRequest{Community: hostRef(host), Alias: alias})
-		return err
-	})
-}
-
-// SetQuotas changes quotas of the community at host.
-func (c *Cluster) SetQuotas(tb testing.TB, host string, quotas map[string]int64) {
-	tb.Helper()
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.UpdateCommunity(ctx, &ingestv1.UpdateCommunityRequest{Host: host, Quotas: quotas})
-		return err
-	})
+	operate(tb, c, api.AddAlias, api.AliasRequest{CommunityRef: api.CommunityRef{Host: host}, Alias: alias})
 }
 
 // RemoveHost removes an alias from the community at host.
 func (c *Cluster) RemoveHost(tb testing.TB, host, alias string) {
 	tb.Helper()
-	c.withDirectory(tb, func(ctx context.Context, directory ingestv1.DirectoryServiceClient) error {
-		_, err := directory.RemoveHost(ctx, &ingestv1.RemoveHostRequest{Community: hostRef(host), Alias: alias})
-		return err
-	})
+	operate(tb, c, api.RemoveAlias, api.AliasRequest{CommunityRef: api.CommunityRef{Host: host}, Alias: alias})
 }
 
-func hostRef(host string) *ingestv1.CommunityRef {
-	return &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
-}
-
-// withDirectory calls do with a client of the first ingest replica.
-func (c *Cluster) withDirectory(tb testing.TB, do func(context.Context, ingestv1.DirectoryServiceClient) error) {
+// Operator returns the operator's client of the first ingest replica. It needs no gateway.
+func (c *Cluster) Operator(tb testing.TB) api.Client {
 	tb.Helper()
-	conn, err := c.dialDirectory()
+	operator, err := c.newOperator()
 	require.NoError(tb, err)
-	defer conn.Close()
-	ctx, cancel := context.WithTimeout(tb.Context(), waitTimeout)
-	defer cancel()
-	require.NoError(tb, do(ctx, ingestv1.NewDirectoryServiceClient(conn)))
+	return operator
+}
+
+// operate calls one of the operator's operations, and requires it to succeed.
+func operate[In, Out any](tb testing.TB, c *Cluster, op api.Operation[In, Out], in In) {
+	tb.Helper()
+	_, err := op.Call(waitContext(tb), c.Operator(tb), in)
+	require.NoError(tb, err)
 }
 
 // Gateway returns the URL of gateway i modulo the number of gateways, so that a test written for

@@ -14,12 +14,12 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -75,7 +75,7 @@ func TestFiles(t *testing.T) {
 			f.host = "files" + strconv.Itoa(n) + ".example"
 			f.admin = "admin" + strconv.Itoa(n)
 			cluster.CreateCommunity(t, f.host, f.admin)
-			cluster.SetAccess(t, f.host, ingestv1.Access_ACCESS_OPEN)
+			cluster.SetAccess(t, f.host, api.AccessOpen)
 			f.alice = f.dial("alice")
 			f.bob = f.dial("bob")
 			f.mallory = f.dial("mallory")
@@ -178,7 +178,7 @@ func (f *fileFixture) requirePublic(d blossom.Descriptor) {
 
 func (f *fileFixture) setAttachments(policy string) {
 	body := []byte(`{"attachments":"` + policy + `"}`)
-	require.NoError(f, f.http(f.admin).Call(f.Context(), http.MethodPut, "/api/media/settings", body, &struct{}{}))
+	require.NoError(f, callPath(f.Context(), f.http(f.admin), http.MethodPatch, "/api/settings", body, &struct{}{}))
 }
 
 func testPrivateFile(f *fileFixture) {
@@ -291,7 +291,7 @@ func testFileInReplayedMessage(f *fileFixture) {
 	captured := chatIn(f.alice, "secret", nostrtest.Content(d.URL))
 	f.command(f.alice, nostr.KindDeleteGroup, "secret")
 	f.command(f.mallory, nostr.KindCreateGroup, "secret")
-	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_PUBLIC)
+	f.cluster.SetAccess(f.T, f.host, api.AccessPublic)
 	require.Contains(f, f.dial("mallory").Publish(captured).Message, "does not match authenticated identity")
 	f.requireReaders(d, "alice")
 }
@@ -353,7 +353,7 @@ func testFileInClosedCommunity(f *fileFixture) {
 	for _, name := range []string{"alice", "bob", "mallory"} {
 		f.cluster.PutMember(f.T, f.host, name)
 	}
-	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_CLOSED)
+	f.cluster.SetAccess(f.T, f.host, api.AccessClosed)
 	f.requireReaders(private, "alice", "bob")
 	f.requireReaders(open, f.admin, "alice", "bob", "mallory")
 }
@@ -379,7 +379,7 @@ func testGuestFiles(f *fileFixture) {
 	for _, name := range []string{"alice", "bob", "mallory"} {
 		f.cluster.PutMember(f.T, f.host, name)
 	}
-	f.cluster.SetAccess(f.T, f.host, ingestv1.Access_ACCESS_CLOSED)
+	f.cluster.SetAccess(f.T, f.host, api.AccessClosed)
 	mallory := nostrtest.PubKey("mallory")
 	_, err := f.db.Exec(f.Context(), `UPDATE ingest.community_members SET role = 'guest'
 WHERE pubkey = $1 AND community_id = (SELECT community_id FROM ingest.community_hosts WHERE host = $2)`,
@@ -399,7 +399,7 @@ func testAuditLogHidesHashes(f *fileFixture) {
 	require.NoError(f, f.http("alice").DeleteBlob(f.Context(), d.SHA256))
 	for _, method := range []string{http.MethodPut, http.MethodDelete} {
 		path := "/api/media/blocked/" + d.SHA256.String()
-		require.NoError(f, f.http(f.admin).Call(f.Context(), method, path, nil, &struct{}{}))
+		require.NoError(f, callPath(f.Context(), f.http(f.admin), method, path, nil, &struct{}{}))
 	}
 	export := awaitAudit(f.T, f.cluster, f.host, f.admin, "blob.uploaded", "blob.deleted", "blob.unblocked")
 	require.NotContains(f, export, d.SHA256.String())

@@ -109,23 +109,23 @@ func (f *groupFixture) inStudio(from *e2e.Client, k nostr.Kind, opts ...nostrtes
 
 func (f *groupFixture) create(handle string) {
 	f.Helper()
-	_, err := f.admin.CreateGroup(f.Context(), api.GroupRequest{Handle: handle})
+	_, err := api.CreateGroup.Call(f.Context(), f.admin, api.GroupRequest{Handle: handle})
 	require.NoError(f, err)
 }
 
 func (f *groupFixture) add(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Add: f.keys(names...)}))
+	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys(names...)})))
 }
 
 func (f *groupFixture) remove(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Remove: f.keys(names...)}))
+	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Remove: f.keys(names...)})))
 }
 
 func (f *groupFixture) link(handle string) {
 	f.Helper()
-	require.NoError(f, f.lead.LinkGroup(f.Context(), handle, studio))
+	require.NoError(f, errOf(api.LinkGroup.Call(f.Context(), f.lead, api.GroupLink{Handle: handle, Channel: studio})))
 }
 
 func (f *groupFixture) workflows() *workflowFixture {
@@ -183,9 +183,9 @@ func testGroupLink(f *groupFixture) {
 	f.requireMembers("lead", "ann")
 	f.add(design, "ben")
 	f.requireMembers("lead", "ann", "ben")
-	linked, err := f.lead.Groups(f.Context(), studio)
+	linked, err := api.ListGroups.Call(f.Context(), f.lead, api.GroupQuery{Channel: studio})
 	require.NoError(f, err)
-	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, MemberCount: 2}}, linked)
+	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, MemberCount: 2}}, linked.Groups)
 
 	filter := studioChat()
 	filter.Limit = new(0)
@@ -200,7 +200,7 @@ func testGroupLink(f *groupFixture) {
 	f.c.PutMember(f.T, f.host, user(f.T, "ben"))
 	f.add(design, "ann")
 	f.requireMembers("lead", "ann")
-	require.NoError(f, f.admin.DeleteGroup(f.Context(), design))
+	require.NoError(f, errOf(api.DeleteGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: design})))
 	f.requireMembers("lead")
 	awaitAudit(f.T, f.c, f.host, user(f.T, "owner"), "group.deleted")
 }
@@ -212,7 +212,7 @@ func testGroupKeepsOtherMemberships(f *groupFixture) {
 	f.add("brand", "ben")
 	f.link(design)
 	f.link("brand")
-	require.NoError(f, f.lead.UnlinkGroup(f.Context(), design, studio))
+	require.NoError(f, errOf(api.UnlinkGroup.Call(f.Context(), f.lead, api.GroupLink{Handle: design, Channel: studio})))
 	f.requireMembers("lead", "ann", "ben")
 	f.remove("brand", "ben")
 	f.requireMembers("lead", "ann")
@@ -244,16 +244,16 @@ func testGroupAgentsAndOwners(f *groupFixture) {
 }
 
 func testGroupEscalation(f *groupFixture) {
-	require.ErrorIs(f, f.admin.LinkGroup(f.Context(), design, studio), sdk.ErrNotFound)
+	require.ErrorIs(f, errOf(api.LinkGroup.Call(f.Context(), f.admin, api.GroupLink{Handle: design, Channel: studio})), sdk.ErrNotFound)
 	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"))
-	require.ErrorIs(f, f.client("ben").LinkGroup(f.Context(), design, studio), sdk.ErrDenied)
+	require.ErrorIs(f, errOf(api.LinkGroup.Call(f.Context(), f.client("ben"), api.GroupLink{Handle: design, Channel: studio})), sdk.ErrDenied)
 	f.link(design)
-	details, err := f.admin.Group(f.Context(), design)
+	details, err := api.GetGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: design})
 	require.NoError(f, err)
 	require.Empty(f, details.Channels)
-	linked, err := f.admin.Groups(f.Context(), studio)
+	linked, err := api.ListGroups.Call(f.Context(), f.admin, api.GroupQuery{Channel: studio})
 	require.NoError(f, err)
-	require.Empty(f, linked)
+	require.Empty(f, linked.Groups)
 
 	// Adding oneself opens nothing, and adding an accomplice is announced.
 	f.add(design, "admin", "ann")
@@ -295,7 +295,7 @@ func testGroupNotice(f *groupFixture) {
 	request := w.await(nostr.KindApprovalRequested)
 	require.Contains(f, request.Content, "ordinary")
 	var list api.RunList
-	require.NoError(f, f.lead.Call(f.Context(), http.MethodGet, w.runsPath(), nil, &list))
+	require.NoError(f, callPath(f.Context(), f.lead, http.MethodGet, w.runsPath(), nil, &list))
 	require.Len(f, list.Runs, 1, "the notice must trigger nothing")
 }
 
@@ -340,33 +340,33 @@ func testGroupGuests(f *groupFixture) {
 	f.create("board")
 	f.add(design, "guest", "ann")
 	guest := f.client("guest")
-	list, err := guest.Groups(f.Context(), "")
+	list, err := api.ListGroups.Call(f.Context(), guest, api.GroupQuery{})
 	require.NoError(f, err)
-	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, Joined: true}}, list)
+	require.Equal(f, []api.Group{{Handle: design, Name: design, Source: api.SourceManual, Joined: true}}, list.Groups)
 	for _, handle := range []string{design, "board", "missing"} {
-		_, err = guest.Group(f.Context(), handle)
+		_, err = api.GetGroup.Call(f.Context(), guest, api.GroupRef{Handle: handle})
 		require.ErrorIs(f, err, sdk.ErrDenied)
 	}
 }
 
 func testGroupRejections(f *groupFixture) {
 	for _, req := range []api.GroupRequest{{Handle: "Design"}, {Handle: "here"}, {Handle: "a", Name: "\x00"}} {
-		_, err := f.admin.CreateGroup(f.Context(), req)
+		_, err := api.CreateGroup.Call(f.Context(), f.admin, req)
 		require.ErrorIs(f, err, sdk.ErrInvalid)
 	}
-	_, err := f.admin.CreateGroup(f.Context(), api.GroupRequest{Handle: design})
+	_, err := api.CreateGroup.Call(f.Context(), f.admin, api.GroupRequest{Handle: design})
 	require.ErrorContains(f, err, "already exists")
 	staff := api.GroupRequest{Handle: "staff", Claim: "/staff"}
-	_, err = f.admin.CreateGroup(f.Context(), staff)
+	_, err = api.CreateGroup.Call(f.Context(), f.admin, staff)
 	require.ErrorIs(f, err, sdk.ErrDenied)
-	_, err = f.client("owner").CreateGroup(f.Context(), staff)
+	_, err = api.CreateGroup.Call(f.Context(), f.client("owner"), staff)
 	require.NoError(f, err)
-	require.ErrorIs(f, f.admin.DeleteGroup(f.Context(), "staff"), sdk.ErrDenied)
-	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), "staff", api.GroupUpdate{Add: f.keys("ann")}), "provider")
+	require.ErrorIs(f, errOf(api.DeleteGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: "staff"})), sdk.ErrDenied)
+	require.ErrorContains(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: "staff", Add: f.keys("ann")})), "provider")
 
-	err = f.admin.UpdateGroup(f.Context(), design, api.GroupUpdate{Name: "New", Add: f.keys("ann", "stranger")})
+	err = errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: design, Name: "New", Add: f.keys("ann", "stranger")}))
 	require.ErrorIs(f, err, sdk.ErrInvalid)
-	details, err := f.lead.Group(f.Context(), design)
+	details, err := api.GetGroup.Call(f.Context(), f.lead, api.GroupRef{Handle: design})
 	require.NoError(f, err)
 	require.Equal(f, design, details.Name)
 	require.Empty(f, details.Members)
@@ -391,7 +391,7 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 	f.link(design)
 	await(size)
 	require.Len(f, f.socket.Query(studioChat()), 4, "each page of 50 is announced once")
-	require.NoError(f, f.lead.UnlinkGroup(f.Context(), design, studio))
+	require.NoError(f, errOf(api.UnlinkGroup.Call(f.Context(), f.lead, api.GroupLink{Handle: design, Channel: studio})))
 	await(0)
 	require.Zero(f, f.count(db, "group_grants", "true"))
 }
@@ -399,7 +399,7 @@ INSERT INTO ingest.group_members (community_id, handle, pubkey) SELECT community
 func testGroupMentions(f *groupFixture) {
 	mention := nostrtest.Tag(api.GroupTag, design)
 	mentionsOf := func(name string) (ids []nostr.ID) {
-		summary, err := f.client(name).Unread(f.Context())
+		summary, err := api.GetUnread.Call(f.Context(), f.client(name), api.UnreadQuery{})
 		require.NoError(f, err)
 		for _, u := range slices.Concat(summary.Channels, summary.Threads) {
 			ids = append(ids, u.MentionIDs...)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -372,7 +373,7 @@ func testGroupHuddle(g *groupFixture) {
 	require.Equal(g, "removed", f.ejected(ann))
 	require.Equal(g, "not a member", f.refused(config("ann")).Message)
 	f.next(ben, "left")
-	require.NoError(g, g.admin.DeleteGroup(g.Context(), design))
+	require.NoError(g, errOf(api.DeleteGroup.Call(g.Context(), g.admin, api.GroupRef{Handle: design})))
 	require.Equal(g, "removed", f.ejected(ben))
 }
 

@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 var matrixColumns = []column{
@@ -26,7 +26,7 @@ var matrixColumns = []column{
 		name:    "stranger in an open community",
 		arrange: func(s *scene) { s.joins = false },
 		revoke: func(s *scene) {
-			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.c.SetAccess(s, s.host, api.AccessOpen)
 			s.c.RemoveMember(s, s.host, s.key("person"))
 		},
 		lacks:      channelRights | moderate | ownTokens,
@@ -93,7 +93,7 @@ var matrixColumns = []column{
 	{
 		name: "banned from an open community",
 		revoke: func(s *scene) {
-			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.c.SetAccess(s, s.host, api.AccessOpen)
 			s.ban()
 		},
 		lacks: allRights,
@@ -102,7 +102,7 @@ var matrixColumns = []column{
 	{
 		name: "key replaced in an open community",
 		revoke: func(s *scene) {
-			s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+			s.c.SetAccess(s, s.host, api.AccessOpen)
 			s.replaceKey()
 		},
 		lacks: allRights,

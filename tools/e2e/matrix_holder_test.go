@@ -125,7 +125,17 @@ func (h *holder) send(method, path string, header http.Header, body string) (res
 	require.NoError(h, err)
 	h.lastResponse = fmt.Sprintf("%d %s", resp.StatusCode, resp.Body)
 	require.Less(h, resp.StatusCode, http.StatusMethodNotAllowed, "%s %s: %s", method, path, h.lastResponse)
+	if resp.StatusCode >= http.StatusBadRequest && hasErrorBody(method, path) {
+		var refusal api.Error
+		require.NoError(h, json.Unmarshal(resp.Body, &refusal), "%s %s: %s", method, path, h.lastResponse)
+		require.NotEmpty(h, refusal.Code, "%s %s: %s", method, path, h.lastResponse)
+	}
 	return string(resp.Body), resp.StatusCode < http.StatusMultipleChoices
+}
+
+// hasErrorBody reports whether a refusal must be an api.Error. SCIM and Git define their own.
+func hasErrorBody(method, path string) bool {
+	return method != http.MethodHead && !strings.HasPrefix(path, api.SCIMPath+"/") && !strings.HasPrefix(path, "/git/")
 }
 
 // signed returns the header of a NIP-98 request.

@@ -37,7 +37,6 @@ var notificationRows = []row{
 	routeRow("GET /api/notifications", "", "", 0, ""),
 	routeRow("POST /api/notifications/preferences", "", `{"paused_until":0}`, 0, ""),
 	routeRow("DELETE /api/notifications/email", "", "", 0, ""),
-	routeRow("PUT /api/notifications/settings", "", `{"hide_text":false}`, moderate, ""),
 	reachesRow(http.MethodPut, "/api/notifications/email", `{"address":"a@example.com"}`,
 		"does not send email", subscribe),
 	reachesRow(http.MethodPost, "/api/notifications/email/verify", `{"code":"1"}`, "ask for a new one", 0),

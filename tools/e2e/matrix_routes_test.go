@@ -16,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
@@ -245,15 +244,13 @@ var adminRows = []row{
 			require.True(h, owner.can(http.MethodPost, "/api/invites", `{"ttl_secs":2592000}`), owner.lastResponse)
 			response, _ := owner.call(http.MethodGet, "/api/invites", "")
 			var list struct {
-				Invites []sdk.OpenInvite `json:"invites"`
+				Invites []api.Invite `json:"invites"`
 			}
 			require.NoError(h, json.Unmarshal([]byte(response), &list))
 			return func() bool { return h.can(http.MethodDelete, "/api/invites/"+list.Invites[0].ID, "") }
 		},
 	},
 	routeRow("GET /api/media/usage", "", "", moderate, ""),
-	routeRow("GET /api/media/settings", "", "", moderate, ""),
-	routeRow("PUT /api/media/settings", "", `{"attachments":"local"}`, moderate, ""),
 	routeRow("PUT /api/media/blocked/{blob}", "", "", moderate, ""),
 	{
 		name: "unblock a file", covers: []string{"DELETE /api/media/blocked/{blob}"}, needs: moderate,

@@ -17,6 +17,7 @@ var matrixRows = slices.Concat(
 	signInRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
+	settingsRows,
 	notificationRows,
 )
 
@@ -44,7 +45,6 @@ var matrixExemptions = map[string][]string{
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
 	"the link's token is the credential":          {"GET /unsubscribe/{token}", "POST /unsubscribe/{token}"},
-	"only operator keys can use it":               {"/operator/communities", "/operator/status", "GET /audit/{resource}"},
 }
 
 // onSocket returns a row's prepare function. It connects before the loss of access, so that the

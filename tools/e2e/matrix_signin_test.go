@@ -9,15 +9,14 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 )
 
 var signInRows = []row{
-	routeRow("GET "+api.PeoplePath, "", "", moderate, ""),
+	routeRow("GET "+api.ListPeople.Path(), "", "", moderate, ""),
 	{
-		name: "read the sign-in settings", covers: []string{"GET " + api.ProviderPath}, needs: moderate,
+		name: "read the sign-in settings", covers: []string{"GET " + api.GetProvider.Path()}, needs: moderate,
 		try: func(h *holder) bool {
-			response, ok := h.call(http.MethodGet, api.ProviderPath, "")
+			response, ok := h.call(http.MethodGet, api.GetProvider.Path(), "")
 			return ok || strings.Contains(response, "has no company sign-in")
 		},
 	},
@@ -33,7 +32,7 @@ func (s *scene) leasePerson() *company {
 func (s *scene) expireLease() { s.leasePerson().expire() }
 
 func (s *scene) logOutOfOpenCommunity() {
-	s.c.SetAccess(s, s.host, ingestv1.Access_ACCESS_OPEN)
+	s.c.SetAccess(s, s.host, api.AccessOpen)
 	co := s.leasePerson()
 	require.Equal(s, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "person"})))
 }

@@ -3,11 +3,7 @@ package e2e_test
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
@@ -57,8 +54,11 @@ const (
 	sameCommunity
 	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.
 	sameChannel
+	// own is the community's owner role, and operate is the operator's key. No holder has either.
+	own
+	operate
 
-	allRights     = sameChannel<<1 - 1
+	allRights     = own - 1
 	channelRights = readChannel | writeChannel | contribute | manageChannel
 	// readData and writeData are the rights to read and to act on what the scene's channel contains.
 	readData  = readChannel | sameChannel
@@ -171,7 +171,7 @@ func runColumn(s *scene, col *column) {
 
 // allows reports whether a kind of holder must succeed at r.
 func (col *column) allows(kind holderKind, r *row) bool {
-	lacks := col.lacks
+	lacks := col.lacks | own | operate
 	switch kind {
 	case person:
 		lacks |= col.ownLacks
@@ -205,31 +205,19 @@ func TestAccessMatrix_CoversEveryEntryPoint(t *testing.T) {
 			covered[entryPoint] = true
 		}
 	}
-	require.ElementsMatch(t, append(declaredRoutes(t), clientMessageTypes()...), slices.Collect(maps.Keys(covered)),
+	require.ElementsMatch(t, append(declaredRoutes(), clientMessageTypes()...), slices.Collect(maps.Keys(covered)),
 		"list A is what the services accept, and list B is what matrixRows and matrixExemptions cover")
 }
 
-// routeLiteral matches an http.ServeMux pattern with a method, or a path of the operator API.
-var routeLiteral = regexp.MustCompile(`"((?:(?:GET|HEAD|POST|PUT|PATCH|DELETE) /|/operator/)[^" ]*)"`)
-
-// declaredRoutes returns the route patterns in the source code of the services that serve HTTP.
-func declaredRoutes(t *testing.T) []string {
-	t.Helper()
-	services := os.DirFS("../../services")
-	routes := map[string]bool{}
-	for _, service := range []string{"gateway", "audit", "workflow", "media"} {
-		require.NoError(t, fs.WalkDir(services, service, func(name string, _ fs.DirEntry, err error) error {
-			if err != nil || path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") {
-				return err
-			}
-			source, err := fs.ReadFile(services, name)
-			for _, match := range routeLiteral.FindAllSubmatch(source, -1) {
-				routes[string(match[1])] = true
-			}
-			return err
-		}))
+// declaredRoutes returns the patterns of the routes on a community's host.
+// TestRoutes covers the others.
+func declaredRoutes() (patterns []string) {
+	for _, route := range api.Routes() {
+		if route.Caller != api.Operator && route.Caller != api.Internal {
+			patterns = append(patterns, route.Pattern)
+		}
 	}
-	return slices.Collect(maps.Keys(routes))
+	return patterns
 }
 
 // clientMessageTypes returns the labels that the decoder recognizes in a client's frame.

@@ -77,7 +77,6 @@ var workflowRows = []row{
 			return func() bool { return s.publish(nostr.KindTriggerWorkflow, nostrtest.Tag("d", id)) }
 		},
 	},
-	routeRow("GET /workflows/settings", "", "", enter, ""),
 	{
 		name: "read a workflow's state", covers: []string{"GET /workflows/{id}"}, needs: readData,
 		try: func(h *holder) bool { return h.can(http.MethodGet, "/workflows/"+h.workflow, "") },

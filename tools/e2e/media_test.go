@@ -62,7 +62,7 @@ func (m mediaClient) download(d blossom.Descriptor) string {
 }
 
 func (m mediaClient) admin(method, path, body string) error {
-	return m.Call(m.t.Context(), method, "/api/media/"+path, []byte(body), &struct{}{})
+	return callPath(m.t.Context(), m, method, path, []byte(body), &struct{}{})
 }
 
 func TestMedia(t *testing.T) {
@@ -84,9 +84,9 @@ func TestMedia(t *testing.T) {
 
 		external := attach(nostr.Tag{"imeta", "url https://elsewhere.example/cat.png"})
 		require.Contains(t, member.Publish(external).Message, "invalid: imeta url")
-		require.ErrorContains(t, bob.admin(http.MethodPut, "settings", `{"attachments":"any"}`), "owners and admins")
-		require.ErrorContains(t, alice.admin(http.MethodPut, "settings", `{"attachments":"all"}`), "local or any")
-		require.NoError(t, alice.admin(http.MethodPut, "settings", `{"attachments":"any"}`))
+		require.ErrorContains(t, bob.admin(http.MethodPatch, "/api/settings", `{"attachments":"any"}`), "owners and admins")
+		require.ErrorContains(t, alice.admin(http.MethodPatch, "/api/settings", `{"attachments":"all"}`), "local or any")
+		require.NoError(t, alice.admin(http.MethodPatch, "/api/settings", `{"attachments":"any"}`))
 		require.True(t, member.Publish(external).OK)
 	})
 
@@ -164,9 +164,9 @@ func TestMedia(t *testing.T) {
 
 		_, err := bob.upload("spam")
 		require.ErrorContains(t, err, "blocked")
-		require.NoError(t, alice.admin(http.MethodDelete, "blocked/"+spam.SHA256.String(), ""))
+		require.NoError(t, alice.admin(http.MethodDelete, "/api/media/blocked/"+spam.SHA256.String(), ""))
 		bob.mustUpload("spam")
-		require.NoError(t, alice.admin(http.MethodPut, "blocked/"+spam.SHA256.String(), ""))
+		require.NoError(t, alice.admin(http.MethodPut, "/api/media/blocked/"+spam.SHA256.String(), ""))
 		require.Contains(t, bob.download(spam), "not found")
 
 		require.NoError(t, bob.DeleteBlob(t.Context(), bob.mustUpload("draft").SHA256))

@@ -24,7 +24,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	notify "github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
@@ -114,13 +113,13 @@ func (f *emailFixture) one(kind string) email {
 
 func (f *emailFixture) requestCode(address string) string {
 	f.Helper()
-	f.must(notify.For(f.sam).SetEmail(f.Context(), address))
+	f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: address}))
 	return regexp.MustCompile(`\d{8}`).FindString(f.one("email_code").body)
 }
 
 func (f *notifyFixture) markRead(message *nostr.Event) {
 	f.Helper()
-	_, err := f.sam.Mark(f.Context(), api.Mark{Timeline: api.Timeline{Channel: hall}, Message: message.ID})
+	_, err := api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: []api.Mark{{Timeline: api.Timeline{Channel: hall}, Message: message.ID}}})
 	require.NoError(f, err)
 }
 
@@ -178,7 +177,7 @@ func awaitDiagnosis(t *testing.T, c *e2e.Cluster, want string) {
 }
 
 func testEmailDigest(f *emailFixture) {
-	f.must(notify.For(f.sam).VerifyEmail(f.Context(), f.requestCode("Sam@example.com")))
+	f.must(api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: f.requestCode("Sam@example.com")}))
 	var last *nostr.Event
 	for i := range 5 {
 		last = f.mention(fmt.Sprint("number ", i))
@@ -207,15 +206,15 @@ func testEmailDigest(f *emailFixture) {
 	}
 	require.Equal(f, http.StatusOK, request(http.MethodGet, f.host))
 	require.Equal(f, http.StatusNotFound, request(http.MethodPost, "localhost"))
-	require.True(f, f.must(notify.For(f.sam).Account(f.Context())).Email.Subscribed)
+	require.True(f, f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Email.Subscribed)
 	awaitPushes(f.T, f.c, f.mention("waiting"), nil)
 	require.Equal(f, http.StatusOK, request(http.MethodPost, f.host))
 	f.mention("unsubscribed")
 	require.Empty(f, f.deliver("digest"))
 
-	require.True(f, f.must(notify.For(f.sam).SetEmail(f.Context(), "sam@example.com")).Email.Subscribed,
+	require.True(f, f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: "sam@example.com"})).Email.Subscribed,
 		"needs no new code")
-	f.must(notify.For(f.owner).SetSettings(f.Context(), api.NotificationSettings{HideText: true}))
+	require.NoError(f, errOf(api.UpdateSettings.Call(f.Context(), f.owner, api.Settings{HideNotificationText: new(true)})))
 	f.mention("secret")
 	require.NotContains(f, f.one("digest").body, "secret")
 
@@ -225,7 +224,7 @@ func testEmailDigest(f *emailFixture) {
 }
 
 func testEmailInjection(f *emailFixture) {
-	f.must(notify.For(f.sam).VerifyEmail(f.Context(), f.requestCode("sam@example.com")))
+	f.must(api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: f.requestCode("sam@example.com")}))
 	mallory := f.join("mallory")
 	f.publish(mallory, &nostr.Event{Kind: nostr.KindMetadata, Content: `{"name":"M\r\nBcc: x@evil.example"}`})
 	f.publish(mallory, sdk.Mention(sdk.NewMessage(hall,
@@ -242,7 +241,7 @@ func testEmailInjection(f *emailFixture) {
 		"a@example.com\r\nBcc: b@example.com", "a@example.com, b@example.com", "Buy now <a@example.com>",
 		`"a b"@example.com`, "a%b.example@example.com", "root@localhost",
 	} {
-		_, err := notify.For(f.sam).SetEmail(f.Context(), address)
+		_, err := api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: address})
 		require.ErrorContains(f, err, "must have the form", address)
 	}
 }
@@ -251,22 +250,22 @@ func testEmailVerification(f *emailFixture) {
 	code := f.requestCode("sam@example.com")
 	f.mention("before the proof")
 	require.Empty(f, f.deliver("digest"))
-	_, err := notify.For(f.owner).VerifyEmail(f.Context(), code)
+	_, err := api.VerifyEmail.Call(f.Context(), f.owner, api.EmailVerification{Code: code})
 	require.Error(f, err, "the code belongs to one key")
 	for range 5 {
-		_, err = notify.For(f.sam).VerifyEmail(f.Context(), "0")
+		_, err = api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: "0"})
 		require.ErrorContains(f, err, "the code is wrong")
 	}
-	_, err = notify.For(f.sam).VerifyEmail(f.Context(), code)
+	_, err = api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: code})
 	require.ErrorContains(f, err, "tried too often")
 
 	code = f.requestCode("own@example.com")
 	next := f.requestCode("other@example.com")
-	_, err = notify.For(f.sam).VerifyEmail(f.Context(), code)
+	_, err = api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: code})
 	require.ErrorContains(f, err, "the code is wrong", "a code proves only its own address")
 	require.Equal(f, api.Email{Available: true, Address: "other@example.com", Subscribed: true},
-		f.must(notify.For(f.sam).VerifyEmail(f.Context(), next)).Email)
-	require.Equal(f, api.Email{Available: true}, f.must(notify.For(f.sam).RemoveEmail(f.Context())).Email)
+		f.must(api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: next})).Email)
+	require.Equal(f, api.Email{Available: true}, f.must(api.RemoveEmail.Call(f.Context(), f.sam, api.Empty{})).Email)
 }
 
 func testEmailClaimsImports(f *emailFixture) {
@@ -280,7 +279,7 @@ func testEmailClaimsImports(f *emailFixture) {
     WHERE community_id = ` + ofCommunity + ` AND replaced_by IS NOT NULL) = $2`
 	code := f.requestCode("sam@example.com")
 	f.await(claimed, false)
-	f.must(notify.For(f.sam).VerifyEmail(f.Context(), code))
+	f.must(api.VerifyEmail.Call(f.Context(), f.sam, api.EmailVerification{Code: code}))
 	f.await(claimed, true)
 }
 
@@ -288,9 +287,9 @@ func testEmailFromProvider(f *emailFixture) {
 	key := f.sam.PubKey()
 	f.await(`INSERT INTO ingest.people (community_id, issuer, subject, pubkey, verified_email)
 VALUES (`+ofCommunity+`, 'https://id.example', 'sam', $2, 'sam@corp.example') RETURNING true`, key[:])
-	require.Equal(f, "sam@corp.example", f.must(notify.For(f.sam).Account(f.Context())).Email.Suggested)
-	require.True(f, f.must(notify.For(f.sam).SetEmail(f.Context(), "sam@corp.example")).Email.Subscribed)
-	require.False(f, f.must(notify.For(f.owner).SetEmail(f.Context(), "sam@corp.example")).Email.Subscribed)
+	require.Equal(f, "sam@corp.example", f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Email.Suggested)
+	require.True(f, f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: "sam@corp.example"})).Email.Subscribed)
+	require.False(f, f.must(api.SetEmail.Call(f.Context(), f.owner, api.EmailRequest{Address: "sam@corp.example"})).Email.Subscribed)
 	f.one("email_code")
 }
 
@@ -298,7 +297,7 @@ func testEmailLimits(f *emailFixture) {
 	accepted := func(count int, request func(i int) (*sdk.Client, string)) (n int) {
 		for i := range count {
 			from, address := request(i)
-			if _, err := notify.For(from).SetEmail(f.Context(), address); err != nil {
+			if _, err := api.SetEmail.Call(f.Context(), from, api.EmailRequest{Address: address}); err != nil {
 				require.ErrorContains(f, err, "too many verification emails")
 				continue
 			}
@@ -310,10 +309,10 @@ func testEmailLimits(f *emailFixture) {
 	require.Equal(f, 3, accepted(5, func(i int) (*sdk.Client, string) {
 		return f.join(fmt.Sprint("member", i)), fmt.Sprintf("vic.tim+%d@example.com", i)
 	}))
-	f.c.SetAccess(f, f.host, ingestv1.Access_ACCESS_OPEN)
+	f.c.SetAccess(f, f.host, api.AccessOpen)
 	require.Equal(f, 20, accepted(22, func(i int) (*sdk.Client, string) {
 		return f.client(fmt.Sprint("stranger", i)), fmt.Sprint(i, "@example.org")
 	}))
-	f.must(notify.For(f.owner).SetEmail(f.Context(), "olga@example.com")) // members have their own limit
+	f.must(api.SetEmail.Call(f.Context(), f.owner, api.EmailRequest{Address: "olga@example.com"})) // members have their own limit
 	f.deliver("email_code")
 }

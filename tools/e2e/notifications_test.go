@@ -17,7 +17,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	notify "github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -133,7 +132,7 @@ func newNotifyFixture(t *testing.T, c *e2e.Cluster) *notifyFixture {
 	f.publish(f.owner, &nostr.Event{Kind: nostr.KindCreateGroup},
 		nostr.Tag{"h", hall}, nostr.Tag{"name", hall}, nostr.Tag{"private"})
 	f.sam = f.join("sam")
-	f.must(notify.For(f.sam).AddDevice(t.Context(), f.device.subscription))
+	f.must(api.AddDevice.Call(t.Context(), f.sam, f.device.subscription))
 	return f
 }
 
@@ -180,7 +179,7 @@ func (f *notifyFixture) mention(text string) *nostr.Event {
 
 func (f *notifyFixture) prefer(change api.PreferencesChange) {
 	f.Helper()
-	f.must(notify.For(f.sam).SetPreferences(f.Context(), change))
+	f.must(api.SetPreferences.Call(f.Context(), f.sam, change))
 }
 
 func (f *notifyFixture) setLevel(channel string, level api.NotificationLevel) {
@@ -190,8 +189,7 @@ func (f *notifyFixture) setLevel(channel string, level api.NotificationLevel) {
 
 func (f *notifyFixture) report(active bool) {
 	f.Helper()
-	require.NoError(f, f.sam.Call(f.Context(), http.MethodPost, "/api/notifications/activity",
-		api.Activity{Active: active}, &struct{}{}))
+	require.NoError(f, callPath(f.Context(), f.sam, http.MethodPost, "/api/notifications/activity", api.Activity{Active: active}, &struct{}{}))
 }
 
 // requirePushes requires that Sam's device gets exactly these notifications for the messages so far.
@@ -265,9 +263,9 @@ func testPushReasons(f *notifyFixture) {
 	f.requirePushes("Olga in #hall: look here", "Olga in #hall: all hands", "Olga in #hall: fire drill",
 		"Olga in #hall: "+strings.Repeat("<", 199)+"…", "Olga: psst")
 
-	_, err = notify.For(f.sam).SetSettings(f.Context(), api.NotificationSettings{HideText: true})
+	_, err = api.UpdateSettings.Call(f.Context(), f.sam, api.Settings{HideNotificationText: new(true)})
 	require.ErrorContains(f, err, "only owners and admins")
-	f.must(notify.For(f.owner).SetSettings(f.Context(), api.NotificationSettings{HideText: true}))
+	require.NoError(f, errOf(api.UpdateSettings.Call(f.Context(), f.owner, api.Settings{HideNotificationText: new(true)})))
 	f.mention("secret")
 	f.requirePushes("Olga in #hall: New message")
 }
@@ -299,11 +297,11 @@ func testPushGroups(f *notifyFixture) {
 	f.c.PutMember(f, f.host, user(f.T, "outsider"))
 	outsider := f.client("outsider")
 	elsewhere := newDevice(f.T)
-	f.must(notify.For(outsider).AddDevice(f.Context(), elsewhere.subscription))
-	_, err := f.owner.CreateGroup(f.Context(), api.GroupRequest{Handle: "oncall"})
+	f.must(api.AddDevice.Call(f.Context(), outsider, elsewhere.subscription))
+	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
 	require.NoError(f, err)
 	update := api.GroupUpdate{Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
-	require.NoError(f, f.owner.UpdateGroup(f.Context(), "oncall", update))
+	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.owner, update)))
 	f.say("top level", nostr.Tag{api.GroupTag, "oncall"})
 	f.requirePushes("Olga in #hall: top level")
 	root := f.say("other group", nostr.Tag{api.GroupTag, "design"})
@@ -416,7 +414,7 @@ func testPushChecksWhenSending(f *notifyFixture) {
 }
 
 func testPushProviderErrors(f *notifyFixture) {
-	devices := func() []api.Device { return f.must(notify.For(f.sam).Account(f.Context())).Devices }
+	devices := func() []api.Device { return f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Devices }
 	f.device.respond(http.StatusBadRequest)
 	f.mention("refused for good")
 	f.requirePushes("Olga in #hall: refused for good")
@@ -429,7 +427,7 @@ func testPushProviderErrors(f *notifyFixture) {
 	require.False(f, devices()[0].Failing)
 
 	for _, status := range []int{http.StatusNotFound, http.StatusGone} {
-		f.must(notify.For(f.sam).AddDevice(f.Context(), f.device.subscription))
+		f.must(api.AddDevice.Call(f.Context(), f.sam, f.device.subscription))
 		f.device.respond(status)
 		f.mention("gone")
 		f.requirePushes("Olga in #hall: gone")
@@ -438,7 +436,7 @@ func testPushProviderErrors(f *notifyFixture) {
 
 	internal := f.device.subscription
 	internal.Endpoint = "https://169.254.169.254/latest"
-	f.must(notify.For(f.sam).AddDevice(f.Context(), internal))
+	f.must(api.AddDevice.Call(f.Context(), f.sam, internal))
 	f.mention("blocked")
 	f.requirePushes()
 	require.Empty(f, devices())
@@ -446,23 +444,22 @@ func testPushProviderErrors(f *notifyFixture) {
 
 func testPushDevices(f *notifyFixture) {
 	kim := f.join("kim")
-	id := f.must(notify.For(f.sam).Account(f.Context())).Devices[0].ID
-	_, err := notify.For(kim).RemoveDevice(f.Context(), id)
+	id := f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Devices[0].ID
+	_, err := api.RemoveDevice.Call(f.Context(), kim, api.DeviceRef{ID: id})
 	require.ErrorContains(f, err, "device not found")
-	_, err = notify.For(kim).AddDevice(f.Context(), pushdevice.New().Subscription(f.device.subscription.Endpoint))
+	_, err = api.AddDevice.Call(f.Context(), kim, pushdevice.New().Subscription(f.device.subscription.Endpoint))
 	require.ErrorContains(f, err, "an endpoint one user")
 
-	f.must(notify.For(kim).AddDevice(f.Context(), f.device.subscription)) // the browser's next user
+	f.must(api.AddDevice.Call(f.Context(), kim, f.device.subscription)) // the browser's next user
 	f.mention("for the previous user")
 	f.requirePushes()
 
 	for _, endpoint := range []string{"http://push.example/", "https://user@push.example/", "file:///etc", ""} {
-		_, err = notify.For(f.sam).AddDevice(f.Context(), pushdevice.New().Subscription(endpoint))
+		_, err = api.AddDevice.Call(f.Context(), f.sam, pushdevice.New().Subscription(endpoint))
 		require.ErrorContains(f, err, "must be an https URL", endpoint)
 	}
 	for i := range api.MaxDevices + 1 {
-		_, err = notify.For(f.sam).AddDevice(f.Context(),
-			pushdevice.New().Subscription(fmt.Sprint("https://push.example/", i)))
+		_, err = api.AddDevice.Call(f.Context(), f.sam, pushdevice.New().Subscription(fmt.Sprint("https://push.example/", i)))
 		require.Equal(f, i == api.MaxDevices, err != nil, err)
 	}
 }
@@ -479,5 +476,5 @@ func testPushQueuesNothingInVain(f *notifyFixture) {
 func testPushErasure(f *notifyFixture) {
 	f.publish(f.sam, &nostr.Event{Kind: nostr.KindVanish}, nostr.Tag{"relay", "ALL_RELAYS"})
 	f.await(`SELECT NOT EXISTS (SELECT FROM workflow.subscribers WHERE community_id = ` + ofCommunity + `)`)
-	require.Empty(f, f.must(notify.For(f.sam).Account(f.Context())).Devices)
+	require.Empty(f, f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Devices)
 }

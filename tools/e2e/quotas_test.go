@@ -131,7 +131,7 @@ func httpProbes(t *testing.T, c *e2e.Cluster, n, communities int) []quotaProbe {
 		var g errgroup.Group
 		for range count {
 			body := next()
-			g.Go(func() error { return from.Call(t.Context(), http.MethodPost, path, body, new(json.RawMessage)) })
+			g.Go(func() error { return callPath(t.Context(), from, http.MethodPost, path, body, new(json.RawMessage)) })
 		}
 		return rejection(g.Wait())
 	}

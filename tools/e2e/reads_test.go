@@ -68,7 +68,7 @@ func (f *readFixture) thread(root *nostr.Event) api.Timeline {
 
 func (f *readFixture) mark(marks ...api.Mark) api.UnreadSummary {
 	f.Helper()
-	summary, err := f.sam.Mark(f.Context(), marks...)
+	summary, err := api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: marks})
 	require.NoError(f, err)
 	return summary
 }
@@ -76,7 +76,7 @@ func (f *readFixture) mark(marks ...api.Mark) api.UnreadSummary {
 // requireUnread checks Sam's whole summary. Channels come before threads.
 func (f *readFixture) requireUnread(want ...api.Unread) {
 	f.Helper()
-	summary, err := f.sam.Unread(f.Context())
+	summary, err := api.GetUnread.Call(f.Context(), f.sam, api.UnreadQuery{})
 	require.NoError(f, err)
 	require.Equal(f, want, slices.Concat(summary.Channels, summary.Threads))
 }
@@ -281,7 +281,7 @@ WHERE id = $1`, m.ID[:], created, committed, imported)
 func testArrivalHistory(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	f := newReadFixture(t, c, nostrtest.Tag("private"))
-	page := func(req api.HistoryRequest) api.HistoryPage[sdk.Event] {
+	page := func(req api.HistoryRequest) sdk.TimelinePage {
 		t.Helper()
 		got, err := f.sam.Timeline(t.Context(), req)
 		require.NoError(t, err)

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -235,7 +235,7 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	const name = "public owner"
 	host := c.CreateCommunity(t, "public-relay.example", name)
-	c.SetAccess(t, host, ingestv1.Access_ACCESS_PUBLIC)
+	c.SetAccess(t, host, api.AccessPublic)
 	_, info := e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, "/info", nil, "")
 	require.Contains(t, info, `"auth_required":false`)
 	// The anonymous client signs with the owner's key, so only authentication differs.
@@ -276,7 +276,7 @@ func testPublicCommunity(t *testing.T, c *e2e.Cluster) {
 	require.Empty(t, staff.Stored)
 	staff.RequireEmpty()
 
-	c.SetAccess(t, host, ingestv1.Access_ACCESS_OPEN)
+	c.SetAccess(t, host, api.AccessOpen)
 	_, reason := anonymous.WaitClosed()
 	require.Contains(t, reason, "no longer public")
 	retry := owner.Publish(old)

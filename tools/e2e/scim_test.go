@@ -56,7 +56,7 @@ func TestSCIM(t *testing.T) {
 func (f *scimFixture) issue(name string, scopes ...string) string {
 	var token api.Token
 	request := api.TokenRequest{Name: "provider", Grant: api.Grant{Scopes: scopes}}
-	require.NoError(f, f.client(name).Call(f.Context(), http.MethodPost, "/api/tokens", request, &token))
+	require.NoError(f, callPath(f.Context(), f.client(name), http.MethodPost, "/api/tokens", request, &token))
 	return token.Secret
 }
 
@@ -129,7 +129,7 @@ func testSCIMAuthorization(f *scimFixture) {
 			require.Equal(f, want, status, response)
 		}
 	}
-	_, err := f.admin.Provisioning(f.Context())
+	_, err := api.GetProvisioning.Call(f.Context(), f.admin, api.Empty{})
 	require.ErrorIs(f, err, sdk.ErrDenied)
 }
 
@@ -215,7 +215,7 @@ func testSCIMMatching(f *scimFixture) {
 	f.link("brand")
 	require.NoError(f, f.signIn("ann"))
 	requireStatus := func(matched, unmatched int) {
-		status, err := f.owner.Provisioning(f.Context())
+		status, err := api.GetProvisioning.Call(f.Context(), f.owner, api.Empty{})
 		require.NoError(f, err)
 		require.Equal(f, api.Provisioning{
 			URL: "http://" + f.host + "/scim/v2", Users: 1, Groups: 1, Matched: matched, Unmatched: unmatched,
@@ -247,7 +247,7 @@ func testSCIMGroups(f *scimFixture) {
 	f.requireMembers("lead", "ann")
 	require.NoError(f, f.signIn("ben"))
 	f.requireMembers("lead", "ann", "ben")
-	require.ErrorContains(f, f.admin.UpdateGroup(f.Context(), handle, api.GroupUpdate{Add: f.keys("admin")}), "provider")
+	require.ErrorContains(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys("admin")})), "provider")
 
 	f.patch(http.StatusNoContent, path, `{"op":"replace","value":{"id":"`+id+`","displayName":"Design (EMEA) (new)"}}`)
 	found := f.find("/Groups", `displayName eq "Design (EMEA) (new)"`)
@@ -269,7 +269,7 @@ func testClaimGroups(f *scimFixture) {
 		f.co.provider.SetAccount(name, oidctest.Claims{"groups": []string{"/brand"}})
 	}
 	require.NoError(f, f.signIn("ann"))
-	_, err := f.owner.CreateGroup(f.Context(), api.GroupRequest{Handle: "brand", Claim: "/brand"})
+	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "brand", Claim: "/brand"})
 	require.NoError(f, err)
 	f.link("brand")
 	f.requireMembers("lead", "ann")

@@ -15,6 +15,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -24,20 +28,10 @@ import (
 func wantCallers(method string) []string {
 	for _, rule := range []struct{ prefix, callers string }{
 		{"ingest.v1.AgentService/Attest", "gateway media"},
-		{"ingest.v1.DirectoryService/ReconnectClients", "operator"},
-		{"ingest.v1.DirectoryService/InviteOwner", "operator"},
-		{"ingest.v1.DirectoryService/PutMember", "operator"},
-		{"ingest.v1.DirectoryService/RemoveMember", "operator"},
-		{"ingest.v1.DirectoryService/UpdateCommunity", "operator"},
-		{"ingest.v1.DirectoryService/", "gateway operator"},
 		{"ingest.v1.HistoryService/", "operator"},
-		{"ingest.v1.RetentionService/", "operator"},
 		{"ingest.v1.IdentityService/ClaimByEmail", "workflow"},
 		{"ingest.v1.RelayService/PublishAsRelay", "workflow"},
 		{"ingest.v1.RelayService/PublishRepositoryState", "media"},
-		{"search.v1.DirectoryService/ListCommunities", "gateway operator"},
-		{"search.v1.DirectoryService/", "operator"},
-		{"search.v1.IndexService/", "operator"},
 		{"search.v1.LogService/", "fanout"},
 		{"search.v1.SearchService/CheckAccess", "gateway fanout audit"},
 	} {
@@ -94,6 +88,26 @@ func TestServiceAuth_EveryMethodAndCaller(t *testing.T) {
 				}
 			}
 			require.NoError(t, conn.Close())
+		}
+	}
+}
+
+// Other services must not be able to claim that they call for an operator.
+func TestServiceAuth_EveryOperatorRouteAndCaller(t *testing.T) {
+	t.Parallel()
+	cluster := e2e.New(t)
+	for _, route := range api.Routes() {
+		if route.Caller != api.Operator || route.Service == api.Gateway {
+			continue
+		}
+		for _, caller := range append(apiary.Callers(), "") {
+			transport, err := cluster.Transport(caller, string(route.Service))
+			require.NoError(t, err)
+			direct := httpapi.Client{Transport: transport, Caller: httpapi.Caller{Operator: true}}
+			err = direct.Send(t.Context(), api.Request{Route: route, Path: route.Path() + "?zz=1"}, new(any))
+			require.Error(t, err)
+			reached := fault.CodeOf(err) == errcode.UnknownParameter
+			require.Equal(t, caller == "gateway" || caller == "operator", reached, "%s as %q: %v", route.Pattern, caller, err)
 		}
 	}
 }

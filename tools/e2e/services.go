@@ -8,8 +8,8 @@ import (
 	"time"
 
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
-	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/boot"
 	"github.com/apiary-relay/apiary/pkg/boot/database"
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -129,6 +129,6 @@ func (c *Cluster) allInOne(ctx context.Context, address string) (process, error)
 	if err != nil {
 		return process{}, err
 	}
-	c.dialDirectory = func() (*grpc.ClientConn, error) { return service.Dial("ingest") }
+	c.newOperator = func() (api.Client, error) { return service.Operator(api.Ingest) }
 	return process{services: []lifecycle.Service{service}, close: service.Close, address: service.Addr}, nil
 }

@@ -8,16 +8,14 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
 func (co *company) people() []api.Person {
 	var page api.People
-	require.NoError(co, co.call(co.owner, http.MethodGet, api.PeoplePath, nil, &page))
+	require.NoError(co, co.call(co.owner, http.MethodGet, api.ListPeople.Path(), nil, &page))
 	return page.People
 }
 
@@ -66,7 +64,7 @@ func linksSelfHeldKeys(co *company) {
 	require.ErrorContains(co, co.enter(own), lapsedMessage)
 
 	co.configure(func(p *api.Provider) { p.ForbidEscrow = true })
-	require.ErrorContains(co, co.call(own, http.MethodPost, api.StartPath, api.SignInStart{}, nil), "does not keep keys")
+	require.ErrorContains(co, co.call(own, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{}, nil), "does not keep keys")
 	require.False(co, co.mustLink(escrowed, "bob").Escrowed)
 	require.Zero(co, co.count(`SELECT FROM ingest.people WHERE community_id = @community AND escrowed_key IS NOT NULL`))
 }
@@ -88,7 +86,7 @@ func followsGroups(co *company) {
 	setGroups("partners")
 	require.Equal(co, "guest", co.mustLink(key, "ada").Role)
 
-	isAdmin := func() bool { return co.call(key, http.MethodGet, api.PeoplePath, nil, &api.People{}) == nil }
+	isAdmin := func() bool { return co.call(key, http.MethodGet, api.ListPeople.Path(), nil, &api.People{}) == nil }
 	setGroups("staff", "it")
 	co.renew()
 	co.await(isAdmin)
@@ -145,19 +143,16 @@ func requiresSignIn(co *company) {
 	require.Error(co, co.enter(co.key("agent")))
 
 	// Non-members of an open community would have no lease.
-	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
-	require.NoError(co, err)
-	defer conn.Close()
-	_, err = ingestv1.NewDirectoryServiceClient(conn).UpdateCommunity(co.Context(), &ingestv1.UpdateCommunityRequest{
-		Host: co.host, Access: ingestv1.Access_ACCESS_OPEN,
+	_, err := api.UpdateCommunitySettings.Call(co.Context(), co.c.Operator(co), api.HostSettings{
+		HostQuery: api.HostQuery{Host: co.host}, Settings: api.Settings{Access: new(api.AccessOpen)},
 	})
 	require.ErrorContains(co, err, "requires company sign-in")
 	co.configure(func(*api.Provider) {})
 	require.NoError(co, co.enter(co.key("late")))
-	co.c.SetAccess(co, co.host, ingestv1.Access_ACCESS_OPEN)
+	co.c.SetAccess(co, co.host, api.AccessOpen)
 	settings := co.provider.Settings()
 	settings.Required = true
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, settings, nil), "only a closed")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), settings, nil), "only a closed")
 }
 
 func endsAccessWhenRefused(co *company) {
@@ -246,7 +241,7 @@ func obeysLogout(co *company) {
 func keepsFormerStaffOut(co *company) {
 	current, former := co.signIn("current"), co.signIn("former")
 	require.Equal(co, http.StatusOK, co.logOut(co.provider.LogoutToken(oidctest.Claims{"sub": "former"})))
-	require.NoError(co, co.call(co.owner, http.MethodDelete, api.ProviderPath, nil, &struct{}{}))
+	require.NoError(co, co.call(co.owner, http.MethodDelete, api.GetProvider.Path(), nil, &struct{}{}))
 	require.NoError(co, co.enter(current))
 	require.ErrorContains(co, co.enter(former), "you are banned")
 

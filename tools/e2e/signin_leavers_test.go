@@ -27,7 +27,7 @@ func (co *company) leaseLeft(key *nostr.SecretKey) time.Duration {
 // linkWithoutRefreshToken links a user's key after removing offline_access from the provider's URL.
 func (co *company) linkWithoutRefreshToken(name string) {
 	var started api.SignInStarted
-	require.NoError(co, co.call(co.key(name), http.MethodPost, api.StartPath, api.SignInStart{Link: true}, &started))
+	require.NoError(co, co.call(co.key(name), http.MethodPost, api.StartSignIn.Path(), api.SignInStart{Link: true}, &started))
 	answer := co.provider.Approve(co, strings.Replace(started.URL, "+offline_access", "", 1), name).Query()
 	_, err := co.finish(co.key(name), api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")})
 	require.NoError(co, err)
@@ -51,7 +51,7 @@ func distrustsEditedScopes(co *company) {
 func requiresMemberGroupsForGuests(co *company) {
 	settings := co.provider.Settings()
 	settings.GuestGroups = []string{"partners"}
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, settings, nil), "member_groups")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), settings, nil), "member_groups")
 }
 
 func shortensLeaseOnVanish(co *company) {

@@ -4,20 +4,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
 func exemptsOnlyOwners(co *company) {
 	co.configure(func(p *api.Provider) { p.Required = true })
-	conn, err := co.c.Dial(serviceauth.Operator, "ingest")
-	require.NoError(co, err)
-	defer conn.Close()
 	transfer := func(name string) {
-		_, err := ingestv1.NewDirectoryServiceClient(conn).TransferCommunity(co.Context(), &ingestv1.TransferCommunityRequest{
-			Community: &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: co.host}},
-			NewOwner:  new(co.key(name).PubKey())[:],
+		_, err := api.TransferCommunity.Call(co.Context(), co.c.Operator(co), api.TransferRequest{
+			CommunityRef: api.CommunityRef{Host: co.host}, NewOwner: co.key(name).PubKey().String(), AnyOwner: true,
 		})
 		require.NoError(co, err)
 	}

@@ -65,7 +65,7 @@ func bindsSignInToItsClient(co *company) {
 
 	// A stolen answer is useless with either state.
 	var started api.SignInStarted
-	require.NoError(co, co.call(victim, http.MethodPost, api.StartPath, api.SignInStart{}, &started))
+	require.NoError(co, co.call(victim, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{}, &started))
 	answer := func() api.SignInFinish {
 		return api.SignInFinish{Code: co.provider.Approve(co, started.URL, "victim").Query().Get("code"), State: started.State}
 	}
@@ -91,7 +91,7 @@ func bindsSignInToItsClient(co *company) {
 func redirectsOnlyToClients(co *company) {
 	location := func(query string) string {
 		r := httptest.NewRequestWithContext(co.Context(), http.MethodGet,
-			"http"+strings.TrimPrefix(co.c.Gateway(0), "ws")+api.CallbackPath+"?"+query, nil)
+			"http"+strings.TrimPrefix(co.c.Gateway(0), "ws")+api.SignInCallback.Path()+"?"+query, nil)
 		r.Host = co.host
 		r.RequestURI = ""
 		resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
@@ -106,7 +106,7 @@ func redirectsOnlyToClients(co *company) {
 	for _, state := range []string{"", "80@evil.example", "//evil.example", "https://evil.example", "65536.s", "-1.s"} {
 		require.Empty(co, location("code=c&state="+url.QueryEscape(state)), state)
 	}
-	err := co.call(co.owner, http.MethodPost, api.StartPath, map[string]string{"redirect_uri": "//evil.example"}, nil)
+	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Path(), map[string]string{"redirect_uri": "//evil.example"}, nil)
 	require.ErrorContains(co, err, "unknown field")
 }
 
@@ -115,11 +115,11 @@ func letsOnlyOwnersConfigure(co *company) {
 	co.provider.SetAccount("admin", oidctest.Claims{"groups": "it"})
 	admin := co.signIn("admin")
 	var saved api.Provider
-	require.NoError(co, co.call(admin, http.MethodGet, api.ProviderPath, nil, &saved))
+	require.NoError(co, co.call(admin, http.MethodGet, api.GetProvider.Path(), nil, &saved))
 	require.Empty(co, saved.ClientSecret)
 	require.Equal(co, co.owner.PubKey(), saved.ExemptKey)
-	require.ErrorContains(co, co.call(admin, http.MethodPut, api.ProviderPath, saved, nil), "only an owner")
-	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.ProviderPath, nil, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodPut, api.GetProvider.Path(), saved, nil), "only an owner")
+	require.ErrorContains(co, co.call(admin, http.MethodDelete, api.GetProvider.Path(), nil, nil), "only an owner")
 
 	// The operator has allowed only 127.0.0.1.
 	const internal = "internal address"
@@ -130,10 +130,10 @@ func letsOnlyOwnersConfigure(co *company) {
 	} {
 		changed := saved
 		changed.Issuer = issuer
-		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, changed, nil), want, issuer)
+		require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), changed, nil), want, issuer)
 	}
 	saved.ExemptKey = admin.PubKey()
-	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.ProviderPath, saved, nil), "exempt_key must be")
+	require.ErrorContains(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), saved, nil), "exempt_key must be")
 }
 
 // The owner connects a provider of their own, in which they can sign in as anyone.

@@ -58,7 +58,7 @@ func (co *company) call(key *nostr.SecretKey, method, path string, request, resu
 		URL: "http://" + co.host, Addr: strings.TrimPrefix(co.c.Gateway(0), "ws://"), Key: key,
 	})
 	defer relay.Close()
-	return relay.Call(co.Context(), method, path, request, result)
+	return callPath(co.Context(), relay, method, path, request, result)
 }
 
 // configure saves the provider's minimal settings, as modified by change.
@@ -66,20 +66,20 @@ func (co *company) configure(change func(*api.Provider)) {
 	co.Helper()
 	settings := co.provider.Settings()
 	change(&settings)
-	require.NoError(co, co.call(co.owner, http.MethodPut, api.ProviderPath, settings, &api.Provider{}))
+	require.NoError(co, co.call(co.owner, http.MethodPut, api.GetProvider.Path(), settings, &api.Provider{}))
 }
 
 // begin starts a sign-in with key, and returns the request that finishes it as subject.
 func (co *company) begin(key *nostr.SecretKey, link bool, subject string) api.SignInFinish {
 	co.Helper()
 	var started api.SignInStarted
-	require.NoError(co, co.call(key, http.MethodPost, api.StartPath, api.SignInStart{Link: link}, &started))
+	require.NoError(co, co.call(key, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{Link: link}, &started))
 	answer := co.provider.Approve(co, started.URL, subject).Query()
 	return api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")}
 }
 
 func (co *company) finish(key *nostr.SecretKey, request api.SignInFinish) (result api.SignInFinished, err error) {
-	err = co.call(key, http.MethodPost, api.FinishPath, request, &result)
+	err = co.call(key, http.MethodPost, api.FinishSignIn.Path(), request, &result)
 	return result, err
 }
 
@@ -120,7 +120,7 @@ func (co *company) enter(key *nostr.SecretKey) error {
 
 // logOut sends a back-channel logout and returns the response's status.
 func (co *company) logOut(token string) int {
-	status, _ := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, api.LogoutPath,
+	status, _ := e2e.HTTP(co, http.MethodPost, co.c.Gateway(0), co.host, api.BackChannelLogout.Path(),
 		http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, url.Values{"logout_token": {token}}.Encode())
 	return status
 }

@@ -66,7 +66,7 @@ type webhookFixture struct {
 func (f *webhookFixture) create(creator string) {
 	f.Helper()
 	var err error
-	f.webhook, err = f.api(creator).CreateWebhook(f.Context(), f.id, "Alerts")
+	f.webhook, err = api.CreateWebhook.Call(f.Context(), f.api(creator), api.WebhookRequest{Channel: f.id, Name: "Alerts"})
 	require.NoError(f, err)
 }
 
@@ -224,12 +224,12 @@ func testWebhookErrors(f *webhookFixture) {
 	f.requireMessages(0)
 
 	for _, name := range []string{"", "a\x00", "a\u202e", strings.Repeat("a", 65)} {
-		_, err := f.api("owner").CreateWebhook(f.Context(), f.id, name)
+		_, err := api.CreateWebhook.Call(f.Context(), f.api("owner"), api.WebhookRequest{Channel: f.id, Name: name})
 		require.ErrorIs(f, err, sdk.ErrInvalid, name)
 	}
-	_, err := f.api("member").CreateWebhook(f.Context(), f.id, "Mine")
+	_, err := api.CreateWebhook.Call(f.Context(), f.api("member"), api.WebhookRequest{Channel: f.id, Name: "Mine"})
 	require.ErrorIs(f, err, sdk.ErrDenied)
-	_, err = f.api("outsider").Webhooks(f.Context(), f.id)
+	_, err = api.ListWebhooks.Call(f.Context(), f.api("outsider"), api.WebhookQuery{Channel: f.id})
 	require.ErrorIs(f, err, sdk.ErrNotFound)
 	large := f.post(`{"text":"` + strings.Repeat("é", 40_000) + `"}`)
 	require.True(f, strings.HasSuffix(large.Content, "é…"))
@@ -253,7 +253,7 @@ func testWebhookLostRecord(f *webhookFixture) {
 func testWebhookLifecycle(f *webhookFixture) {
 	admin := f.api("owner")
 	creator := pTag(user(f.T, "member"))
-	require.NoError(f, admin.RevokeWebhook(f.Context(), f.webhook.ID))
+	require.NoError(f, errOf(api.RevokeWebhook.Call(f.Context(), admin, api.WebhookRef{ID: f.webhook.ID})))
 	revoked := f.request(f.path(), `{"text":"hi"}`)
 	require.Regexp(f, "^404 ", revoked)
 	f.mustPublish(f.owner, nostr.KindPutUser, creator, nostrtest.Tag("role", "admin"))
@@ -261,12 +261,12 @@ func testWebhookLifecycle(f *webhookFixture) {
 	expect := func(response string, paused bool) {
 		f.Helper()
 		require.Regexp(f, response, f.request(f.path(), `{"text":"`+uuid.NewString()+`"}`))
-		list, err := admin.Webhooks(f.Context(), f.id)
+		list, err := api.ListWebhooks.Call(f.Context(), admin, api.WebhookQuery{Channel: f.id})
 		require.NoError(f, err)
-		require.Len(f, list, 1)
-		require.Equal(f, paused, list[0].Paused)
-		require.NotZero(f, list[0].LastPostedAt)
-		require.Empty(f, list[0].Secret+list[0].URL)
+		require.Len(f, list.Webhooks, 1)
+		require.Equal(f, paused, list.Webhooks[0].Paused)
+		require.NotZero(f, list.Webhooks[0].LastPostedAt)
+		require.Empty(f, list.Webhooks[0].Secret+list.Webhooks[0].URL)
 	}
 	expect("200 ok", false)
 	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
@@ -280,12 +280,12 @@ func testWebhookLifecycle(f *webhookFixture) {
 
 	f.c.SetRole(f, "localhost", user(f.T, "moderator"), "admin")
 	moderator := f.api("moderator")
-	require.ErrorIs(f, moderator.RevokeWebhook(f.Context(), f.webhook.ID), sdk.ErrNotFound)
+	require.ErrorIs(f, errOf(api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})), sdk.ErrNotFound)
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "moderator")))
-	_, err := moderator.CreateWebhook(f.Context(), f.id, "Mine")
+	_, err := api.CreateWebhook.Call(f.Context(), moderator, api.WebhookRequest{Channel: f.id, Name: "Mine"})
 	require.ErrorIs(f, err, sdk.ErrDenied)
 	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"), unique())
-	require.NoError(f, moderator.RevokeWebhook(f.Context(), f.webhook.ID))
+	require.NoError(f, errOf(api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})))
 	f.requireMessages(2)
 }
 
@@ -310,7 +310,7 @@ func testWebhookLimits(f *webhookFixture) {
 		f.create("owner")
 	}
 	f.deliver(`{"text":"another webhook has its own limit"}`)
-	_, err := f.api("owner").CreateWebhook(f.Context(), f.id, "One more")
+	_, err := api.CreateWebhook.Call(f.Context(), f.api("owner"), api.WebhookRequest{Channel: f.id, Name: "One more"})
 	require.ErrorContains(f, err, "at most 20")
 }
 
@@ -334,7 +334,7 @@ steps: [{id: gate, action: request_approval, from: any, prevent_self_approval: t
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "member")), nostrtest.Tag("role", "admin"))
 	f.create("member")
 	f.deliver(`{"text":"deploy"}`)
-	require.NoError(f, f.api("member").RevokeWebhook(f.Context(), f.webhook.ID))
+	require.NoError(f, errOf(api.RevokeWebhook.Call(f.Context(), f.api("member"), api.WebhookRef{ID: f.webhook.ID})))
 	ref := f.await(nostr.KindApprovalRequested).DTag()
 	f.rejected("someone else must approve", f.send(f.member, nostr.KindGrantApproval, ref))
 	f.accepted(f.send(f.owner, nostr.KindGrantApproval, ref))
@@ -354,7 +354,7 @@ steps: [{id: a, action: call_webhook, url: "http://`+address+f.path()+`", body: 
 	require.Equal(f, "hi!", echo.Content)
 	require.Contains(f, echo.Tags, nostr.Tag{"agent-reply", prompt}, "agents must not answer it")
 	require.EventuallyWithT(f, func(t *assert.CollectT) {
-		list, err := f.api("owner").Runs(f.Context(), uuid.MustParse(f.workflow), 10)
+		list, err := api.ListRuns.Call(f.Context(), f.api("owner"), api.RunQuery{Workflow: uuid.MustParse(f.workflow)})
 		require.NoError(t, err)
 		require.Len(t, list.Runs, 1)
 		require.Len(t, list.Skipped, 2)

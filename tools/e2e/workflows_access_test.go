@@ -12,7 +12,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/workflows"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
@@ -34,10 +33,10 @@ func testWorkflowPermissions(f *workflowFixture) {
 }
 
 // api returns an SDK client for one of the fixture's users.
-func (f *workflowFixture) api(name string) workflows.Client {
+func (f *workflowFixture) api(name string) *sdk.Client {
 	relay := sdk.New(sdk.Config{URL: f.c.Gateway(0), Key: nostrtest.Key(user(f.T, name))})
 	f.Cleanup(relay.Close)
-	return workflows.Client{Client: relay}
+	return relay
 }
 
 // A secret reaches its origin, and nothing that the channel's members can read.
@@ -52,8 +51,9 @@ func testWorkflowSecrets(f *workflowFixture) {
 name: Deploy
 trigger: {on: manual}
 steps: [{id: a, action: call_webhook, url: "`+receiver.URL+`", headers: {Authorization: "Bearer {{secrets.KEY}}"}}]`))
-	secret := api.SecretValue{Origin: receiver.URL, Value: "hunter2"}
-	state, err := f.api("owner").SetSecret(f.Context(), uuid.MustParse(f.workflow), "KEY", secret)
+	ref := api.SecretRef{Workflow: uuid.MustParse(f.workflow), Name: "KEY"}
+	secret := api.SecretValue{SecretRef: ref, Origin: receiver.URL, Value: "hunter2"}
+	state, err := api.SetSecret.Call(f.Context(), f.api("owner"), secret)
 	require.NoError(f, err)
 	require.Equal(f, "KEY", state.Secrets[0].Name)
 
@@ -71,15 +71,15 @@ func testWorkflowModeration(f *workflowFixture) {
 	id := uuid.MustParse(f.workflow)
 	admin := f.api("owner")
 	f.accepted(f.save(f.member, gatedWorkflow("any", "approved")))
-	_, err := admin.SetSuspended(f.Context(), id, true)
+	_, err := api.DisableWorkflow.Call(f.Context(), admin, api.WorkflowRef{ID: id})
 	require.NoError(f, err)
 	f.accepted(f.save(f.member, gatedWorkflow("any", "saved again")))
 	f.rejected("disabled", f.send(f.member, nostr.KindTriggerWorkflow, f.workflow))
-	_, err = f.api("member").SetSuspended(f.Context(), id, false)
+	_, err = api.EnableWorkflow.Call(f.Context(), f.api("member"), api.WorkflowRef{ID: id})
 	require.ErrorIs(f, err, sdk.ErrDenied)
 
-	require.NoError(f, admin.Delete(f.Context(), id))
-	_, err = admin.State(f.Context(), id)
+	require.NoError(f, admin.DeleteWorkflow(f.Context(), id))
+	_, err = api.GetWorkflow.Call(f.Context(), admin, api.WorkflowRef{ID: id})
 	require.ErrorIs(f, err, sdk.ErrNotFound)
 }
 

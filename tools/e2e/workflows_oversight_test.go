@@ -16,18 +16,18 @@ func testWorkflowCommunityAdmin(f *workflowFixture) {
 	f.c.SetRole(f.T, "localhost", user(f.T, "moderator"), "admin")
 	moderator := f.api("moderator")
 	run, _ := f.startGated(f.member, "any")
-	_, err := moderator.SetSuspended(f.Context(), id, true)
+	_, err := api.DisableWorkflow.Call(f.Context(), moderator, api.WorkflowRef{ID: id})
 	require.ErrorIs(f, err, sdk.ErrNotFound)
 
 	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("public"))
-	_, err = f.api("outsider").SetSuspended(f.Context(), id, true)
+	_, err = api.DisableWorkflow.Call(f.Context(), f.api("outsider"), api.WorkflowRef{ID: id})
 	require.ErrorIs(f, err, sdk.ErrDenied)
-	_, err = moderator.Cancel(f.Context(), id, uuid.MustParse(run))
+	_, err = api.CancelRun.Call(f.Context(), moderator, api.RunRef{Workflow: id, Run: uuid.MustParse(run)})
 	require.NoError(f, err)
-	state, err := moderator.SetSuspended(f.Context(), id, true)
+	state, err := api.DisableWorkflow.Call(f.Context(), moderator, api.WorkflowRef{ID: id})
 	require.NoError(f, err)
 	require.True(f, state.Suspended)
-	require.NoError(f, moderator.Delete(f.Context(), id))
+	require.NoError(f, moderator.DeleteWorkflow(f.Context(), id))
 }
 
 func testSelfApproval(f *workflowFixture) {

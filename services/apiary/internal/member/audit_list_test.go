@@ -28,7 +28,7 @@ func TestListAudit_FollowResumesAfterFailedPage(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	pages := map[string]string{ // by from, to and cursor
-		"0 2 ": `{"entries":[{"seq":1},{"seq":0}]}`,
+		" 2 ":  `{"entries":[{"seq":1},{"seq":0}]}`,
 		"2 4 ": `{"entries":[{"seq":2}],"next":3}`,
 		"3 6 ": `{"entries":[{"seq":3},{"seq":5}]}`,
 	}

@@ -202,6 +202,9 @@ type blobFunc func(context.Context, *sdk.Client, blossom.Hash) error
 func onBlob(op api.Operation[api.BlobRef, api.Blocked]) blobFunc {
 	return func(ctx context.Context, relay *sdk.Client, hash blossom.Hash) error {
 		_, err := op.Call(ctx, relay, api.BlobRef{Blob: hash.String()})
+		if errors.Is(err, sdk.ErrNotFound) && !errors.Is(err, sdk.ErrNoCommunity) {
+			return command.WithCode(command.NotFound, errors.New("the file is not blocked"))
+		}
 		return err
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 )
@@ -64,25 +64,25 @@ func (r *reader) workloads() []workload {
 // search checks that every hit is readable and contains substring, and that none of the known
 // matches is missing from a partial page.
 func (r *reader) search(ctx context.Context, query, substring string, known int) error {
-	var resp struct {
-		Hits []struct {
-			Event struct {
-				Content string     `json:"content"`
-				Tags    nostr.Tags `json:"tags"`
-			} `json:"event"`
-		} `json:"hits"`
-	}
-	if err := r.http.Call(ctx, http.MethodPost, "/search", fmt.Appendf(nil, `{"query":%q}`, query), &resp); err != nil {
+	resp, err := api.SearchText.Call(ctx, r.http, api.SearchRequest{Query: query})
+	if err != nil {
 		return err
 	}
 	if len(resp.Hits) < min(known, pageSize) {
 		return fmt.Errorf("query %s: got %d hits, but %d messages match", query, len(resp.Hits), known)
 	}
 	for _, hit := range resp.Hits {
-		h, _ := hit.Event.Tags.First("h")
+		var event struct {
+			Content string     `json:"content"`
+			Tags    nostr.Tags `json:"tags"`
+		}
+		if err := json.Unmarshal(hit.Event, &event); err != nil {
+			return err
+		}
+		h, _ := event.Tags.First("h")
 		channel, err := strconv.Atoi(h)
-		if err != nil || isHidden(channel) || !strings.Contains(" "+hit.Event.Content+" ", substring) {
-			return fmt.Errorf("query %s: unexpected hit %q in channel %s", query, hit.Event.Content, h)
+		if err != nil || isHidden(channel) || !strings.Contains(" "+event.Content+" ", substring) {
+			return fmt.Errorf("query %s: unexpected hit %q in channel %s", query, event.Content, h)
 		}
 	}
 	return nil

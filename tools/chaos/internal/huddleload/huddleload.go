@@ -22,7 +22,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/huddles"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 )
 
@@ -99,7 +98,7 @@ func (r *run) setUp(ctx context.Context, owner *sdk.Client) error {
 			return err
 		}
 	}
-	r.huddle, err = huddles.Client{Client: owner}.Start(ctx, channel)
+	r.huddle, err = owner.StartHuddle(ctx, channel)
 	return err
 }
 

@@ -198,7 +198,7 @@ func (t *test) startLoad(ctx context.Context) (stop func()) {
 		for lifecycle.Sleep(ctx, time.Second/2) {
 			_ = chat(ctx, address)
 			// A rejected request is enough to produce the Git metrics.
-			_ = anonymous.Call(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
+			_, _ = anonymous.Do(ctx, http.MethodGet, "/git/owner/repo/info/refs", nil, nil)
 		}
 	})
 	return func() {

@@ -24,10 +24,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/sdk/notifications"
 	"github.com/apiary-relay/apiary/tools/internal/local"
 	"github.com/apiary-relay/apiary/tools/internal/pushdevice"
 )
@@ -140,7 +140,7 @@ func (s *session) prepare(ctx context.Context, serviceURL string) error {
 		m := &member{key: user.PubKey(), device: pushdevice.New()}
 		s.members = append(s.members, m)
 		subscription := m.device.Subscription(serviceURL + "/" + strconv.Itoa(i))
-		err = retry(ctx, func() (any, error) { return notifications.For(user).AddDevice(ctx, subscription) })
+		err = retry(ctx, func() (any, error) { return api.AddDevice.Call(ctx, user, subscription) })
 		user.Close()
 		if err := errors.Join(err, s.publish(ctx, sdk.AddMember(channel, m.key, "member"))); err != nil {
 			return err

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -66,7 +66,8 @@ func (*abuser) changeTopic(ctx context.Context, u *user) error {
 // readHistory uses HTTP without decoding the response, so that the relay does most of the work.
 func (*abuser) readHistory(ctx context.Context, u *user) error {
 	filter := `{"kinds":[9],"#h":["` + sharedChannel + `"],"limit":1000}`
-	return u.http.Call(ctx, http.MethodPost, "/query", []byte("["+filter+"]"), new(ignored))
+	_, err := api.QueryEvents.Call(ctx, u.http, []byte("["+filter+"]"))
+	return err
 }
 
 func (*abuser) searchHistory(ctx context.Context, u *user) error {
@@ -74,11 +75,6 @@ func (*abuser) searchHistory(ctx context.Context, u *user) error {
 	_, err := u.socket.Query(ctx, slices.Repeat([]nostr.Filter{filter}, 5)...)
 	return err
 }
-
-// ignored is a JSON value that is not decoded.
-type ignored struct{}
-
-func (*ignored) UnmarshalJSON([]byte) error { return nil }
 
 // stalled is a request body that sends nothing more until ctx is done. If that happens first, the
 // request has held its slot or its place in the queue throughout.

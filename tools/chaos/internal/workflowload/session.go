@@ -14,6 +14,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -57,7 +58,9 @@ func (s *session) open(ctx context.Context, cluster *local.Cluster, definition s
 	if err := cluster.AddAdmin(ctx, s.key.PubKey()); err != nil {
 		return err
 	}
-	if err := s.publish(ctx, sdk.AllowWebhooks(true)); err != nil {
+	admin := sdk.New(sdk.Config{URL: "http://localhost", Addr: cluster.Plan.Gateways[0].Address, Key: s.key})
+	defer admin.Close()
+	if _, err := api.UpdateSettings.Call(ctx, admin, api.Settings{OutgoingWebhooks: new(true)}); err != nil {
 		return err
 	}
 	if err := s.send(ctx, nostr.KindCreateGroup, "", nostr.Tag{"name", channel}); err != nil {

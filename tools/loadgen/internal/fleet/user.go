@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
@@ -279,8 +279,12 @@ func (u *user) reactsAsWide(channel string) bool {
 // query calls POST /query and does not verify the results.
 func (u *user) query(ctx context.Context, filters ...filter) (events []json.RawMessage, err error) {
 	body, err := json.Marshal(filters)
+	if err != nil {
+		return nil, err
+	}
+	response, err := api.QueryEvents.Call(ctx, u.http, body)
 	if err == nil {
-		err = u.http.Call(ctx, http.MethodPost, "/query", body, &events)
+		err = json.Unmarshal(response, &events)
 	}
 	return events, err
 }
