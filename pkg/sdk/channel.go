@@ -11,7 +11,8 @@ import (
 
 // ChannelOptions describes a new channel. Only Name is required.
 type ChannelOptions struct {
-	// ID consists of letters, digits, - and _. If it is empty, the relay generates one.
+	// ID consists of letters, digits, - and _. If it is empty, the relay generates a UUID, which is
+	// the only form that Buzz's clients accept.
 	ID          string
 	Name, About string
 	// Type is "stream" (the default), "forum" or "workflow".

@@ -201,7 +201,7 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 	source := newSite(t, pgtest.URL(t))
 	source.start()
 	source.run("community member-add localhost %s --role admin", hexKey("alice"))
-	source.run("client channel create den --name Den")
+	source.run("client channel create Den --id den")
 	var history strings.Builder
 	for i, now := 0, time.Now().Unix(); i < *backupEvents; i++ {
 		history.WriteString(jsonLines(nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindChat), nostrtest.Channel("den"),
@@ -280,7 +280,7 @@ func TestBackup_RestoresBusyCommunity(t *testing.T) {
 		s.request(http.MethodPost, hookPath, "", `{"status":"resolved","groupKey":"disk","alerts":[{}]}`)
 		require.Regexp(t, `RESOLVED.*"reply"|"reply".*RESOLVED`, s.run("client query --channel den --kind 9 --limit 5"))
 		s.await("honey", "client search honey")
-		s.run("client channel create new --name New")
+		s.run("client channel create New --id new")
 	}
 	requireWorks(fresh)
 

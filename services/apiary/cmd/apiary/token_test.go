@@ -17,7 +17,7 @@ func manageTokens(t *testing.T, dir, url string) {
 		require.Zero(t, code, stderr)
 		return stdout
 	}
-	_, stderr, code := apiary(t, dir, "client", "channel", "create", "general", "--name", "General", "--relay", url)
+	_, stderr, code := apiary(t, dir, "client", "channel", "create", "General", "--id", "general", "--relay", url)
 	require.Zero(t, code, stderr)
 	require.Regexp(t, `^apiary_\w+\n$`, run("create digest --scope messages:read --channel general --expires 7d"))
 	_, row, _ := strings.Cut(run("list"), "\n")

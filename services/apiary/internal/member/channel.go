@@ -24,8 +24,9 @@ type channelCommands struct {
 
 type channelCreateCmd struct {
 	sendFlags `embed:""`
-	ID        string `arg:"" optional:"" help:"Channel ID, made of letters, digits, - and _. Default: a random ID."`
-	Name      string `help:"Display name, which no other channel may have. Default: the ID." env:"-"`
+	Name      string `arg:"" optional:"" help:"Name of the channel, which no other channel may have."`
+	NameFlag  string `name:"name" hidden:"" help:"Same as the argument." env:"-"`
+	ID        string `help:"Channel ID, made of letters, digits, - and _. Buzz's clients accept only UUIDs. Default: a random UUID." env:"-"`
 	About     string `help:"Description of the channel." env:"-" placeholder:"TEXT"`
 	Type      string `help:"Channel type: stream, forum or workflow." enum:"stream,forum,workflow" default:"stream" env:"-"`
 	Private   bool   `help:"Hide the channel from non-members." env:"-"`
@@ -33,10 +34,11 @@ type channelCreateCmd struct {
 
 func (c *channelCreateCmd) Run(ctx context.Context, env command.Env) error {
 	opts := sdk.ChannelOptions{
-		ID: c.ID, Name: cmp.Or(c.Name, c.ID), About: c.About, Type: c.Type, Private: c.Private, UniqueName: true,
+		ID: c.ID, Name: cmp.Or(c.Name, c.NameFlag), About: c.About, Type: c.Type, Private: c.Private,
+		UniqueName: true,
 	}
-	if opts.Name == "" {
-		return command.Usagef("specify an ID or --name")
+	if (c.Name == "") == (c.NameFlag == "") {
+		return command.Usagef("specify one name; to choose the channel's ID, add --id")
 	}
 	return c.create(ctx, env, sdk.CreateChannel(opts))
 }

@@ -3,9 +3,9 @@ package channel
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"fmt"
 	"slices"
+
+	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -196,7 +196,8 @@ func (o *Open) execute(ctx context.Context, tx *txn.Tx, quota Quota) (policy.Ver
 			return v, err
 		}
 	}
-	o.h = newID()
+	// An ID derived from the participants would let others probe for a conversation or take its ID first.
+	o.h = uuid.NewString()
 	return Opened(o.h, true), CreateDirect(ctx, tx, o.h, keys)
 }
 
@@ -210,14 +211,4 @@ func replayOpen(ctx context.Context, tx *txn.Tx, o *Open) (policy.Verdict, error
 		return policy.Processed, err
 	}
 	return Opened(h, false), nil
-}
-
-// newID returns a random (version 4) UUID. An ID derived from the participants would
-// let others probe for a conversation or take its ID first.
-func newID() string {
-	var u [16]byte
-	_, _ = rand.Read(u[:])
-	u[6] = u[6]&0x0f | 0x40
-	u[8] = u[8]&0x3f | 0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
 }

@@ -49,7 +49,7 @@ func TestCreate_GeneratesID(t *testing.T) {
 		Channel string `json:"channel_id"`
 	}
 	require.NoError(t, json.Unmarshal([]byte(strings.TrimPrefix(v.Message, "response:")), &response))
-	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, response.Channel)
+	require.Regexp(t, `^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, response.Channel)
 	require.Equal(t, rolesByKey("alice", "owner"), membersOf(f, response.Channel))
 	requireSnapshots(f, response.Channel)
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.events WHERE kind = 9007 AND channel_id IS NOT NULL`))

@@ -1,11 +1,14 @@
 package policy
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -150,12 +153,10 @@ func (c *Candidate) checkChannel() Verdict {
 }
 
 // newChannelID derives a UUID from a creation event's ID, so a resubmission refers to the same
-// channel.
+// channel. It has version 4 because strict parsers accept only versions 1 to 5.
 func newChannelID(id nostr.ID) string {
-	u := id[:16]
-	u[6] = u[6]&0x0f | 0x80
-	u[8] = u[8]&0x3f | 0x80 // version 8 (custom)
-	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:])
+	u, _ := uuid.NewRandomFromReader(bytes.NewReader(id[:])) // an ID is longer than a UUID
+	return u.String()
 }
 
 // maxDTagBytes is the maximum size of an addressable event's d tag.
