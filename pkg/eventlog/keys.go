@@ -38,7 +38,7 @@ func AuthorKey(pubkey nostr.PubKey) int64 { return int64(binary.BigEndian.Uint64
 // Salt is a community's index_salt.
 type Salt [16]byte
 
-// IndexKey returns the key of a tag with a single-letter name: the first eight bytes of
+// IndexKey returns the key of a tag, given the nostr.TagCode of its name: the first eight bytes of
 // SHA-256(salt ‖ name ‖ postgres.TagKey(value)).
 func IndexKey(salt Salt, name byte, value string) int64 {
 	return hashKey(salt, name, postgres.TagKey(value))
@@ -82,14 +82,14 @@ func hashKey(salt Salt, name byte, value []byte) int64 {
 	return int64(binary.BigEndian.Uint64(sum[:]))
 }
 
-// appendTagKeys appends the distinct keys of ev's single-letter tags that have a value. It omits h
+// appendTagKeys appends the distinct keys of ev's tags that filters can match. It omits h
 // tags, because queries match the channel_id column. It adds the keys of [EveryoneTag] and
 // [AttributionTag].
 func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
 	for _, tag := range ev.Event.Tags {
-		if len(tag) > 1 && nostr.IsIndexed(tag[0]) && tag[0] != "h" {
-			keys = append(keys, IndexKey(salt, tag[0][0], tag[1]))
+		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' {
+			keys = append(keys, IndexKey(salt, code, tag[1]))
 		}
 		if mentionsEveryone(tag) && ev.ChannelID != 0 && !ev.InThread {
 			keys = append(keys, hashKey(salt, EveryoneTag, binary.BigEndian.AppendUint64(nil, uint64(ev.ChannelID))))

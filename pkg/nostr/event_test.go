@@ -66,10 +66,14 @@ func TestTags(t *testing.T) {
 	require.Empty(t, nostr.Tag{}.Key())
 	require.Empty(t, nostr.Tag{}.Value())
 	require.Equal(t, "e", tags[3].Key())
-	require.True(t, nostr.IsIndexed("z"))
-	require.True(t, nostr.IsIndexed("A"))
-	for _, name := range []string{"", "-", "1", "ee", "é", "@", "[", "`", "{"} {
-		require.False(t, nostr.IsIndexed(name), name)
+	for _, name := range []string{"z", "A", "buzz-channel"} {
+		code, ok := nostr.TagCode(name)
+		require.True(t, ok, name)
+		require.Equal(t, name, nostr.TagName(code))
+	}
+	for _, name := range []string{"", "-", "1", "ee", "é", "@", "[", "`", "{", "$", "buzz-visibility"} {
+		_, ok := nostr.TagCode(name)
+		require.False(t, ok, name)
 	}
 }
 

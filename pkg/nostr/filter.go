@@ -13,7 +13,7 @@ type Filter struct {
 	IDs     []ID
 	Authors []PubKey
 	Kinds   []Kind
-	// Tags holds the #x conditions, at most one per letter. All must match.
+	// Tags holds the #x conditions, at most one per name. All must match.
 	Tags []TagCondition
 	// Since and Until bound created_at, both inclusive, in Unix seconds.
 	Since, Until *int64
@@ -33,7 +33,7 @@ type Filter struct {
 
 // TagCondition matches an event that has a tag called Name whose first value is in Values.
 type TagCondition struct {
-	// Name is one letter, a–z or A–Z.
+	// Name is the [TagCode] of the tag's name, which is usually its only letter.
 	Name byte
 	// Values are compared byte by byte.
 	Values []string
@@ -60,7 +60,10 @@ func (f *Filter) Match(e *Event) bool {
 
 func (c *TagCondition) match(tags Tags) bool {
 	for _, t := range tags {
-		if len(t) >= 2 && len(t[0]) == 1 && t[0][0] == c.Name && slices.Contains(c.Values, t[1]) {
+		if len(t) < 2 {
+			continue
+		}
+		if code, ok := TagCode(t[0]); ok && code == c.Name && slices.Contains(c.Values, t[1]) {
 			return true
 		}
 	}
@@ -109,7 +112,7 @@ func (f *Filter) AppendJSON(dst []byte) []byte {
 		})
 	}
 	for _, c := range f.Tags {
-		key(string([]byte{'#', c.Name}))
+		key("#" + TagName(c.Name))
 		dst = appendList(dst, c.Values, AppendString)
 	}
 	if f.Since != nil {

@@ -53,14 +53,28 @@ func (ts Tags) Count(name string) int {
 	return n
 }
 
-// IsIndexed reports whether filters can match the named tag. NIP-01 indexes only tags whose name is
-// a single ASCII letter.
-func IsIndexed(name string) bool {
-	return len(name) == 1 && IsTagLetter(name[0])
+// Buzz binds repositories and projects to a channel with this tag, and its clients filter by it.
+const (
+	// BuzzChannelTag is the only tag with a longer name that filters can match.
+	BuzzChannelTag = "buzz-channel"
+	// BuzzChannelCode is the [TagCode] of BuzzChannelTag. Stored index keys depend on it.
+	BuzzChannelCode = '$'
+)
+
+// TagCode returns the byte that stands for a tag's name in filters and indexes. It returns false if
+// filters cannot match the tag. A name that is one ASCII letter is its own code (NIP-01).
+func TagCode(name string) (byte, bool) {
+	if len(name) != 1 {
+		return BuzzChannelCode, name == BuzzChannelTag
+	}
+	lower := name[0] | 0x20
+	return name[0], lower >= 'a' && lower <= 'z'
 }
 
-// IsTagLetter reports whether b is a letter that can name a tag condition: a–z or A–Z.
-func IsTagLetter(b byte) bool {
-	b |= 0x20
-	return b >= 'a' && b <= 'z'
+// TagName is the inverse of [TagCode].
+func TagName(code byte) string {
+	if code == BuzzChannelCode {
+		return BuzzChannelTag
+	}
+	return string([]byte{code})
 }

@@ -47,6 +47,7 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "postgres-settings", Interval: time.Hour, Step: s.checkDurability},
 		{Name: "relay-key", Interval: 10 * time.Second, Step: lifecycle.WhileFull(channelPage, s.syncRelayKey)},
 		{Name: "escrow-secret", Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
+		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
 		{Name: "age-metrics", Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),

@@ -30,6 +30,7 @@ var cases = []testCase{
 	{"invalid events are rejected", testInvalidEvents},
 	{"history and live events have no gap or overlap", testHistoryMeetsLive},
 	{"query order and filters", testQueryFilters},
+	{"filters of newer Buzz clients", testBuzzFilters},
 	{"the newest version of a replaceable event wins", testReplaceable},
 	{"the newest version of an addressable event wins", testAddressable},
 	{"only the author can delete an event", testDeletion},

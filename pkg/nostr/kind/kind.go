@@ -147,7 +147,7 @@ type Info struct {
 func Of(k nostr.Kind) Rules { return rules[index[k]] }
 
 // RepositoryChannelTag asks the relay to host an announced Git repository for a channel's members.
-const RepositoryChannelTag = "buzz-channel"
+const RepositoryChannelTag = nostr.BuzzChannelTag
 
 // IsCommand reports whether the relay executes ev as a command.
 func IsCommand(ev *nostr.Event) bool {

@@ -45,7 +45,7 @@ func FilterToProto(f *nostr.Filter) *commonv1.Filter {
 		for i, v := range c.Values {
 			values[i] = []byte(v)
 		}
-		m.Tags = append(m.Tags, &commonv1.TagCondition{Name: string([]byte{c.Name}), Values: values})
+		m.Tags = append(m.Tags, &commonv1.TagCondition{Name: nostr.TagName(c.Name), Values: values})
 	}
 	if f.Limit != nil {
 		limit := uint32(min(max(int64(*f.Limit), 0), math.MaxUint32))
@@ -97,10 +97,11 @@ func FilterFromProto(m *commonv1.Filter) (*nostr.Filter, error) {
 
 func addCondition(f *nostr.Filter, c *commonv1.TagCondition) error {
 	name := c.GetName()
-	if !nostr.IsIndexed(name) {
+	code, ok := nostr.TagCode(name)
+	if !ok {
 		return fmt.Errorf("%w: tag name %q", ErrBadFilter, name)
 	}
-	if _, dup := f.Tag(name[0]); dup {
+	if _, dup := f.Tag(code); dup {
 		return fmt.Errorf("%w: duplicate tag %q", ErrBadFilter, name)
 	}
 	if len(c.GetValues()) == 0 {
@@ -113,7 +114,7 @@ func addCondition(f *nostr.Filter, c *commonv1.TagCondition) error {
 		}
 		values[i] = string(v)
 	}
-	f.Tags = append(f.Tags, nostr.TagCondition{Name: name[0], Values: values})
+	f.Tags = append(f.Tags, nostr.TagCondition{Name: code, Values: values})
 	return nil
 }
 

@@ -26,9 +26,9 @@ func TestDecode_RejectsMisplacedCursor(t *testing.T) {
 	t.Parallel()
 	for frame, want := range map[string]string{
 		`["REQ","s",{"cursor":1}]`:              "a cursor must be a string",
-		`["REQ","s",{"cursor":"","cursor":""}]`: "filter has a duplicate key",
-		`["REQ","s",{},{"cursor":""}]`:          "filter contains unknown elements",
-		`["COUNT","s",{"cursor":""}]`:           "filter contains unknown elements",
+		`["REQ","s",{"cursor":"","cursor":""}]`: `filter has a duplicate key: "cursor"`,
+		`["REQ","s",{},{"cursor":""}]`:          `filter contains unknown elements: "cursor"`,
+		`["COUNT","s",{"cursor":""}]`:           `filter contains unknown elements: "cursor"`,
 		`["CURSOR","s",""]`:                     "unknown message type",
 	} {
 		_, err := wire.Decode([]byte(frame), wire.Limits{})

@@ -3,6 +3,7 @@ package wire
 import (
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
@@ -261,6 +262,8 @@ const (
 	seenBeforeID
 	seenGraph
 	seenCursor
+	seenConsistency
+	seenBuzzChannel
 )
 
 func (d *filterDecoder) decode() bool {
@@ -272,7 +275,7 @@ func (d *filterDecoder) decode() bool {
 		return false
 	case d.f.BeforeID != nil && (d.f.Until == nil || d.f.Search != ""):
 		return d.fail("before_id requires until and cannot be combined with search")
-	case d.f.Graph != nil && d.seen&^seenLimit != seenGraph:
+	case d.f.Graph != nil && d.seen&^(seenLimit|seenConsistency) != seenGraph:
 		return d.fail("_graph can be combined only with limit")
 	}
 	return true
@@ -299,20 +302,45 @@ func (d *filterDecoder) member(key text) bool {
 		return d.markSeen(key, seenGraph) && d.graph()
 	case "search":
 		return d.markSeen(key, seenSearch) && d.search()
+	case "consistency":
+		return d.markSeen(key, seenConsistency) && d.consistency()
 	default:
 		if d.allowCursor && string(k) == "cursor" {
 			d.resume = new(string)
 			return d.markSeen(key, seenCursor) && d.cursor(d.resume)
 		}
-		if len(k) == 2 && k[0] == '#' && nostr.IsTagLetter(k[1]) {
-			return d.markSeen(key, letterBit(k[1])) && d.tag(k[1])
+		if len(k) > 1 && k[0] == '#' {
+			if code, ok := nostr.TagCode(string(k[1:])); ok {
+				return d.markSeen(key, tagBit(code)) && d.tag(code)
+			}
 		}
-		d.unsupported = "filter contains unknown elements"
+		if d.unsupported == "" {
+			d.unsupported = "filter contains unknown elements: " + quoteKey(k) // the prefix is from NIP-01
+		}
 		return d.skip()
 	}
 }
 
-func letterBit(c byte) uint64 {
+// maxQuotedKey is the number of bytes of a key that an error repeats.
+const maxQuotedKey = 32
+
+func quoteKey(key []byte) string {
+	return strconv.QuoteToASCII(string(key[:min(len(key), maxQuotedKey)]))
+}
+
+// consistency consumes the hint with which Buzz's clients ask to see all earlier writes. Every read
+// does, so the value has no effect.
+func (d *filterDecoder) consistency() bool {
+	if d.peek() != '"' {
+		return d.fail("consistency must be a string")
+	}
+	return d.skip()
+}
+
+func tagBit(c byte) uint64 {
+	if c == nostr.BuzzChannelCode {
+		return seenBuzzChannel
+	}
 	if c >= 'a' {
 		return 1 << (26 + c - 'a')
 	}
@@ -321,7 +349,7 @@ func letterBit(c byte) uint64 {
 
 func (d *filterDecoder) markSeen(key text, bit uint64) bool {
 	if d.seen&bit != 0 {
-		return d.failAt(key.start, "filter has a duplicate key")
+		return d.failAt(key.start, "filter has a duplicate key: "+quoteKey(d.bytes(key)))
 	}
 	d.seen |= bit
 	return true
@@ -370,11 +398,12 @@ func (d *filterDecoder) kinds() bool {
 
 // tag consumes the values of a tag condition. It accepts any string, even though NIP-01 specifies
 // hex values for #e and #p.
-func (d *filterDecoder) tag(letter byte) bool {
-	c := nostr.TagCondition{Name: letter}
-	ok := d.list("a tag condition", func() bool {
+func (d *filterDecoder) tag(code byte) bool {
+	c := nostr.TagCondition{Name: code}
+	name := "#" + nostr.TagName(code)
+	ok := d.list(name, func() bool {
 		if d.peek() != '"' {
-			return d.fail("a tag condition value must be a string")
+			return d.fail("element of " + name + " must be a string")
 		}
 		t, ok := d.str()
 		if ok {

@@ -104,8 +104,8 @@ func TestDecodeFilter_RejectsMalformedInput(t *testing.T) {
 		`{"limit":null}`:                             "limit must be an integer",
 		`{"limit":1.0}`:                              "without fraction or exponent",
 		`{"limit":9223372036854775808}`:              "out of range",
-		`{"#e":"x"}`:                                 "tag condition must be an array",
-		`{"#e":null}`:                                "tag condition must be an array",
+		`{"#e":"x"}`:                                 "#e must be an array",
+		`{"#e":null}`:                                "#e must be an array",
 		`{"#e":[1]}`:                                 "must be a string",
 		`{"#e":[null]}`:                              "must be a string",
 		`{"#e":["\ud800"]}`:                          "surrogate",
@@ -131,13 +131,13 @@ func TestDecodeFilter_UnknownKeys(t *testing.T) {
 	for _, s := range []string{
 		`{"bogus":1}`, `{"":null}`, `{"#":["x"]}`, `{"##":["x"]}`, `{"#ee":["x"]}`, `{"#1":["x"]}`, `{"#é":["x"]}`,
 		`{"&t":["x"]}`, `{"IDs":[]}`, `{"Kinds":[1]}`, `{"kinds ":[1]}`, `{"bogus":{"a":[1,{"b":null}]},"kinds":[1]}`,
-		`{"bogus":1.5e-3}`, `{"bogus":true,"bogus":false}`,
+		`{"#$":["x"]}`, `{"bogus":1.5e-3}`, `{"bogus":true,"bogus":false}`,
 	} {
 		_, err := decodeFilter(s)
 		var de *wire.DecodeError
 		require.ErrorAs(t, err, &de, s)
 		require.True(t, de.Unsupported, s)
-		require.Equal(t, "filter contains unknown elements", de.Msg)
+		require.Regexp(t, `^filter contains unknown elements: "[ -~]*"$`, de.Msg)
 
 		de = requireRejected(t, `["REQ","s",{},`+s+`,{"kinds":[1]}]`, wire.DefaultLimits())
 		require.True(t, de.Unsupported, s)
@@ -166,5 +166,21 @@ func TestDecodeFilter_Graph(t *testing.T) {
 	} {
 		_, err := decodeFilter(`{"_graph":["` + hexID + `",` + rest + `}`)
 		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestDecodeFilter_NamesRefusedField(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 32)
+	for filter, want := range map[string]string{
+		`{"#project":["p"],"scope":1}`:            `filter contains unknown elements: "#project"`,
+		`{"` + long + long + `":1}`:               `filter contains unknown elements: "` + long + `"`,
+		`{"#buzz-channel":[],"#buzz-channel":[]}`: `filter has a duplicate key: "#buzz-channel"`,
+		`{"#buzz-channel":"c"}`:                   `#buzz-channel must be an array`,
+		`{"#t":[1]}`:                              `element of #t must be a string`,
+		`{"consistency":true}`:                    `consistency must be a string`,
+	} {
+		_, err := decodeFilter(filter)
+		require.ErrorContains(t, err, want, filter)
 	}
 }

@@ -87,7 +87,7 @@ type filterFlags struct {
 	Kind    []int             `help:"Match any of these event kinds." env:"-" placeholder:"N"`
 	Author  []command.User    `help:"Match any of these authors, by name or public key." env:"-" placeholder:"USER"`
 	ID      []command.EventID `name:"id" help:"Match any of these event IDs: 8 or more hex digits, note or nevent." env:"-" placeholder:"ID"`
-	Tag     []string          `help:"Match a single-letter tag. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
+	Tag     []string          `help:"Match a single-letter tag or buzz-channel. Repeat a name to match any of several values. A value may be an npub, note, nevent or naddr." env:"-" placeholder:"NAME=VALUE" sep:"none"`
 	idsFlag `embed:""`
 }
 
@@ -117,19 +117,20 @@ func (f *filterFlags) filter() (nostr.Filter, error) {
 // addCondition adds a --tag value to the filter. Values with the same tag name are alternatives.
 func addCondition(filter *nostr.Filter, text string) error {
 	tag, err := parseTag(text)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(tag) != 2 || !nostr.IsIndexed(tag[0]):
-		return command.Usagef("--tag %q: expected NAME=VALUE with a single-letter name", text)
+	}
+	code, ok := nostr.TagCode(tag.Key())
+	if len(tag) != 2 || !ok {
+		return command.Usagef("--tag %q: expected NAME=VALUE, where NAME is one letter or %s", text, nostr.BuzzChannelTag)
 	}
 	for i := range filter.Tags {
-		if c := &filter.Tags[i]; c.Name == tag[0][0] {
+		if c := &filter.Tags[i]; c.Name == code {
 			c.Values = append(c.Values, tag[1])
 			return nil
 		}
 	}
-	filter.Tags = append(filter.Tags, nostr.TagCondition{Name: tag[0][0], Values: []string{tag[1]}})
+	filter.Tags = append(filter.Tags, nostr.TagCondition{Name: code, Values: []string{tag[1]}})
 	return nil
 }
 

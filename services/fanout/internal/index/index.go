@@ -28,7 +28,7 @@ const (
 // key identifies a posting list.
 type key struct {
 	dim   dimension
-	tag   byte   // letter, for dimTag
+	tag   byte   // nostr.TagCode, for dimTag
 	kind  int32  // or anyKind
 	value string // 32 bytes for dimID and dimAuthor, the tag's first value for dimTag
 }
@@ -177,11 +177,12 @@ func (x *Index[V]) lookup(e *nostr.Event) []*posting[V] {
 	}
 	if x.dims[dimTag] > 0 {
 		for _, t := range e.Tags {
-			if len(t) < 2 || len(t[0]) != 1 || x.tags[t[0][0]] == 0 {
+			code, ok := nostr.TagCode(t.Key())
+			if !ok || len(t) < 2 || x.tags[code] == 0 {
 				continue
 			}
-			x.hit(x.postings[key{dim: dimTag, tag: t[0][0], kind: kind, value: t[1]}])
-			x.hit(x.postings[key{dim: dimTag, tag: t[0][0], kind: anyKind, value: t[1]}])
+			x.hit(x.postings[key{dim: dimTag, tag: code, kind: kind, value: t[1]}])
+			x.hit(x.postings[key{dim: dimTag, tag: code, kind: anyKind, value: t[1]}])
 		}
 	}
 	if x.dims[dimAuthor] > 0 {

@@ -139,7 +139,7 @@ func TestQuery_ReturnsStoredEvents(t *testing.T) {
 		`{}`:                   "array",
 		`[]`:                   "at least one filter",
 		`[{"kinds":["x"]}]`:    "integer",
-		`[{"color":"red"}]`:    "invalid filters: filter contains unknown elements",
+		`[{"color":"red"}]`:    `invalid filters: filter contains unknown elements: \"color\"`,
 		`[{"#h":["no good"]}]`: "channel id",
 	} {
 		status, response = gw.Post("alice", "/query", body)

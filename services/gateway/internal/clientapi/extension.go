@@ -3,10 +3,10 @@ package clientapi
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -102,7 +102,7 @@ func stripExtensions(rest []byte, object json.RawMessage) ([]byte, *extension, e
 		to := &kept
 		if slices.Contains(extensions, name) {
 			if slices.Contains(taken.names, name) {
-				return nil, nil, fault.New(fault.Invalid, "invalid filters: filter has a duplicate key")
+				return nil, nil, fault.New(fault.Invalid, fmt.Sprintf("invalid filters: filter has a duplicate key: %q", name))
 			}
 			to = &taken
 		}
@@ -116,8 +116,11 @@ func stripExtensions(rest []byte, object json.RawMessage) ([]byte, *extension, e
 	}
 	var e extension
 	if err := json.Unmarshal(slices.Concat([]byte{'{'}, taken.text, []byte{'}'}), &e); err != nil {
-		return nil, nil, fault.Wrap(fault.Invalid,
-			"invalid filters: "+strings.Join(taken.names, " or ")+" has the wrong type", err)
+		field := "an extension"
+		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			field = wrong.Field
+		}
+		return nil, nil, fault.Wrap(fault.Invalid, "invalid filters: "+field+" has the wrong type", err)
 	}
 	return rest, &e, nil
 }

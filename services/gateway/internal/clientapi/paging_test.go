@@ -61,6 +61,7 @@ func TestQuery_PassesPagingToSearch(t *testing.T) {
 		`[{"page":11}]`:                    "page times limit is more than 5000; use until and before_id instead",
 		`[{"page":9000000000,"limit":0}]`:  "page times limit is more than 5000; use until and before_id instead",
 		`[{"page":"1"}]`:                   "invalid filters: page has the wrong type",
+		`[{"top_level":true,"page":[]}]`:   "invalid filters: page has the wrong type",
 		`[{"page":1.5}]`:                   "invalid filters: page has the wrong type",
 		`[{"page":1,"page":2}]`:            "invalid filters: filter has a duplicate key",
 		`[{"page":1,"limit":1,"limit":2}]`: "filter has a duplicate key",

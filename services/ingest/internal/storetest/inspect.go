@@ -114,7 +114,7 @@ func (f *Fixture) CountPublished(published events.Published, kinds ...nostr.Kind
 func indexedTags(ev *nostr.Event) int {
 	distinct := map[[2]string]bool{}
 	for _, tag := range ev.Tags {
-		if len(tag) > 1 && nostr.IsIndexed(tag[0]) && tag[0] != "h" {
+		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' {
 			distinct[[2]string(tag)] = true
 		}
 	}
