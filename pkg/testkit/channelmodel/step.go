@@ -145,7 +145,9 @@ func (c *Channel) Put(actor, target, role string) Step {
 	if oldRole == newRole {
 		signed = nil
 	}
-	allowed := c.Visible(actor) && !c.Archived && c.canSetRole(actor, oldRole, newRole)
+	ranks := []string{"", "guest", "bot", member, admin, owner}
+	demotes := slices.Index(ranks, newRole) < slices.Index(ranks, oldRole)
+	allowed := c.Visible(actor) && (!c.Archived || demotes) && c.canSetRole(actor, oldRole, newRole)
 	return c.step(actor, nostr.KindPutUser, tags, allowed, signed, func(after *Channel) { after.Roles[target] = newRole })
 }
 
@@ -177,7 +179,7 @@ func (c *Channel) Leave(actor string) Step {
 
 func (c *Channel) removeMember(kind nostr.Kind, tags nostr.Tags, actor, target string) Step {
 	oldRole := c.Roles[target]
-	allowed := c.Visible(actor) && !c.Archived && oldRole != "" && (oldRole != owner || c.Owners() > 1) &&
+	allowed := c.Visible(actor) && oldRole != "" && (oldRole != owner || c.Owners() > 1) &&
 		(actor == target || c.Roles[actor] == owner || (c.Roles[actor] == admin && oldRole != owner))
 	return c.step(actor, kind, tags, allowed, signsMembers, func(after *Channel) { delete(after.Roles, target) })
 }
@@ -204,7 +206,7 @@ func (c *Channel) Edit(actor, tag, value string) Step {
 	switch {
 	case tag == "topic", tag == "purpose":
 		allowed = c.Exists && !c.Archived && c.Roles[actor] != ""
-	case tag == "archived" && value == "false":
+	case tag == "archived" && value == "false", tag == "visibility" && value == "private":
 		allowed = c.Exists && c.manages(actor)
 	}
 	return c.step(actor, nostr.KindEditMetadata, nostr.Tags{{tag, value}}, allowed, signsMetadata, func(after *Channel) {
@@ -230,6 +232,6 @@ func (c *Channel) Post(actor string) Step {
 
 // Delete deletes the channel (kind 9008).
 func (c *Channel) Delete(actor string) Step {
-	allowed := c.Exists && !c.Archived && c.Roles[actor] == owner
+	allowed := c.Exists && c.Roles[actor] == owner
 	return c.step(actor, nostr.KindDeleteGroup, nil, allowed, nil, func(after *Channel) { *after = Channel{} })
 }

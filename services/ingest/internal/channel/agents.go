@@ -27,15 +27,16 @@ CROSS JOIN LATERAL (
 WHERE a.owner = $3 AND a.community_id = $1
 ORDER BY a.pubkey`
 
-	// Returns the role of the member who brought agent $4, or who would bring it if user $3 added it.
-	// Indexes: agents_pkey, channel_members_pkey.
+	// Returns the role of the member who brought agent $4, or who would bring it if user $3 added it,
+	// and the role of $4. Indexes: agents_pkey, channel_members_pkey.
 	sqlCeiling = `
 SELECT coalesce((
     SELECT o.role FROM ingest.agents a
     JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = a.owner
     LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
     WHERE a.community_id = $1 AND a.pubkey = $4
-        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), '')`
+        AND a.owner = CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END), ''),
+    coalesce((SELECT role FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $4), '')`
 
 	// The owner of user $3 if that user is an agent, and otherwise the user. Index: agents_pkey.
 	responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
@@ -70,18 +71,23 @@ func loadForMember(ctx context.Context, tx *txn.Tx, target nostr.PubKey) (*Chann
 	if err != nil || !ch.Exists {
 		return ch, err
 	}
+	return ch, ch.retarget(ctx, tx, target)
+}
+
+// retarget reads the role, agents and role ceiling of target into ch. It does not update OwnsTarget.
+func (ch *Channel) retarget(ctx context.Context, tx *txn.Tx, target nostr.PubKey) error {
 	b := &pgx.Batch{}
 	b.Queue(sqlAgentsInChannel, tx.Community, ch.ID, target[:]).Query(func(rows pgx.Rows) (err error) {
 		ch.targetAgents, err = pgx.CollectRows(rows, pgx.RowToStructByName[agentMember])
 		return err
 	})
 	b.Queue(sqlCeiling, tx.Community, ch.ID, tx.Actor[:], target[:]).QueryRow(func(row pgx.Row) error {
-		return row.Scan(&ch.targetCeiling)
+		return row.Scan(&ch.targetCeiling, &ch.TargetRole)
 	})
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
-		return nil, fmt.Errorf("read member's agents: %w", err)
+		return fmt.Errorf("read member's agents: %w", err)
 	}
-	return ch, nil
+	return nil
 }
 
 // capRole returns role, or the role of the owner who brought the target if that is lower.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -15,9 +14,6 @@ import (
 const sqlHasContent = `
 SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id = $2
     AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`
-
-// CheckWritable rejects a command in a missing, hidden or archived channel.
-func (ch *Channel) CheckWritable() policy.Verdict { return ch.checkWritable(false) }
 
 // Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
 // Enter returns false if the channel is full.
@@ -31,7 +27,10 @@ func Enter(ctx context.Context, tx *txn.Tx, h string) (bool, error) {
 		return false, nil
 	}
 	tx.Audit(audit.ChannelJoined, audit.User(tx.Actor).In(h).With("cause", "huddle"))
-	return true, setRole(ctx, tx, ch, tx.Actor, ch.capRole(RoleMember))
+	if err := assignRole(ctx, tx, ch, tx.Actor, ch.capRole(RoleMember)); err != nil {
+		return false, err
+	}
+	return true, announceMembers(ctx, tx, ch)
 }
 
 // Retire archives h, the backing channel of a finished huddle. It deletes the channel instead if nobody

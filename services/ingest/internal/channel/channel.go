@@ -179,14 +179,20 @@ func (ch *Channel) ActingRole() Role {
 // such an agent does not make a private channel visible.
 func (ch *Channel) CanManage() bool { return ch.ActingRole().Manages() || ch.OwnsOwner }
 
-// checkWritable rejects commands in missing, hidden and archived channels. Missing and hidden
+// CheckWritable rejects commands in missing, hidden and archived channels. Missing and hidden
 // channels get the same verdict.
-func (ch *Channel) checkWritable(allowArchived bool) policy.Verdict {
-	switch {
-	case ch.Hidden():
-		return policy.NotChannelMember
-	case ch.Archived && !allowArchived:
+func (ch *Channel) CheckWritable() policy.Verdict {
+	if ch.Archived && !ch.Hidden() {
 		return policy.ChannelArchived
+	}
+	return ch.CheckVisible()
+}
+
+// CheckVisible is CheckWritable for commands that only remove content or access. Those are allowed in
+// an archived channel, which can still be read.
+func (ch *Channel) CheckVisible() policy.Verdict {
+	if ch.Hidden() {
+		return policy.NotChannelMember
 	}
 	return policy.Verdict{}
 }

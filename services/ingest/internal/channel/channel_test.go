@@ -47,8 +47,6 @@ func TestEdit_UpdatesSettingsAndPostsNotices(t *testing.T) {
 	require.Len(t, emitted(t, row, nostr.KindSystemMessage), 2)
 	requireSnapshots(h.Fixture, "hall")
 	h.mustReject("channel is archived", "alice", nostr.KindEditMetadata, tag("name", "x"))
-	h.mustReject("channel is archived", "bob", nostr.KindLeaveRequest)
-	h.mustReject("channel is archived", "alice", nostr.KindDeleteGroup)
 	require.Equal(t, "channel is archived",
 		h.Submit(h.Candidate("bob", nostrtest.Kind(9), nostrtest.Channel("hall"))).Message)
 	row = h.mustSend("alice", nostr.KindEditMetadata, tag("archived", "false"))

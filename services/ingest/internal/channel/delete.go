@@ -32,7 +32,7 @@ var deleteHandler = command.Handler[*Delete]{
 
 // Authorize checks that the actor, or one of the actor's agents, owns the channel.
 func (*Delete) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	if ch.ActingRole() != RoleOwner && !ch.OwnsOwner {

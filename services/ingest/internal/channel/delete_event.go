@@ -112,7 +112,7 @@ var notDeletable = policy.Invalid("target event not found or not yours to delete
 // kinds that all members can read. Relay-signed events and commands cannot be deleted, except for
 // workflow definitions.
 func (d *DeleteEvent) Authorize(ch *Channel, actor nostr.PubKey, target *TargetEvent) policy.Verdict {
-	if v := ch.CheckWritable(); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	if d.reason != (removalReason{}) && !ch.ActingRole().Manages() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -258,10 +259,12 @@ func set[T any](dst *T, v *T) {
 
 // Authorize checks that the actor may make the edit. Any member may set the topic and purpose.
 func (e *Edit) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(isFalse(e.Archived)); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	switch {
+	case ch.Archived && !isFalse(e.Archived) && !e.onlyRestricts():
+		return policy.ChannelArchived
 	case ch.ActingRole() == "" && !ch.OwnsOwner:
 		return policy.Invalid("not a member")
 	case e.needsManager() && !ch.CanManage():
@@ -272,6 +275,12 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 		return policy.NotForGuests
 	}
 	return e.checkAccessFlags(ch.Private)
+}
+
+// onlyRestricts reports whether the edit does nothing but make the channel private, restricted or closed.
+func (e *Edit) onlyRestricts() bool {
+	flags := Edit{Private: e.Private, Restricted: e.Restricted, Closed: e.Closed, Hidden: e.Hidden}
+	return *e == flags && !slices.ContainsFunc([]*bool{e.Private, e.Restricted, e.Closed, e.Hidden}, isFalse)
 }
 
 // letsOthersIn reports whether the edit allows more users to read or to join the channel.

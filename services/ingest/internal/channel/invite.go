@@ -100,7 +100,7 @@ func parseCreateInvite(c *policy.Candidate) (*CreateInvite, policy.Verdict) {
 
 // Authorize checks that the actor may add an invite to a channel that already has open invites.
 func (*CreateInvite) Authorize(ch *Channel, open int) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+	if v := ch.CheckWritable(); !v.Accepted() {
 		return v
 	}
 	switch {

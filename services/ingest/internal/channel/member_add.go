@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/access"
@@ -58,7 +59,14 @@ var (
 	channelFull = policy.Restricted(fmt.Sprintf("channel member limit reached (maximum %d)", MaxMembers))
 )
 
-// PutUser is the payload of kind 9000, which adds a member or changes a member's role.
+const (
+	// maxPutUsers is the maximum number of p tags in kind 9000.
+	maxPutUsers = 100
+	// arrivalBytes is enough for the notice and the notification of one new member.
+	arrivalBytes = 2 * (768 + policy.EnvelopeOverhead)
+)
+
+// PutUser is one p tag of kind 9000, which adds a member or changes a member's role.
 type PutUser struct {
 	Target nostr.PubKey
 	// Role is optional. If it is empty, an existing member's role is unchanged and a new member gets
@@ -66,53 +74,74 @@ type PutUser struct {
 	Role Role
 }
 
-var putUserHandler = command.Handler[*PutUser]{
-	Kind:    nostr.KindPutUser,
-	Rules:   policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
-	Parse:   parsePutUser,
-	Execute: putUser,
-	Action:  audit.ChannelMemberSet,
-	Object: func(tx *txn.Tx, p *PutUser) audit.Object {
-		return audit.User(p.Target).In(tx.Channel).With("role", string(p.Role))
-	},
+var putUserHandler = command.Handler[[]PutUser]{
+	Kind:           nostr.KindPutUser,
+	Rules:          policy.CommandRules{EmitBytes: policy.MemberEmitBytes},
+	ExtraEmitBytes: func(list []PutUser) int { return (len(list) - 1) * arrivalBytes },
+	Parse:          parsePutUsers,
+	Execute:        putUsers,
+	Action:         audit.ChannelMemberSet,
+	// putUsers audits the other targets.
+	Object: func(tx *txn.Tx, list []PutUser) audit.Object { return list[len(list)-1].object(tx) },
 }
 
-func parsePutUser(c *policy.Candidate) (*PutUser, policy.Verdict) {
-	target, v := command.ParseTarget(c)
-	if !v.Accepted() {
-		return nil, v
+func (p *PutUser) object(tx *txn.Tx) audit.Object {
+	return audit.User(p.Target).In(tx.Channel).With("role", string(p.Role))
+}
+
+func parsePutUsers(c *policy.Candidate) ([]PutUser, policy.Verdict) {
+	if c.Event.Tags.Count("p") > maxPutUsers {
+		return nil, policy.Invalid(fmt.Sprintf("too many p tags (maximum %d)", maxPutUsers))
 	}
-	put := &PutUser{Target: target}
-	role, ok := c.Event.Tags.First("role")
-	// Buzz uses a role tag. NIP-29 puts the role after the key in the p tag.
-	for t := range c.Event.Tags.All("p") {
-		if len(t) > 3 || ok && len(t) > 2 && t[2] != "" && t[2] != role {
-			return nil, policy.Invalid("a member can have only one role")
+	commonRole, _ := c.Event.Tags.First("role")
+	var list []PutUser
+	for tag := range c.Event.Tags.All("p") {
+		put, v := parsePutUser(tag, commonRole)
+		if !v.Accepted() {
+			return nil, v
 		}
-		if !ok && len(t) > 2 {
-			role = t[2]
-			ok = true
+		if slices.ContainsFunc(list, func(other PutUser) bool { return other.Target == put.Target }) {
+			return nil, policy.Invalid("two p tags have the same key")
 		}
+		list = append(list, put)
 	}
-	if !ok || role == "" {
-		return put, policy.Verdict{}
+	if len(list) == 0 {
+		return nil, command.InvalidTarget
 	}
-	switch put.Role = Role(role); put.Role {
-	case RoleOwner, RoleAdmin, RoleMember, RoleGuest, RoleBot:
-		return put, policy.Verdict{}
+	return list, policy.Verdict{}
+}
+
+// parsePutUser parses a p tag. NIP-29 puts the role after the key. Buzz uses a role tag, whose value
+// is role.
+func parsePutUser(tag nostr.Tag, role string) (PutUser, policy.Verdict) {
+	target, err := nostr.ParsePubKey(tag.Value())
+	if err != nil {
+		return PutUser{}, command.InvalidTarget
 	}
-	return nil, policy.Invalid("invalid role: " + strconv.QuoteToASCII(role[:min(len(role), 64)]))
+	if len(tag) > 2 {
+		role = cmp.Or(role, tag[2])
+	}
+	switch {
+	case len(tag) > 3, len(tag) > 2 && tag[2] != "" && tag[2] != role:
+		return PutUser{}, policy.Invalid("a member can have only one role")
+	case !slices.Contains(roleOrder, Role(role)):
+		return PutUser{}, policy.Invalid("invalid role: " + strconv.QuoteToASCII(role[:min(len(role), 64)]))
+	}
+	return PutUser{target, Role(role)}, policy.Verdict{}
 }
 
 // Authorize checks the actor's permissions. Unless the channel is closed, anyone who can see it may
 // add members, except for its guests and those of the community. Nobody grants a role above their
 // own, or above the member role that they could get by joining.
 func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+	demotes := p.Role != "" && ch.TargetRole.outranks(p.Role)
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	actor := ch.ActingRole()
 	switch {
+	case ch.Archived && !demotes:
+		return policy.ChannelArchived
 	case ch.Closed && actor == "":
 		return policy.NotChannelMember
 	case ch.Type == Direct && ch.TargetRole == "":
@@ -129,7 +158,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return channelFull
 	case ch.TargetRole == "":
 		return p.authorizeRole(ch)
-	case p.Role == "" || p.Role == ch.TargetRole:
+	case !p.changes(ch):
 		return policy.Verdict{}
 	case !actor.Manages():
 		return policy.Invalid("only owners/admins may change an active member's role")
@@ -139,8 +168,13 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	return p.authorizeRole(ch)
 }
 
-// newRole returns the role of a target that is not a member yet.
+// newRole returns the role that the target gets if p changes it.
 func (p *PutUser) newRole(ch *Channel) Role { return cmp.Or(p.Role, ch.capRole(RoleMember)) }
+
+// changes reports whether p adds the target or gives it another role.
+func (p *PutUser) changes(ch *Channel) bool {
+	return ch.TargetRole == "" || p.Role != "" && p.Role != ch.TargetRole
+}
 
 // authorizeRole allows only owners to grant or revoke ownership, and limits the role of an agent.
 func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
@@ -153,24 +187,70 @@ func (p *PutUser) authorizeRole(ch *Channel) policy.Verdict {
 	return policy.Verdict{}
 }
 
-func putUser(ctx context.Context, tx *txn.Tx, p *PutUser) (policy.Verdict, error) {
-	ch, err := loadForMember(ctx, tx, p.Target)
+// putUsers applies all of list or none of it.
+func putUsers(ctx context.Context, tx *txn.Tx, list []PutUser) (policy.Verdict, error) {
+	ch, err := loadForMember(ctx, tx, list[0].Target)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	if v := p.Authorize(ch); !v.Accepted() {
-		return v, nil
-	}
-	if ch.TargetRole != "" {
-		if p.Role == "" || p.Role == ch.TargetRole {
-			return policy.Verdict{}, nil
-		}
-		return policy.Verdict{}, setRole(ctx, tx, ch, p.Target, p.Role)
-	}
-	if v, err := AuthorizeInvitee(ctx, tx, p.Target); err != nil || !v.Accepted() {
+	changes, v, err := authorizePuts(ctx, tx, ch, list)
+	if err != nil || !v.Accepted() {
 		return v, err
 	}
-	return policy.Verdict{}, addMember(ctx, tx, ch, p.Target, p.newRole(ch))
+	for _, p := range list[:len(list)-1] {
+		tx.Audit(audit.ChannelMemberSet, p.object(tx))
+	}
+	if len(changes) == 0 {
+		return policy.Verdict{}, nil
+	}
+	var added []nostr.PubKey
+	for _, p := range changes {
+		if len(list) > 1 { // an earlier target may be this one's owner or agent
+			if err := ch.retarget(ctx, tx, p.Target); err != nil {
+				return policy.Verdict{}, err
+			}
+		}
+		if err := assignRole(ctx, tx, ch, p.Target, ch.capRole(p.newRole(ch))); err != nil {
+			return policy.Verdict{}, err
+		}
+		if ch.TargetRole == "" {
+			added = append(added, p.Target)
+		}
+	}
+	return policy.Verdict{}, announceMembers(ctx, tx, ch, added...)
+}
+
+// authorizePuts returns the elements of list that change something. ch must be loaded for the first.
+// Several targets can only be added, because role changes that are allowed one by one could together
+// leave the channel without an owner.
+func authorizePuts(
+	ctx context.Context, tx *txn.Tx, ch *Channel, list []PutUser,
+) (changes []PutUser, v policy.Verdict, err error) {
+	for i, p := range list {
+		if i > 0 {
+			if err := ch.retarget(ctx, tx, p.Target); err != nil {
+				return nil, v, err
+			}
+		}
+		switch v = p.Authorize(ch); {
+		case !v.Accepted():
+		case !p.changes(ch):
+			continue
+		case ch.TargetRole == "":
+			ch.Members++
+			v, err = AuthorizeInvitee(ctx, tx, p.Target)
+		case len(list) > 1:
+			v = policy.Invalid("changing a member's role requires an event with one p tag")
+		}
+		if !v.Accepted() && len(list) > 1 {
+			v.Message += "; no member was added, because of " + p.Target.String()
+		}
+		if err != nil || !v.Accepted() {
+			return nil, v, err
+		}
+		changes = append(changes, p)
+	}
+	return changes, v, nil
 }
 
 // AuthorizeInvitee checks that key has access to the community and that its add policy lets the
@@ -257,7 +337,10 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 		return v, nil
 	}
 	role := ch.capRole(RoleMember)
-	if err := addMember(ctx, tx, ch, actor, role); err != nil {
+	if err := assignRole(ctx, tx, ch, actor, role); err != nil {
+		return policy.Verdict{}, err
+	}
+	if err := announceMembers(ctx, tx, ch, actor); err != nil {
 		return policy.Verdict{}, err
 	}
 	// NIP-29 clients track membership through kind 9000 events.
@@ -267,29 +350,28 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 	return policy.Verdict{}, nil
 }
 
-// addMember adds a new member and announces it.
-func addMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
-	if err := setRole(ctx, tx, ch, key, role); err != nil {
-		return err
-	}
-	EmitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: key.String()})
-	notify(tx, ch, nostr.KindMemberAdded, key)
-	return nil
-}
-
-// setRole inserts or updates the target of loadForMember, and demotes the agents that would outrank
-// it.
-func setRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
+// assignRole inserts or updates the target of loadForMember, and demotes the agents that would outrank
+// it. The caller must then call announceMembers.
+func assignRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
 	if err := storeRole(ctx, tx, ch, key, role); err != nil {
 		return err
 	}
-	if err := demoteAgents(ctx, tx, ch, role); err != nil {
-		return err
-	}
+	return demoteAgents(ctx, tx, ch, role)
+}
+
+// announceMembers publishes a change of the member list, and announces the members that it added.
+func announceMembers(ctx context.Context, tx *txn.Tx, ch *Channel, added ...nostr.PubKey) error {
 	if err := bumpACL(ctx, tx, ch); err != nil {
 		return err
 	}
-	return emitSnapshot(ctx, tx, ch, membersPart)
+	if err := emitSnapshot(ctx, tx, ch, membersPart); err != nil {
+		return err
+	}
+	for _, key := range added {
+		EmitNotice(tx, ch, notice{Type: "member_joined", Actor: tx.Actor.String(), Target: key.String()})
+		notify(tx, ch, nostr.KindMemberAdded, key)
+	}
+	return nil
 }
 
 func storeRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {

@@ -37,7 +37,7 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	if self {
 		return authorizeLeave(ch)
 	}
-	if v := ch.checkWritable(false); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	owns := ch.OwnsTarget && ch.ActorRole != ""
@@ -84,7 +84,7 @@ var leaveHandler = command.Handler[*Leave]{
 func (*Leave) Authorize(ch *Channel) policy.Verdict { return authorizeLeave(ch) }
 
 func authorizeLeave(ch *Channel) policy.Verdict {
-	if v := ch.checkWritable(false); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	switch {

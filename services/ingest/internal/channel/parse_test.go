@@ -2,6 +2,7 @@ package channel_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -110,20 +111,24 @@ func TestParse_ChannelCommands(t *testing.T) {
 		{"subgroup", 9002, []nostrtest.Option{tag("name", "x"), tag("parent", "y")}, nil, "subgroups are not supported"},
 		{"delete channel", 9008, nil, &channel.Delete{}, ""},
 
-		{"put", 9000, []nostrtest.Option{p}, &channel.PutUser{Target: alice}, ""},
+		{"put", 9000, []nostrtest.Option{p}, []channel.PutUser{{Target: alice}}, ""},
 		{
 			"put with a role", 9000,
 			[]nostrtest.Option{p, tag("role", "bot")},
-			&channel.PutUser{Target: alice, Role: channel.RoleBot}, "",
+			[]channel.PutUser{{Target: alice, Role: channel.RoleBot}},
+			"",
 		},
 		{
 			"put with NIP-29 role", 9000,
 			[]nostrtest.Option{tag("p", alice.String(), "admin")},
-			&channel.PutUser{Target: alice, Role: channel.RoleAdmin}, "",
+			[]channel.PutUser{{Target: alice, Role: channel.RoleAdmin}},
+			"",
 		},
 		{"put with invalid role", 9000, []nostrtest.Option{p, tag("role", "king")}, nil, `invalid role: "king"`},
 		{"put without target", 9000, nil, nil, "missing or invalid p tag"},
-		{"put with two targets", 9000, []nostrtest.Option{p, p}, nil, "only one p tag is allowed"},
+		{"put with a repeated target", 9000, []nostrtest.Option{p, p}, nil, "two p tags have the same key"},
+		{"put with 101 targets", 9000, slices.Repeat([]nostrtest.Option{p}, 101), nil, "too many p tags (maximum 100)"},
+		{"remove with two targets", 9001, []nostrtest.Option{p, p}, nil, "only one p tag is allowed"},
 		{"remove", 9001, []nostrtest.Option{p}, &channel.RemoveUser{Target: alice}, ""},
 		{"join", 9021, []nostrtest.Option{tag("code", "secret")}, &channel.Join{Code: "secret"}, ""},
 		{"leave", 9022, nil, &channel.Leave{}, ""},

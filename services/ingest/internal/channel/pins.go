@@ -79,7 +79,7 @@ func parsePins(tags nostr.Tags) (Pins, policy.Verdict) {
 // Authorize checks that the actor manages the channel. A conversation has no managers, so each of
 // its participants may pin.
 func (Pins) Authorize(ch *Channel) policy.Verdict {
-	if v := ch.CheckWritable(); !v.Accepted() {
+	if v := ch.CheckVisible(); !v.Accepted() {
 		return v
 	}
 	if ch.Type != Direct && !ch.CanManage() {
@@ -93,11 +93,27 @@ func updatePins(ctx context.Context, tx *txn.Tx, p Pins) (policy.Verdict, error)
 	if err != nil {
 		return policy.Verdict{}, err
 	}
-	v := p.Authorize(ch)
-	if v.Accepted() {
-		p.emit(tx, ch.H)
+	if v := p.Authorize(ch); !v.Accepted() {
+		return v, nil
 	}
-	return v, nil
+	if ch.Archived {
+		current, err := PinTags(ctx, tx.Reader, ch)
+		if err != nil {
+			return policy.Verdict{}, err
+		}
+		if p.addsTo(current) {
+			return policy.ChannelArchived, nil
+		}
+	}
+	p.emit(tx, ch.H)
+	return policy.Verdict{}, nil
+}
+
+// addsTo reports whether p has a pin that is not in current.
+func (p Pins) addsTo(current nostr.Tags) bool {
+	return slices.ContainsFunc(p, func(pin nostr.Tag) bool {
+		return !slices.ContainsFunc(current, func(t nostr.Tag) bool { return slices.Equal(t, pin) })
+	})
 }
 
 func (p Pins) emit(tx *txn.Tx, h string) {

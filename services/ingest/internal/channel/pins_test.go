@@ -46,9 +46,15 @@ func TestPins_RequireAManagerOrParticipant(t *testing.T) {
 	h.mustReject(notManager, "bob", nostr.KindUpdatePinList)
 	h.mustReject(policy.NotChannelMember.Message, "carol", nostr.KindUpdatePinList)
 	h.mustSend("alice", nostr.KindPutUser, storetest.P("bob"), nostrtest.Tag("role", "admin"))
-	h.mustSend("bob", nostr.KindUpdatePinList)
+	first := nostrtest.Tag("e", nostr.ID{1}.String())
+	second := nostrtest.Tag("e", nostr.ID{2}.String())
+	h.mustSend("bob", nostr.KindUpdatePinList, first, second)
+	_, err := h.Admin.Exec(t.Context(),
+		`INSERT INTO ingest.relay_keys (pubkey, state) SELECT pubkey, 'current' FROM ingest.events WHERE kind = 39005`)
+	require.NoError(t, err)
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
-	h.mustReject(policy.ChannelArchived.Message, "alice", nostr.KindUpdatePinList)
+	h.mustSend("alice", nostr.KindUpdatePinList, first)
+	h.mustReject(policy.ChannelArchived.Message, "alice", nostr.KindUpdatePinList, first, second)
 
 	f := &commandFixture{Fixture: h.Fixture}
 	dm := nostrtest.Channel(f.open("alice", "bob"))

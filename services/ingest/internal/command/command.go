@@ -27,6 +27,8 @@ type Handler[P any] struct {
 	Kind nostr.Kind
 	// Rules selects the command's scope, its size budget and its exemptions.
 	Rules policy.CommandRules
+	// ExtraEmitBytes, if set, returns the part of the size budget that depends on the payload.
+	ExtraEmitBytes func(p P) int
 
 	// Parse validates the event without database access. It must not modify c. Required.
 	Parse func(c *policy.Candidate) (P, policy.Verdict)
@@ -91,7 +93,11 @@ func (h Handler[P]) validate(r *Registry) error {
 
 func (h Handler[P]) parse(c *policy.Candidate) (*policy.Command, policy.Verdict) {
 	payload, v := h.Parse(c)
-	return &policy.Command{CommandRules: h.Rules, Payload: payload}, v
+	rules := h.Rules
+	if h.ExtraEmitBytes != nil && v.Accepted() {
+		rules.EmitBytes += h.ExtraEmitBytes(payload)
+	}
+	return &policy.Command{CommandRules: rules, Payload: payload}, v
 }
 
 func (h Handler[P]) execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error) {

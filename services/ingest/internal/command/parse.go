@@ -8,6 +8,9 @@ import (
 // maxTimestamp is 9999-12-31T23:59:59Z in Unix seconds.
 const maxTimestamp = 253402300799
 
+// InvalidTarget rejects a command whose p tag is missing or has no public key.
+var InvalidTarget = policy.Invalid("missing or invalid p tag")
+
 // ParseTarget returns the public key in the only p tag. It rejects multiple p tags, because OK
 // would imply that all of them were applied.
 func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
@@ -17,7 +20,7 @@ func ParseTarget(c *policy.Candidate) (nostr.PubKey, policy.Verdict) {
 	p, _ := c.Event.Tags.First("p")
 	key, err := nostr.ParsePubKey(p)
 	if err != nil {
-		return key, policy.Invalid("missing or invalid p tag")
+		return key, InvalidTarget
 	}
 	return key, policy.Verdict{}
 }

@@ -102,7 +102,7 @@ type Channel struct {
 	Private bool
 	// Restricted allows only members to write (NIP-29).
 	Restricted bool
-	// Archived makes the channel read-only.
+	// Archived allows only the writes that remove content or access.
 	Archived bool
 	// PreviousRequired requires messages to reference earlier events (NIP-29).
 	PreviousRequired bool
@@ -300,10 +300,11 @@ func authorizeChannel(c *Candidate, st *State) Verdict {
 	if !channelVisible(c, st) {
 		return NotChannelMember
 	}
-	switch ch := st.Channels[c.ChannelKey()]; {
-	case ch.Archived:
+	switch {
+	case c.Deletion != nil: // also in archived channels, and by former members
+	case st.Channels[c.ChannelKey()].Archived:
 		return ChannelArchived
-	case c.Deletion == nil && st.IsReadOnly(c): // former members can delete their events
+	case st.IsReadOnly(c):
 		return NotChannelMember
 	}
 	return checkPreviousTags(c, st)

@@ -104,7 +104,7 @@ func (s *Store) save(ctx context.Context, tx *txn.Tx, a gitrepo.Announcement) (p
 		return policy.NotChannelMember, nil
 	case adding && !role.AtLeast(gitrepo.Member):
 		return policy.Restricted("guests cannot add repositories to a channel"), nil
-	case archived:
+	case adding && archived: // a repository that is there already can still be adopted and protected
 		return policy.ChannelArchived, nil
 	case isNew && s.MaxPerKey > 0 && owned >= s.MaxPerKey:
 		return policy.Restricted(fmt.Sprintf("a key can own at most %d repositories", s.MaxPerKey)), nil

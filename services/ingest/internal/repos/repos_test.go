@@ -192,3 +192,34 @@ func TestSave_SetsDefaultBranchIfItExists(t *testing.T) {
 		require.Equal(t, 1, f.Count(`SELECT count(*) FROM media.repositories WHERE head = 'refs/heads/develop'`))
 	}
 }
+
+func TestSave_AddsNothingToArchivedChannel(t *testing.T) {
+	f := newFixture(t)
+	f.MustAccept(f.announcement("alice", "site", "alice"))
+	f.MustAccept(f.Command(f.Community, "alice", nostr.KindEditMetadata, nostrtest.Channel("alice"),
+		nostrtest.Tag("archived", "true")))
+	require.Equal(t, policy.ChannelArchived, f.Submit(f.announcement("alice", "other", "alice")))
+	f.MustAccept(f.announcement("alice", "site", "alice", nostrtest.Tag("buzz-protect", "refs/heads/*", "push:admin")))
+}
+
+func TestIndexChannelTags_CompletesOlderAnnouncements(t *testing.T) {
+	f := newFixture(t)
+	f.MustAccept(f.announcement("alice", "site", "alice"))
+	f.MustAccept(f.announcement("bob", "tools", "bob"))
+	const indexed = `
+SELECT count(*) FROM ingest.event_tags t JOIN ingest.events e USING (community_id, seq, ord, kind)
+WHERE t.key = ingest.index_key(community_id, '$', 'alice') AND t.key = ANY (e.tag_keys)`
+	require.Equal(t, 1, f.Count(indexed))
+	_, err := f.Admin.Exec(t.Context(), `
+WITH dropped AS (DELETE FROM ingest.event_tags WHERE key = ingest.index_key(community_id, '$', 'alice'))
+UPDATE ingest.events SET tag_keys = array_remove(tag_keys, ingest.index_key(community_id, '$', 'alice'))`)
+	require.NoError(t, err)
+	require.Zero(t, f.Count(indexed))
+
+	for _, want := range []int{1, 0} {
+		n, err := f.Events.IndexChannelTags(t.Context(), 10)
+		require.NoError(t, err)
+		require.Equal(t, want, n)
+		require.Equal(t, 1, f.Count(indexed))
+	}
+}

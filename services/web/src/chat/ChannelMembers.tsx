@@ -16,6 +16,7 @@ import { Status } from "../ui/states";
 import { openAddPeople, setChannelRole } from "./channelDialogs";
 
 const maxRows = 50;
+const ranks = ["owner", "admin", "member", "bot", "guest"];
 
 export const openChannelMembers = (id: string) => openDialog("Channel members", <ChannelMembers id={id} />);
 
@@ -31,11 +32,11 @@ function ChannelMembers({ id }: { id: string }) {
     tellApart(people).sort((a, b) => seniority(b) - seniority(a) || byName(a, b)),
     filter,
   );
-  const editable = channel.type !== "direct" && !channel.archived;
+  const editable = channel.type !== "direct";
   return (
     <Stack gap="sm">
       <NameFilter value={filter} onChange={setFilter} />
-      {editable && !isGuest && (role || !channel.closed) && (
+      {editable && !channel.archived && !isGuest && (role || !channel.closed) && (
         <Button variant="default" leftSection={<UserPlus />} onClick={() => openAddPeople(channel)}>
           Add people
         </Button>
@@ -77,9 +78,11 @@ function MemberMenu({ channel, person, isOwner }: { channel: Channel; person: Pr
   const current = channel.members[person.pubkey];
   const owners = Object.values(channel.members).filter((role) => role === "owner").length;
   if (current === "owner" && (!isOwner || owners === 1)) return null;
-  const roles = ["owner", "admin", "member", "guest"].filter(
-    (role) => role !== current && (isOwner || role !== "owner"),
-  );
+  // An archived channel allows only demotions.
+  const highest = channel.archived ? ranks.indexOf(current ?? "") : 0;
+  const roles = ranks
+    .slice(highest)
+    .filter((role) => role !== current && role !== "bot" && (isOwner || role !== "owner"));
   return (
     <Menu width={200}>
       <Menu.Target>

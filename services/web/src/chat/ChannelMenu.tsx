@@ -19,6 +19,7 @@ import {
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
 import { openChannelLevel } from "../notifications/channelLevel";
+import { me } from "../relay/session";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
 import { setLevel, useMuted } from "../state/mute";
@@ -43,6 +44,10 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
   const muted = useMuted(channel.id);
   const manages = isManager(role);
   const isGuest = useIsGuest();
+  // The last owner cannot leave, and an archived channel cannot be handed over.
+  const isLastOwner = !Object.entries(channel.members).some(
+    ([key, held]) => held === "owner" && key !== me(),
+  );
   const editable = channel.type !== "direct" && !channel.archived;
   return (
     <Menu width={220}>
@@ -95,7 +100,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
             Incoming webhooks
           </Menu.Item>
         )}
-        {editable && channel.joined && (
+        {channel.type !== "direct" && channel.joined && !(channel.archived && isLastOwner) && (
           <Menu.Item leftSection={<DoorOpen />} onClick={() => confirmLeave(channel)}>
             Leave channel
           </Menu.Item>
@@ -113,7 +118,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
             Unarchive channel
           </Menu.Item>
         )}
-        {editable && role === "owner" && (
+        {channel.type !== "direct" && role === "owner" && (
           <Menu.Item leftSection={<Trash2 />} data-tone="bad" onClick={() => confirmDeleteChannel(channel)}>
             Delete channel
           </Menu.Item>

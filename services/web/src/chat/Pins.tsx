@@ -15,7 +15,7 @@ async function setPinned(channel: Channel, id: string, pinned: boolean) {
 export function PinButton({ channel, id }: { channel: Channel; id: string }) {
   const mayPin = useManages(channel) || channel.type === "direct";
   const pinned = channel.pins.some(([, value]) => value === id);
-  if (!mayPin || channel.archived) return null;
+  if (!mayPin || (channel.archived && !pinned)) return null;
   return (
     <IconButton
       icon={pinned ? PinOff : Pin}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 )
@@ -51,4 +52,20 @@ func TestOpenHistory_RequiresReadAccess(t *testing.T) {
 		_, err := f.OpenHistory(t.Context(), hook.Community, hook.Workflow, reader)
 		require.ErrorIs(t, err, tt.want, name)
 	}
+}
+
+func TestSuspend_OnlyDisablesInArchivedChannel(t *testing.T) {
+	f := newFixture(t)
+	hook := f.create("on: webhook", "{id: wait, action: delay, duration: 1h}")
+	run := f.trigger(hook)
+	admin := nostrtest.PubKey("admin")
+	f.exec(`INSERT INTO ingest.channel_members SELECT community_id, id, $1, 'admin' FROM ingest.channels`, admin[:])
+	f.exec(`UPDATE ingest.channels SET archived_at = now()`)
+
+	stranger := f.open(hook, nostrtest.PubKey("stranger"))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(stranger.Suspend(t.Context(), true)))
+	require.NoError(t, f.open(hook, admin).Suspend(t.Context(), true))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(f.open(hook, admin).Suspend(t.Context(), false)))
+	_, err := f.open(hook, admin).Cancel(t.Context(), run)
+	require.NoError(t, err)
 }

@@ -22,7 +22,10 @@ const (
 	// then the oldest, so that a copy cannot take the place of the original.
 	sqlOpenHistory = `
 SELECT d.key, d.h, d.suspended, d.owner = $3 AS is_owner,
-    workflow.channel_role($1, d.channel_id, $3, true) AS role,
+    workflow.channel_role($1, d.channel_id, $3, false) AS role,
+    workflow.channel_role($1, d.channel_id, $3, true) IS NOT NULL AS can_write,
+    EXISTS (SELECT FROM workflow.webhook_channels c
+        WHERE c.community_id = $1 AND c.id = d.channel_id AND c.archived) AS archived,
     EXISTS (SELECT FROM workflow.channel_moderators m
         WHERE m.community_id = $1 AND m.channel_id = d.channel_id AND m.pubkey = $3) AS moderates
 FROM workflow.live_definitions d
@@ -62,24 +65,24 @@ type History struct {
 	isOwner   bool // of the workflow
 	isAdmin   bool // of its channel, and able to write there
 	manages   bool // isAdmin, or a moderator of the community who can write there
+	mayStop   bool // manages, or would if the channel were not archived
 }
 
 // OpenHistory returns ErrNotFound unless user can read the workflow's channel.
 func (e *Engine) OpenHistory(ctx context.Context, community int64, id uuid.UUID, user nostr.PubKey) (*History, error) {
 	h := &History{engine: e, id: id, user: user, community: community}
-	var role *string // nil if the user cannot write to the channel
-	var moderates bool
+	var role string
+	var canWrite, archived, moderates bool
 	err := e.db.QueryRow(ctx, sqlOpenHistory, community, id, user[:]).
-		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role, &moderates)
+		Scan(&h.key, &h.channel, &h.suspended, &h.isOwner, &role, &canWrite, &archived, &moderates)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, ErrNotFound
 	} else if err != nil {
 		return nil, fmt.Errorf("read workflow: %w", err)
 	}
-	if role != nil {
-		h.isAdmin = workflow.IsAdmin(*role)
-		h.manages = h.isAdmin || moderates
-	}
+	h.isAdmin = canWrite && workflow.IsAdmin(role)
+	h.mayStop = (canWrite || archived) && (workflow.IsAdmin(role) || moderates)
+	h.manages = canWrite && h.mayStop
 	return h, nil
 }
 
@@ -171,7 +174,7 @@ func (h *History) Approvals(ctx context.Context, id uuid.UUID) (list workflow.Ap
 // Cancel cancels a run and returns it. A step that is in flight may still take effect. Canceling a
 // run twice succeeds, but canceling a completed or failed run is a fault.Exists error.
 func (h *History) Cancel(ctx context.Context, id uuid.UUID) (workflow.Run, error) {
-	if !h.isOwner && !h.manages {
+	if !h.isOwner && !h.mayStop {
 		return workflow.Run{}, fault.New(fault.Restricted, "only the workflow's owner and channel admins may cancel runs")
 	}
 	for {

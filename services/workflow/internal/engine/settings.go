@@ -45,7 +45,7 @@ func (h *History) State(ctx context.Context) (workflow.State, error) {
 // admin of the channel or the community. While the workflow is suspended, its runs are canceled when
 // they next advance.
 func (h *History) Suspend(ctx context.Context, suspended bool) error {
-	if !h.manages {
+	if !h.mayStop || !suspended && !h.manages {
 		return fault.New(fault.Restricted, "only channel admins may disable or enable a workflow")
 	}
 	action := "workflow.enabled"
