@@ -231,6 +231,18 @@ media:
     # -- Storage class of the volume. Empty uses the cluster's default.
     storageClassName: ""
 
+outgoing:
+  # -- URL of an HTTP proxy for sign-in, push, webhooks, mirrored files and S3, such as http://proxy:3128.
+  proxy: ""
+  # -- Secret whose url entry replaces proxy, for a URL with a password.
+  proxySecret: ""
+  # -- Hosts, domains and CIDR prefixes to reach without the proxy.
+  noProxy: [.svc, .cluster.local, 169.254.0.0/16]
+  # -- ConfigMap with additional certificate authorities for those connections and for SMTP, in PEM format.
+  caConfigMap: ""
+  # -- Entry that holds the certificates.
+  caKey: ca.crt
+
 email:
   # -- Secret with the SMTP server's URL, such as smtp://USER:PASSWORD@HOST. If empty, no email is sent.
   existingSecret: ""
@@ -376,6 +388,8 @@ networkPolicy:
   smtpEgress: [{ports: [{port: 465}, {port: 587}]}]
   # -- Egress rules that let media reach S3 and the servers that it mirrors files from.
   mediaEgress: [{ports: [{port: 80}, {port: 443}]}]
+  # -- Egress rules that let ingest, workflow, media and backups reach outgoing.proxy, if it is set.
+  proxyEgress: [{ports: [{port: 3128}, {port: 8080}]}]
   # -- Container port of the cluster's DNS pods.
   dnsPort: 53
   # -- Additional egress rules for components, Jobs and helm test, such as for a trace collector.

@@ -43,7 +43,7 @@ func (r *Reporter) GetStatus(ctx context.Context, req *statusv1.GetStatusRequest
 		byID = r.collect(ctx, req)
 	}
 	if _, ok := byID[r.id]; !ok {
-		own := r.report(ctx, req.GetDiagnose())
+		own := r.report(ctx, req)
 		if r.bus.Connected() {
 			own.Findings = append(own.Findings, label("nats", Error("NATS did not deliver the status request",
 				`Run this release's "apiary auth keygen" and reload NATS with the new nats-users.conf.`))...)
@@ -58,6 +58,9 @@ func (r *Reporter) GetStatus(ctx context.Context, req *statusv1.GetStatusRequest
 	resp := &statusv1.GetStatusResponse{}
 	for _, reply := range replies {
 		resp.Replicas = append(resp.Replicas, reply.GetReplica())
+		if reply.GetEmailSent() {
+			resp.EmailsSent++
+		}
 		if len(resp.GetConsumers()) == 0 {
 			resp.Consumers = reply.GetConsumers() // every ingest replica reports the whole cluster
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
+	"github.com/apiary-relay/apiary/pkg/safehttp"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 )
 
@@ -35,6 +36,9 @@ const (
 	// unresponsive is the state in an acknowledgment. The report replaces it.
 	unresponsive = "unresponsive"
 )
+
+// EmailCheck is the check name of the findings about a test email.
+const EmailCheck = "email"
 
 // Keys of Replica.Stats. Processed is a counter and the others are gauges.
 const (
@@ -68,6 +72,8 @@ type Reporter struct {
 	Checks map[string]admin.Check
 	// Probes holds the replica's diagnostics, by check name.
 	Probes map[string]Probe
+	// SendEmail, if set, sends a test message to an address. from names the replica.
+	SendEmail func(ctx context.Context, to, from string) error
 	// Settings holds values that must be equal on all replicas that have them. Do not add secrets.
 	Settings map[string]string
 	// Consumers, if set, returns the progress of the commit log consumers.
@@ -100,7 +106,7 @@ func (r *Reporter) Run(ctx context.Context, ready func()) error {
 		}
 		to := subject.StatusReply(m.Subject)
 		if r.send(ctx, to, &statusv1.Report{Replica: r.identify(unresponsive)}) == nil {
-			reports.TryGo(func() error { return r.send(ctx, to, r.report(ctx, req.GetDiagnose())) })
+			reports.TryGo(func() error { return r.send(ctx, to, r.report(ctx, &req)) })
 		}
 	}, func(context.Context) {})
 	_ = reports.Wait() // the collector shows a lost report as unresponsive
@@ -125,7 +131,7 @@ func (r *Reporter) identify(state string) *statusv1.Replica {
 	}
 }
 
-func (r *Reporter) report(ctx context.Context, diagnose bool) *statusv1.Report {
+func (r *Reporter) report(ctx context.Context, req *statusv1.GetStatusRequest) *statusv1.Report {
 	replica := r.identify("ready")
 	replica.Stats = r.readStats()
 	if r.Health != nil {
@@ -140,11 +146,35 @@ func (r *Reporter) report(ctx context.Context, diagnose bool) *statusv1.Report {
 	if r.Consumers != nil {
 		report.Consumers = r.Consumers()
 	}
-	if diagnose {
-		report.Findings = r.diagnose(ctx)
-		report.Settings = r.Settings
+	if !req.GetDiagnose() {
+		return report
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var sending sync.WaitGroup
+	var sendErr error
+	if req.GetEmail() != "" && r.SendEmail != nil {
+		sending.Go(func() {
+			sendErr = r.SendEmail(ctx, req.GetEmail(), Name(replica))
+			report.EmailSent = sendErr == nil
+		})
+	}
+	report.Findings = r.diagnose(ctx)
+	report.Settings = r.Settings
+	sending.Wait()
+	if sendErr != nil {
+		report.Findings = append(report.Findings, label(EmailCheck, Error("the test email was not sent: "+sendErr.Error(),
+			"Check the address, --workflow.smtp-url and --workflow.smtp-from, and that the server relays for this host."))...)
 	}
 	return report
+}
+
+// ProbeProxies is the Probe of the services that send requests through package safehttp.
+func ProbeProxies(ctx context.Context) (findings []*Finding, _ error) {
+	if err := safehttp.CheckProxies(ctx); err != nil {
+		findings = append(findings, Error(err.Error(), "Check the variable, and that the service may connect to the proxy."))
+	}
+	return findings, nil
 }
 
 func (r *Reporter) readStats() map[string]float64 {
@@ -168,8 +198,6 @@ func (r *Reporter) readStats() map[string]float64 {
 
 // diagnose runs all probes and dependency checks concurrently.
 func (r *Reporter) diagnose(ctx context.Context) []*Finding {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	checks := slices.Collect(maps.Keys(r.Checks))
 	probes := slices.Collect(maps.Keys(r.Probes))
 	down := make([][]*Finding, len(checks))

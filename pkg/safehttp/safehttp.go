@@ -3,6 +3,10 @@
 //
 // The check runs in the dialer, which resolves the host once and connects to the addresses it has
 // checked. Redirects and DNS rebinding therefore cannot bypass it.
+//
+// Clients use the proxy in HTTPS_PROXY or HTTP_PROXY, except for the hosts in NO_PROXY, and also trust
+// the certificate authorities in SSL_CERT_FILE. The proxy is given the checked address. It resolves only
+// the names that the operator or the program has listed (ADR 102).
 package safehttp
 
 import (
@@ -12,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -40,14 +45,24 @@ type Config struct {
 	// Allow lists internal destinations that the operator permits on any port: host names, IP
 	// addresses and CIDR prefixes.
 	Allow []string
+	// AllowFlag is the setting that Allow comes from. Errors name it.
+	AllowFlag string
+	// VendorDomains lists domains whose DNS records no user can change. A proxy is given their hosts by
+	// name, including those of subdomains.
+	VendorDomains []string
 }
 
-// New returns a client that connects only to public and allow-listed addresses. It ignores proxy
-// environment variables, because a proxy would resolve the host itself.
+// New returns a client that connects only to public and allow-listed addresses. It returns an error
+// for an invalid allow list, proxy or CA bundle.
 func New(cfg Config) (*http.Client, error) {
+	proxy, err := readEnvironment()
+	if err != nil {
+		return nil, err
+	}
 	return newClient(cfg, &dialer{
 		lookup: net.DefaultResolver.LookupNetIP,
 		dial:   (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		proxy:  proxy,
 	})
 }
 
@@ -57,9 +72,11 @@ func newClient(cfg Config, d *dialer) (*http.Client, error) {
 	}
 	for _, entry := range cfg.Allow {
 		if err := d.allow(entry); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%s: %w", cfg.AllowFlag, err)
 		}
 	}
+	d.allowFlag = cfg.AllowFlag
+	d.vendorDomains = cfg.VendorDomains
 	return &http.Client{
 		Timeout: cfg.Timeout,
 		Transport: &transport{maxBytes: cfg.MaxResponseBytes, Transport: &http.Transport{
@@ -79,6 +96,9 @@ func newClient(cfg Config, d *dialer) (*http.Client, error) {
 	}, nil
 }
 
+// schemeKey is the context key of a request's URL scheme, which selects the proxy.
+type schemeKey struct{}
+
 // transport limits the size of response bodies.
 type transport struct {
 	*http.Transport
@@ -86,7 +106,7 @@ type transport struct {
 }
 
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := t.Transport.RoundTrip(req)
+	resp, err := t.Transport.RoundTrip(req.WithContext(context.WithValue(req.Context(), schemeKey{}, req.URL.Scheme)))
 	if err != nil {
 		return nil, err
 	}
@@ -102,6 +122,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 type dialer struct {
 	lookup          func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	dial            func(ctx context.Context, network, address string) (net.Conn, error)
+	proxy           proxyFunc
+	allowFlag       string
+	vendorDomains   []string
 	allowedHosts    []string
 	allowedPrefixes []netip.Prefix
 }
@@ -125,6 +148,38 @@ func (d *dialer) dialContext(ctx context.Context, network, address string) (net.
 	if err != nil {
 		return nil, err
 	}
+	scheme, _ := ctx.Value(schemeKey{}).(string)
+	proxy, err := d.proxy(&url.URL{Scheme: scheme, Host: address})
+	if err != nil {
+		return nil, err
+	}
+	if proxy == nil {
+		return d.dialChecked(ctx, host, port, func(address string) (net.Conn, error) {
+			return d.dial(ctx, network, address)
+		})
+	}
+	if d.isListed(normalizeHost(host)) {
+		return d.tunnel(ctx, proxy, address)
+	}
+	conn, err := d.dialChecked(ctx, host, port, func(address string) (net.Conn, error) {
+		return d.tunnel(ctx, proxy, address)
+	})
+	if e, ok := errors.AsType[*connectError](err); ok && e.needsName && d.allowFlag != "" {
+		e.text += fmt.Sprintf("; to let the proxy resolve %s, an operator can list it in %s", host, d.allowFlag)
+	}
+	return conn, err
+}
+
+// isListed reports whether the operator or the program has vouched for a normalized host name.
+func (d *dialer) isListed(host string) bool {
+	return slices.Contains(d.allowedHosts, host) || isHostName(host) &&
+		slices.ContainsFunc(d.vendorDomains, func(domain string) bool { return strings.HasSuffix("."+host, "."+domain) })
+}
+
+// dialChecked resolves host, checks all of its addresses, and dials them until one answers.
+func (d *dialer) dialChecked(
+	ctx context.Context, host, port string, dial func(address string) (net.Conn, error),
+) (net.Conn, error) {
 	addrs, err := d.resolve(ctx, host)
 	if err != nil {
 		return nil, err
@@ -134,7 +189,7 @@ func (d *dialer) dialContext(ctx context.Context, network, address string) (net.
 	}
 	for _, addr := range addrs {
 		var conn net.Conn
-		if conn, err = d.dial(ctx, network, net.JoinHostPort(addr.Unmap().String(), port)); err == nil {
+		if conn, err = dial(net.JoinHostPort(addr.Unmap().String(), port)); err == nil {
 			return conn, nil
 		}
 	}
@@ -152,7 +207,7 @@ func (d *dialer) resolve(ctx context.Context, host string) ([]netip.Addr, error)
 	addrs, err := d.lookup(ctx, "ip", host)
 	if err != nil || len(addrs) == 0 {
 		// The resolver's error is dropped because it contains the DNS server's internal address.
-		return nil, fmt.Errorf("cannot resolve host %q", host)
+		return nil, &connectError{text: fmt.Sprintf("cannot resolve host %q", host), needsName: true}
 	}
 	return addrs, nil
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http/httpproxy"
 )
 
 const (
@@ -44,7 +45,7 @@ func newFakeNetwork(t *testing.T, allow ...string) *fakeNetwork {
 	}
 	cfg := Config{Timeout: time.Minute, MaxResponseBytes: maxBytes, MaxRedirects: 2, Allow: allow}
 	var err error
-	n.client, err = newClient(cfg, &dialer{lookup: n.lookup, dial: dial})
+	n.client, err = newClient(cfg, &dialer{lookup: n.lookup, dial: dial, proxy: new(httpproxy.Config).ProxyFunc()})
 	require.NoError(t, err)
 	return n
 }

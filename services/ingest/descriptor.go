@@ -83,6 +83,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			env.Checks["relay-key"] = s.relayKeys.Check
 			env.Status.Probes = diagnose.Probes(database.Pool(env), env.Bus, cfg.PresenceReplicas)
 			env.Status.Probes["sign-in"] = s.login.Probe
+			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Consumers = s.metrics.consumers
 			return s, nil
 		},

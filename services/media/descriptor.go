@@ -39,6 +39,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			env.Checks["object-store"] = s.checkObjectStore
 			env.Status.Probes["object-store"] = s.probeObjectStore
 			env.Status.Probes["disk"] = s.probeDisk
+			env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 			env.Status.Settings["media.s3.bucket"] = cfg.S3.Bucket
 			return s, nil
 		},

@@ -65,7 +65,9 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 	}
 	if smtp != nil {
 		env.Status.Probes["smtp"] = probeSMTP(smtp)
+		env.Status.SendEmail = smtp.SendTest
 	}
+	env.Status.Probes["outgoing"] = clusterstatus.ProbeProxies
 	env.Status.Settings["workflow.smtp-from"] = cfg.SMTPFrom
 	notifier, err := notify.New(notify.Config{PushAllow: cfg.PushAllow}, notify.Deps{
 		DB: db, Identities: ingestv1.NewIdentityServiceClient(env.Peers["ingest"]), Mailer: smtp,

@@ -32,15 +32,30 @@ import (
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
-// smtpServer prints its port, and delivers to the maildir in its argument until its input ends.
+// smtpServer prints its port, and delivers to the maildir in its argument until its input ends. Like
+// Postfix, it answers RCPT with all of its objections. It refuses relay@ twice.
 const smtpServer = `
 import asyncio, sys
 from aiosmtpd.handlers import Mailbox
 from aiosmtpd.smtp import SMTP
 
+class Strict(Mailbox):
+    denials = 2
+
+    async def handle_RCPT(self, server, session, envelope, address, options):
+        if session.host_name != "relay.example":
+            return "504 5.5.2 Helo command rejected: need fully-qualified hostname"
+        if address.startswith("nobody@"):
+            return f"550 5.1.1 <{address}>: User unknown"
+        if address.startswith("relay@") and self.denials > 0:
+            self.denials -= 1
+            return f"554 5.7.1 <{address}>: Relay access denied"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+
 async def main():
     loop = asyncio.get_running_loop()
-    handler = Mailbox(sys.argv[1])
+    handler = Strict(sys.argv[1])
     server = await loop.create_server(lambda: SMTP(handler, hostname="localhost"), "127.0.0.1", 0)
     print(server.sockets[0].getsockname()[1], flush=True)
     await loop.run_in_executor(None, sys.stdin.read)
@@ -149,6 +164,8 @@ func TestNotifications_Email(t *testing.T) {
 		"verification": testEmailVerification,
 		"claim":        testEmailClaimsImports,
 		"provider":     testEmailFromProvider,
+		"refusals":     testEmailRefusals,
+		"doctor":       testEmailFromDoctor,
 		"spam":         testEmailLimits,
 	} {
 		t.Run(name, func(t *testing.T) { test(&emailFixture{newNotifyFixture(t, c), inbox}) })
@@ -175,6 +192,32 @@ func awaitDiagnosis(t *testing.T, c *e2e.Cluster, want string) {
 		}
 		require.Regexp(ct, want, problem)
 	}, time.Minute, 100*time.Millisecond)
+}
+
+func testEmailRefusals(f *emailFixture) {
+	require.NotEmpty(f, f.requestCode("relay@example.com"), "the operator's fault must be retried")
+	f.must(notify.For(f.sam).SetEmail(f.Context(), "nobody@example.com"))
+	require.Empty(f, f.deliver("email_code"), "an unknown recipient must end the job")
+}
+
+func testEmailFromDoctor(f *emailFixture) {
+	conn, err := f.c.Dial("operator", "ingest")
+	require.NoError(f, err)
+	defer conn.Close()
+	send := func(to string) (sent int, problems string) {
+		resp, err := statusv1.NewStatusServiceClient(conn).GetStatus(f.Context(),
+			&statusv1.GetStatusRequest{Diagnose: true, Email: to})
+		require.NoError(f, err)
+		return int(resp.GetEmailsSent()), fmt.Sprint(resp.GetFindings())
+	}
+	sent, problems := send("nobody@example.com")
+	require.Zero(f, sent)
+	require.Contains(f, problems, "5.1.1 <RECIPIENT>: User unknown")
+	sent, _ = send("olga@example.com")
+	emails := f.deliver("digest")
+	require.NotEmpty(f, emails)
+	require.Len(f, emails, sent)
+	require.Equal(f, "olga@example.com", emails[0].Get("X-RcptTo"))
 }
 
 func testEmailDigest(f *emailFixture) {

@@ -441,7 +441,7 @@ func testPushProviderErrors(f *notifyFixture) {
 	f.must(notify.For(f.sam).AddDevice(f.Context(), internal))
 	f.mention("blocked")
 	f.requirePushes()
-	require.Empty(f, devices())
+	require.True(f, devices()[0].Failing, "the device must stay, in case the operator's allow list is incomplete")
 }
 
 func testPushDevices(f *notifyFixture) {

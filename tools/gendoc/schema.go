@@ -95,6 +95,9 @@ var overrides = map[string]object{
 	"restore.extraArgs":            listOf(typed("string", object{})),
 	"backup.activeDeadlineSeconds": count, "backup.overdueHours": count,
 
+	"outgoing.proxySecret": secret, "outgoing.noProxy": listOf(typed("string", object{})),
+	"networkPolicy.proxyEgress": objectList,
+
 	"email.existingSecret": secret, "networkPolicy.smtpEgress": objectList,
 	"media.s3.existingSecret": secret, "networkPolicy.mediaEgress": objectList,
 	"networkPolicy.workflowEgress": objectList,

@@ -34,7 +34,29 @@ media: {port: 7406, protocol: grpc, postgres: true, nats: true, calls: [ingest],
 {{- define "apiary.settings" -}}
 {{- $s := mergeOverwrite (deepCopy .root.Values.defaults) (deepCopy (index .root.Values .name)) -}}
 {{- if eq .name "media" }}{{ include "apiary.mediaStorage" (dict "root" .root "settings" $s) }}{{ end -}}
+{{- if has .name (list "ingest" "workflow" "media") }}{{ include "apiary.outgoing" (dict "root" .root "settings" $s) }}{{ end -}}
 {{- toYaml $s -}}
+{{- end -}}
+
+{{- /* Adds the proxy and the certificate authorities to the settings of a pod that makes outgoing
+requests. Arguments: root, settings. */ -}}
+{{- define "apiary.outgoing" -}}
+{{- $s := .settings -}}
+{{- $o := .root.Values.outgoing -}}
+{{- $env := list -}}
+{{- if or $o.proxy $o.proxySecret -}}
+{{- $source := dict "value" $o.proxy -}}
+{{- with $o.proxySecret }}{{ $source = dict "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "url")) }}{{ end -}}
+{{- range list "HTTPS_PROXY" "HTTP_PROXY" }}{{ $env = append $env (merge (dict "name" .) $source) }}{{ end -}}
+{{- $env = append $env (dict "name" "NO_PROXY" "value" (join "," $o.noProxy)) -}}
+{{- end -}}
+{{- with $o.caConfigMap -}}
+{{- $env = append $env (dict "name" "SSL_CERT_FILE" "value" (printf "/etc/apiary/ca/%s" $o.caKey)) -}}
+{{- $_ := set $s "extraVolumes" (append (default list $s.extraVolumes) (dict "name" "outgoing-ca" "configMap" (dict "name" .))) -}}
+{{- $mount := dict "name" "outgoing-ca" "mountPath" "/etc/apiary/ca" "readOnly" true -}}
+{{- $_ := set $s "extraVolumeMounts" (append (default list $s.extraVolumeMounts) $mount) -}}
+{{- end -}}
+{{- $_ := set $s "extraEnv" (concat $env (default list $s.extraEnv)) -}}
 {{- end -}}
 
 {{- /* Adds the data volume and the S3 configuration to media's settings. Without a bucket, the files
@@ -263,6 +285,12 @@ podSelector:
 {{- $port := .Values.networkPolicy.dnsPort -}}
 - ports: [{port: {{ $port }}, protocol: UDP}, {port: {{ $port }}, protocol: TCP}]
 {{- end -}}
+{{- define "apiary.proxyEgress" -}}
+{{- if and (or .Values.outgoing.proxy .Values.outgoing.proxySecret) .Values.networkPolicy.proxyEgress }}
+{{- toYaml .Values.networkPolicy.proxyEgress }}
+{{- end }}
+{{- end -}}
+
 {{- define "apiary.extraEgress" -}}
 {{- with .Values.networkPolicy.extraEgress }}
 {{- toYaml . }}

@@ -25,6 +25,9 @@ spec:
     {{- with $p.mediaEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+    {{- with include "apiary.proxyEgress" . }}
+    {{- . | nindent 4 }}
+    {{- end }}
     {{- with include "apiary.extraEgress" . }}
     {{- . | nindent 4 }}
     {{- end }}

@@ -58,6 +58,9 @@ spec:
     {{- if and (eq $name "media") $p.mediaEgress }}
     {{- toYaml $p.mediaEgress | nindent 4 }}
     {{- end }}
+    {{- with and (has $name (list "ingest" "workflow" "media")) (include "apiary.proxyEgress" $) }}
+    {{- . | nindent 4 }}
+    {{- end }}
     {{- if $component.postgres }}
     {{- include "apiary.postgresEgress" (dict "root" $) | nindent 4 }}
     {{- end }}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/buildinfo"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
@@ -81,7 +82,7 @@ func (c *Bundle) parts(ctx context.Context) []part {
 			return fmt.Appendf(nil, "apiary %s\n%s/%s\n", buildinfo.Read(), runtime.GOOS, runtime.GOARCH), nil
 		}},
 		{"doctor.json", func() ([]byte, error) {
-			resp, err := c.status(ctx, true)
+			resp, err := c.status(ctx, &statusv1.GetStatusRequest{Diagnose: true})
 			if err != nil {
 				return nil, err
 			}

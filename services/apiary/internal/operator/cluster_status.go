@@ -44,9 +44,11 @@ func (t *target) with(do func(*Directory) error) error {
 	})
 }
 
-func (t *target) status(ctx context.Context, diagnose bool) (resp *statusv1.GetStatusResponse, err error) {
+func (t *target) status(
+	ctx context.Context, req *statusv1.GetStatusRequest,
+) (resp *statusv1.GetStatusResponse, err error) {
 	err = t.with(func(d *Directory) error {
-		resp, err = d.Status(ctx, diagnose)
+		resp, err = d.Status(ctx, req)
 		return err
 	})
 	return resp, err
@@ -60,12 +62,12 @@ type Status struct {
 
 // Run implements command.Command.
 func (c *Status) Run(ctx context.Context, env command.Env) error {
-	previous, err := c.status(ctx, false) // the baseline for rates
+	previous, err := c.status(ctx, &statusv1.GetStatusRequest{}) // the baseline for rates
 	if err != nil {
 		return err
 	}
 	for {
-		current, err := c.status(ctx, false)
+		current, err := c.status(ctx, &statusv1.GetStatusRequest{})
 		switch {
 		case err == nil:
 			if c.Watch && !env.JSON {

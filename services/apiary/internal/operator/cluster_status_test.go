@@ -117,7 +117,7 @@ func TestCommands_HealthyRelay(t *testing.T) {
 	r.proxy(func(*http.Request) {})
 	_, _ = client.Dial(t.Context(), client.Config{URL: r.doctor.Relay}) // the host has no community
 	require.EventuallyWithT(t, func(ct *assert.CollectT) {
-		resp, err := r.doctor.status(t.Context(), true)
+		resp, err := r.doctor.status(t.Context(), &statusv1.GetStatusRequest{Diagnose: true})
 		require.NoError(ct, err)
 		require.Empty(ct, missingServices(resp))
 		for _, f := range resp.GetFindings() {
@@ -142,7 +142,7 @@ func TestCommands_HealthyRelay(t *testing.T) {
 				require.Contains(ct, names, name)
 			}
 		}
-		resp, err := r.doctor.status(t.Context(), false)
+		resp, err := r.doctor.status(t.Context(), &statusv1.GetStatusRequest{})
 		require.NoError(ct, err)
 		for _, replica := range resp.GetReplicas() {
 			require.Positive(ct, replica.GetStats()[clusterstatus.Processed], replica.GetService())
@@ -195,6 +195,9 @@ VALUES ('stopped', 0, 1, now(), 'broken')`)
 			`WARNING audit-key: `,
 			`ERROR settings: media.s3.bucket differs`,
 			`ERROR object-store: .*check s3.access-key`,
+		}},
+		"test email without a server": {func(r *relay) { r.doctor.Email = "olga@example.com" }, []string{
+			`ERROR email: no workflow replica sent the test email\n  Fix: Set --workflow.smtp-url`,
 		}},
 		"untrusted proxy": {func(r *relay) {
 			r.proxy(func(out *http.Request) {

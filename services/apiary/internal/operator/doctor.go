@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/mail"
 	"slices"
 	"strings"
 	"time"
@@ -25,13 +26,17 @@ var errUnhealthy = errors.New("some checks failed")
 type Doctor struct {
 	target `embed:""`
 	Relay  string `help:"Public URL of a community, to also test a connection through your proxy." env:"-" placeholder:"URL"`
+	Email  string `help:"Address to which each workflow replica sends a test email." env:"-" placeholder:"ADDRESS"`
 	Strict bool   `help:"Fail on warnings as well as errors." env:"-"`
 }
 
 // Run implements command.Command.
 func (c *Doctor) Run(ctx context.Context, env command.Env) error {
+	if address, err := mail.ParseAddress(c.Email); c.Email != "" && (err != nil || address.Address != c.Email) {
+		return command.Usagef("--email must be an address, such as you@example.com")
+	}
 	dialErr := c.dialRelay(ctx) // first, so that a gateway sees the proxy's headers
-	resp, err := c.status(ctx, true)
+	resp, err := c.status(ctx, &statusv1.GetStatusRequest{Diagnose: true, Email: c.Email})
 	if err != nil {
 		return err
 	}
@@ -47,6 +52,13 @@ func (c *Doctor) Run(ctx context.Context, env command.Env) error {
 	if missing := missingServices(resp); len(missing) > 0 {
 		addError("replicas", "no response from "+strings.Join(missing, ", "),
 			"Check that each service is running and connected to the same NATS cluster as ingest.")
+	}
+	failed := slices.ContainsFunc(resp.GetFindings(), func(f *statusv1.Finding) bool {
+		return f.GetCheck() == clusterstatus.EmailCheck
+	})
+	if c.Email != "" && resp.GetEmailsSent() == 0 && !failed {
+		addError(clusterstatus.EmailCheck, "no workflow replica sent the test email",
+			"Set --workflow.smtp-url and --workflow.smtp-from, and restart workflow.")
 	}
 	slices.SortStableFunc(resp.GetFindings(), func(a, b *statusv1.Finding) int {
 		return cmp.Compare(b.GetSeverity(), a.GetSeverity())
@@ -81,6 +93,9 @@ func (c *Doctor) print(env command.Env, resp *statusv1.GetStatusResponse) error 
 		for _, line := range append(lines, "") {
 			fmt.Fprintln(&text, command.Printable(line))
 		}
+	}
+	if sent := int(resp.GetEmailsSent()); sent > 0 {
+		fmt.Fprintf(&text, "The SMTP server accepted %s for %s.\n", english.Plural(sent, "test email", ""), c.Email)
 	}
 	data, err := clusterstatus.JSON(resp)
 	if err != nil {

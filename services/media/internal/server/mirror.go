@@ -40,7 +40,7 @@ func (s *server) receiveMirror(_ http.ResponseWriter, r *http.Request, sl *slot)
 	if errors.Is(err, safehttp.ErrBlocked) {
 		return nil, fault.New(fault.Restricted, safehttp.ErrBlocked.Error())
 	} else if err != nil {
-		return nil, &statusError{http.StatusBadGateway, "the origin server could not be reached"}
+		return nil, &statusError{http.StatusBadGateway, "the origin server could not be reached: " + safehttp.Describe(err)}
 	}
 	defer resp.Body.Close()
 	switch {

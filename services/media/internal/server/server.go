@@ -4,7 +4,6 @@ package server
 
 import (
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -70,10 +69,11 @@ type Server struct {
 // New returns a Server.
 func New(cfg Config, deps Deps) (*Server, error) {
 	mirrorClient, err := safehttp.New(safehttp.Config{
-		Timeout: mirrorTimeout, MaxRedirects: maxMirrorRedirects, MaxResponseBytes: cfg.MaxBlobSize, Allow: cfg.MirrorAllow,
+		Timeout: mirrorTimeout, MaxRedirects: maxMirrorRedirects, MaxResponseBytes: cfg.MaxBlobSize,
+		Allow: cfg.MirrorAllow, AllowFlag: "--media.mirror-allow",
 	})
 	if err != nil {
-		return nil, fmt.Errorf("media.mirror-allow: %w", err)
+		return nil, err
 	}
 	s := &server{
 		Deps: deps, cfg: cfg, mirrorClient: mirrorClient,

@@ -109,10 +109,11 @@ func New(cfg Config, deps Deps) (*Engine, error) {
 		limit.Turns(max(int(deps.DB.Config().MaxConns)/2, 1)))
 	var err error
 	e.webhooks, err = safehttp.New(safehttp.Config{
-		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes, Allow: cfg.WebhookAllow,
+		Timeout: webhookTimeout, MaxResponseBytes: maxResponseBytes,
+		Allow: cfg.WebhookAllow, AllowFlag: "--workflow.webhook-allow",
 	})
 	if err != nil {
-		return nil, fmt.Errorf("--workflow.webhook-allow: %w", err)
+		return nil, err
 	}
 	if e.versions, err = lru.New[string, *workflow.Definition](cachedVersions); err != nil {
 		return nil, err

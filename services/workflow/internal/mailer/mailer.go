@@ -4,10 +4,12 @@ package mailer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	netmail "net/mail"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -22,30 +24,43 @@ const (
 	probeTimeout = 4 * time.Second
 )
 
-// ErrRejected means that the server refused the recipient for good.
+// ErrRejected means that the recipient's address does not exist or accepts no mail.
 var ErrRejected = errors.New("the SMTP server rejected the recipient")
 
+// recipientFault matches the replies that blame the recipient's address (RFC 3463, RFC 7505). Servers
+// also answer RCPT with their objections to the client and the sender, which the operator can fix.
+var recipientFault = regexp.MustCompile(`\b5\d\d "?5\.(1\.[1236]|1\.10|2\.1)\b`)
+
+// validQuery matches the query of the server's URL.
+var validQuery = regexp.MustCompile(`^(helo=[A-Za-z0-9.-]+)?$`)
+
 var errURL = errors.New("--workflow.smtp-url must be smtp://, smtps:// or smtp+plain://, " +
-	"followed by [USER:PASSWORD@]HOST[:PORT], with special characters percent-encoded")
+	"followed by [USER:PASSWORD@]HOST[:PORT][?helo=NAME], with special characters percent-encoded")
 
 // Mailer is safe for concurrent use. Each message uses a new connection.
 type Mailer struct {
 	host    string
 	from    *netmail.Address
+	domain  string // of from
 	options []mail.Option
 }
 
 // New returns a Mailer without connecting. The scheme of serverURL selects mandatory STARTTLS (smtp),
-// implicit TLS (smtps) or no TLS (smtp+plain). Errors never contain the URL.
+// implicit TLS (smtps) or no TLS (smtp+plain). Its helo parameter is the name in EHLO, which
+// defaults to the sender's domain. Errors never contain the URL.
 func New(serverURL, from string) (*Mailer, error) {
 	u, err := url.Parse(serverURL)
-	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/")+u.RawQuery+u.Fragment != "" {
+	if err != nil || u.Hostname() == "" || strings.Trim(u.Path, "/")+u.Fragment != "" ||
+		!validQuery.MatchString(u.RawQuery) {
 		return nil, errURL
 	}
 	m := &Mailer{host: u.Hostname()}
 	if m.from, err = netmail.ParseAddress(from); err != nil {
 		return nil, errors.New(`--workflow.smtp-from must be an address, such as "Apiary <apiary@example.com>"`)
 	}
+	m.domain = m.from.Address[strings.LastIndexByte(m.from.Address, '@')+1:]
+	// The library would send the host's name, which in a container is not fully qualified (RFC 5321).
+	m.options = append(m.options, mail.WithHELO(cmp.Or(u.Query().Get("helo"), m.domain)))
 	var defaultPort string
 	switch u.Scheme {
 	case "smtp":
@@ -87,27 +102,41 @@ type Message struct {
 	Unsubscribe string
 }
 
-// Send returns nil once the server has accepted msg. Its errors do not contain the recipient.
-func (m *Mailer) Send(ctx context.Context, msg Message) error {
+// Send returns nil once the server has accepted msg. Its errors quote the server, without the
+// recipient. All but ErrRejected are worth a retry.
+func (m *Mailer) Send(ctx context.Context, msg Message) error { return m.send(ctx, stageTimeout, msg) }
+
+// SendTest sends a message that shows an operator that email works. from names this replica.
+func (m *Mailer) SendTest(ctx context.Context, to, from string) error {
+	return m.send(ctx, probeTimeout, Message{
+		ID: "test." + rand.Text(), To: to, Subject: "Test email from Apiary",
+		Body: `An operator ran "apiary doctor", and ` + from + " sent this email.\n",
+	})
+}
+
+func (m *Mailer) send(ctx context.Context, timeout time.Duration, msg Message) error {
 	out := mail.NewMsg(mail.WithNoDefaultUserAgent())
 	out.FromMailAddress(m.from)
 	out.ToMailAddress(&netmail.Address{Address: msg.To})
 	out.Subject(msg.Subject)
-	out.SetMessageIDWithValue(msg.ID + m.from.Address[strings.LastIndexByte(m.from.Address, '@'):])
+	out.SetMessageIDWithValue(msg.ID + "@" + m.domain)
 	out.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834
 	if msg.Unsubscribe != "" {
 		out.SetListUnsubscribe(msg.Unsubscribe)
 		out.SetListUnsubscribePost()
 	}
 	out.SetBodyString(mail.TypeTextPlain, msg.Body)
-	err := m.session(ctx, stageTimeout, out)
+	err := m.session(ctx, timeout, out)
 	if err == nil || out.IsDelivered() {
 		return nil
 	}
-	if e, ok := errors.AsType[*mail.SendError](err); ok && e.Reason == mail.ErrSMTPRcptTo && e.ErrorCode() >= 500 {
-		return fmt.Errorf("%w with code %d", ErrRejected, e.ErrorCode())
+	recipient := regexp.MustCompile("(?i)" + regexp.QuoteMeta(strings.ToValidUTF8(msg.To, "")))
+	text := recipient.ReplaceAllLiteralString(err.Error(), "RECIPIENT")
+	e, ok := errors.AsType[*mail.SendError](err)
+	if ok && e.Reason == mail.ErrSMTPRcptTo && recipientFault.MatchString(text) {
+		return fmt.Errorf("%w: %s", ErrRejected, text)
 	}
-	return errors.New(strings.ReplaceAll(err.Error(), msg.To, "RECIPIENT"))
+	return errors.New(text)
 }
 
 // Probe connects and logs in, without sending anything.

@@ -21,7 +21,7 @@ import (
 const (
 	// emailDelay is how long a message stays unread before it is mailed, and the time between digests.
 	emailDelay = 15 * time.Minute
-	// mailLease outlasts an SMTP session. It is also the delay after a failed one.
+	// mailLease outlasts an SMTP session. It is also the shortest delay after a failed one.
 	mailLease = time.Minute
 	// maxDigestItems is the number of waiting messages that one digest settles.
 	maxDigestItems = 5000
@@ -142,7 +142,9 @@ func (s *Service) sendDigest(ctx context.Context, job digestArgs, box *mailbox) 
 	var pause time.Duration
 	if len(entries) > 0 {
 		if !s.mail(ctx, box.compose(entries)) {
-			return mailLease, nil
+			// The delay grows with the messages' age, because a refusal can last for days.
+			pause = min(max(time.Since(entries[0].Time)/20, mailLease), emailDelay)
+			return pause, s.record(ctx, job.Community, sqlFinishDigest, job.User[:], [][]byte{}, pause)
 		}
 		pause = emailDelay
 	}

@@ -99,9 +99,12 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 		pairs: limit.NewShares(deps.Meter, "workflow.notification-pairs",
 			limit.Rated(limit.Rate{Per: perPair, PerSecond: pairRate, Burst: pairBurst})),
 	}
-	s.client, err = safehttp.New(safehttp.Config{Timeout: pushTimeout, MaxResponseBytes: 4 << 10, Allow: cfg.PushAllow})
+	s.client, err = safehttp.New(safehttp.Config{
+		Timeout: pushTimeout, MaxResponseBytes: 4 << 10,
+		Allow: cfg.PushAllow, AllowFlag: "--workflow.push-allow", VendorDomains: pushDomains,
+	})
 	if err != nil {
-		return nil, fmt.Errorf("--workflow.push-allow: %w", err)
+		return nil, err
 	}
 	s.outcomes, err = deps.Meter.Int64Counter("apiary_workflow_notifications", metric.WithUnit("{notification}"),
 		metric.WithDescription("Attempts to notify a user, by transport and outcome."))

@@ -143,7 +143,7 @@ func TestHasKeyword_GivesUpOnAKeywordThatFillsTheText(t *testing.T) {
 func TestMailer_RejectsUnsafeSettings(t *testing.T) {
 	for _, url := range []string{
 		"smtp+plain://me:hunter2@mail", "http://me:hunter2@mail", "mail:25",
-		"smtp://me:hunter2@mail:0", "smtp://me:hunter2/@m",
+		"smtp://me:hunter2@mail:0", "smtp://me:hunter2/@m", "smtp://mail?helo=a%0d%0aDATA", "smtp://mail?tls=no",
 	} {
 		_, err := mailer.New(url, "a@example.com")
 		require.Error(t, err, url)

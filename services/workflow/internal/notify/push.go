@@ -6,10 +6,12 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -99,11 +101,11 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return 0, errBusy
 	}
 	defer slot.Release()
-	status, retryAfter, err := s.send(ctx, job, &d)
+	resp, err := s.send(ctx, job, &d)
 	if errors.Is(err, context.Canceled) {
 		return 0, err
 	}
-	outcome := classify(status, err)
+	outcome := classify(resp.status, err)
 	s.count(ctx, viaPush, outcome)
 	switch outcome {
 	case outcomeSent:
@@ -118,17 +120,31 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		err = e.Err // the URL is the device's secret
 	}
 	s.log.InfoContext(ctx, "push service did not accept a notification",
-		slog.String("host", host), slog.Int("status", status), slog.Any("error", err))
+		slog.String("host", host), slog.Int("status", resp.status), slog.String("response", resp.text),
+		slog.Any("error", err))
 	var wait time.Duration
 	if outcome == outcomeFailed {
-		wait = max(retryAfter, min(minBackoff<<min(d.Failures, 16), maxBackoff))
+		wait = max(resp.retryAfter, min(minBackoff<<min(d.Failures, 16), maxBackoff))
 	}
 	return wait, s.record(ctx, job.Community, sqlSetBackoff, job.Device, d.Failures+1, wait)
 }
 
+// pushDomains are those of the push services of Chrome, Firefox, Safari and Edge.
+var pushDomains = []string{"fcm.googleapis.com", "push.services.mozilla.com", "push.apple.com", "notify.windows.com"}
+
+// response is a push service's answer.
+type response struct {
+	status     int
+	retryAfter time.Duration
+	// text is the start of the body, which gives the reason for a refusal.
+	text string
+}
+
 func classify(status int, err error) (outcome string) {
 	switch {
-	case errors.Is(err, safehttp.ErrBlocked), status == http.StatusNotFound, status == http.StatusGone:
+	case errors.Is(err, safehttp.ErrBlocked): // the device stays, because the operator can still allow its host
+		return outcomeRejected
+	case status == http.StatusNotFound, status == http.StatusGone:
 		return outcomeGone
 	case err != nil, status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status >= 500:
 		return outcomeFailed
@@ -138,7 +154,7 @@ func classify(status int, err error) (outcome string) {
 	return outcomeRejected
 }
 
-func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (status int, retryAfter time.Duration, _ error) {
+func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (response, error) {
 	push := api.Push{Tag: job.Message.String(), Timestamp: d.Time.UnixMilli()}
 	push.Title, push.Body = d.render(d.HideText)
 	payload, _ := json.Marshal(push) // it has only strings and a number
@@ -157,11 +173,18 @@ func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (status i
 			Subscriber: contact, VAPIDPublicKey: d.PublicKey, VAPIDPrivateKey: d.PrivateKey,
 		})
 	if err != nil {
-		return 0, 0, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection can be reused
-	return resp.StatusCode, parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()), nil
+	body, _ := io.ReadAll(resp.Body) // all of it, so that the connection can be reused
+	text := string(body)
+	if token := resp.Request.URL.RequestURI(); len(token) > 1 {
+		text = strings.ReplaceAll(text, path.Base(token), "DEVICE") // the URL is the device's secret
+	}
+	return response{
+		status: resp.StatusCode, retryAfter: parseRetryAfter(resp.Header.Get("Retry-After"), time.Now()),
+		text: fmt.Sprintf("%.200s", text),
+	}, nil
 }
 
 // parseRetryAfter returns the delay in a Retry-After header (RFC 9110), up to maxAge, or 0.

@@ -81,7 +81,10 @@ func (Severity) EnumDescriptor() ([]byte, []int) {
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// diagnose makes each replica probe its dependencies and report findings.
-	Diagnose      bool `protobuf:"varint,1,opt,name=diagnose,proto3" json:"diagnose,omitempty"`
+	Diagnose bool `protobuf:"varint,1,opt,name=diagnose,proto3" json:"diagnose,omitempty"`
+	// email is an address to which each replica that has an SMTP server sends a test message. It requires
+	// diagnose.
+	Email         string `protobuf:"bytes,2,opt,name=email,proto3" json:"email,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -123,6 +126,13 @@ func (x *GetStatusRequest) GetDiagnose() bool {
 	return false
 }
 
+func (x *GetStatusRequest) GetEmail() string {
+	if x != nil {
+		return x.Email
+	}
+	return ""
+}
+
 // GetStatusResponse is the merged result of all reports.
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -131,7 +141,9 @@ type GetStatusResponse struct {
 	// consumers are sorted by name. The list is empty if no ingest replica has read the commit log.
 	Consumers []*Consumer `protobuf:"bytes,2,rep,name=consumers,proto3" json:"consumers,omitempty"`
 	// findings has errors first. It is empty unless diagnose was set.
-	Findings      []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
+	// emails_sent is the number of test messages that an SMTP server accepted.
+	EmailsSent    uint32 `protobuf:"varint,4,opt,name=emails_sent,json=emailsSent,proto3" json:"emails_sent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +199,13 @@ func (x *GetStatusResponse) GetFindings() []*Finding {
 	return nil
 }
 
+func (x *GetStatusResponse) GetEmailsSent() uint32 {
+	if x != nil {
+		return x.EmailsSent
+	}
+	return 0
+}
+
 // Report is one replica's reply on NATS.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -197,7 +216,9 @@ type Report struct {
 	// findings holds the results of the sender's probes.
 	Findings []*Finding `protobuf:"bytes,3,rep,name=findings,proto3" json:"findings,omitempty"`
 	// settings holds values that must be equal on all replicas that report them. It has no secrets.
-	Settings      map[string]string `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Settings map[string]string `protobuf:"bytes,4,rep,name=settings,proto3" json:"settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// email_sent is true if the SMTP server accepted the sender's test message.
+	EmailSent     bool `protobuf:"varint,5,opt,name=email_sent,json=emailSent,proto3" json:"email_sent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -258,6 +279,13 @@ func (x *Report) GetSettings() map[string]string {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *Report) GetEmailSent() bool {
+	if x != nil {
+		return x.EmailSent
+	}
+	return false
 }
 
 // Replica is one running instance of a service.
@@ -585,18 +613,23 @@ var File_apiary_status_v1_status_proto protoreflect.FileDescriptor
 
 const file_apiary_status_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapiary/status/v1/status.proto\x12\x10apiary.status.v1\x1a\x1fgoogle/protobuf/timestamp.proto\".\n" +
+	"\x1dapiary/status/v1/status.proto\x12\x10apiary.status.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"D\n" +
 	"\x10GetStatusRequest\x12\x1a\n" +
-	"\bdiagnose\x18\x01 \x01(\bR\bdiagnose\"\xbb\x01\n" +
+	"\bdiagnose\x18\x01 \x01(\bR\bdiagnose\x12\x14\n" +
+	"\x05email\x18\x02 \x01(\tR\x05email\"\xdc\x01\n" +
 	"\x11GetStatusResponse\x125\n" +
 	"\breplicas\x18\x01 \x03(\v2\x19.apiary.status.v1.ReplicaR\breplicas\x128\n" +
 	"\tconsumers\x18\x02 \x03(\v2\x1a.apiary.status.v1.ConsumerR\tconsumers\x125\n" +
-	"\bfindings\x18\x03 \x03(\v2\x19.apiary.status.v1.FindingR\bfindings\"\xaf\x02\n" +
+	"\bfindings\x18\x03 \x03(\v2\x19.apiary.status.v1.FindingR\bfindings\x12\x1f\n" +
+	"\vemails_sent\x18\x04 \x01(\rR\n" +
+	"emailsSent\"\xce\x02\n" +
 	"\x06Report\x123\n" +
 	"\areplica\x18\x01 \x01(\v2\x19.apiary.status.v1.ReplicaR\areplica\x128\n" +
 	"\tconsumers\x18\x02 \x03(\v2\x1a.apiary.status.v1.ConsumerR\tconsumers\x125\n" +
 	"\bfindings\x18\x03 \x03(\v2\x19.apiary.status.v1.FindingR\bfindings\x12B\n" +
-	"\bsettings\x18\x04 \x03(\v2&.apiary.status.v1.Report.SettingsEntryR\bsettings\x1a;\n" +
+	"\bsettings\x18\x04 \x03(\v2&.apiary.status.v1.Report.SettingsEntryR\bsettings\x12\x1d\n" +
+	"\n" +
+	"email_sent\x18\x05 \x01(\bR\temailSent\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x03\n" +

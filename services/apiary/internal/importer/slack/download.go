@@ -54,7 +54,10 @@ type Downloader struct{ client *http.Client }
 
 // NewDownloader returns a downloader that connects only to public addresses.
 func NewDownloader() (*Downloader, error) {
-	client, err := safehttp.New(safehttp.Config{Timeout: downloadTimeout, MaxResponseBytes: maxFileBytes, MaxRedirects: 3})
+	client, err := safehttp.New(safehttp.Config{
+		Timeout: downloadTimeout, MaxResponseBytes: maxFileBytes, MaxRedirects: 3,
+		VendorDomains: []string{"slack.com", "slack-gov.com"},
+	})
 	return &Downloader{client}, err
 }
 

@@ -54,7 +54,7 @@ type discovered struct {
 
 func newDirectory(allowed []string) (*directory, error) {
 	client, err := safehttp.New(safehttp.Config{
-		Timeout: providerTimeout, MaxResponseBytes: maxResponseBytes, Allow: allowed,
+		Timeout: providerTimeout, MaxResponseBytes: maxResponseBytes, Allow: allowed, AllowFlag: "--ingest.sign-in-allow",
 	})
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func describe(err error) string {
 	case mismatch:
 		return "the provider's discovery document names another issuer; check the path and the trailing slash"
 	case unreachable:
-		return "the provider cannot be reached; check its address and certificate"
+		return "the provider cannot be reached: " + safehttp.Describe(err)
 	}
 	return "the provider sent an unexpected response"
 }

@@ -3,7 +3,6 @@ package oidc
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -43,7 +42,7 @@ type Server struct {
 func New(deps Deps) (*Server, error) {
 	providers, err := newDirectory(deps.Allow)
 	if err != nil {
-		return nil, fmt.Errorf("sign-in-allow: %w", err)
+		return nil, err
 	}
 	return &Server{Deps: deps, providers: providers, due: make(chan struct{}, 1)}, nil
 }
