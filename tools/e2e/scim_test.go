@@ -40,6 +40,7 @@ func TestSCIM(t *testing.T) {
 		"Entra's deactivation ends everything": testSCIMDeactivation,
 		"a deleted user cannot sign in":        testSCIMDeletion,
 		"a corrected externalId finds someone": testSCIMMatching,
+		"filters find users and groups":        testSCIMFilters,
 		"groups reach their channels":          testSCIMGroups,
 		"claims fill a group":                  testClaimGroups,
 	} {
@@ -131,6 +132,46 @@ func testSCIMAuthorization(f *scimFixture) {
 	}
 	_, err := f.admin.Provisioning(f.Context())
 	require.ErrorIs(f, err, sdk.ErrDenied)
+}
+
+func testSCIMFilters(f *scimFixture) {
+	ann := f.provision("User", `"userName":"ann","emails":[{"type":"work","value":"Ann@example.com","primary":true},`+
+		`{"type":"home","value":"a].b@example.org"}]`)
+	ben := f.provisionUser("ben")
+	group := f.provision("Group", `"displayName":"Design","members":[{"value":"`+ann+`"}]`)
+	for _, c := range []struct{ path, filter, want string }{
+		{"/Users", `emails[type eq "work"].value eq "ann@example.com"`, ann},
+		{"/Users", `emails[type eq "work" and value eq "ANN@example.com"]`, ann},
+		{"/Users", `emails[primary eq true].value eq "ann@example.com"`, ann},
+		{"/Users", `emails[value eq "a].b@example.org"]`, ann},
+		{"/Users", `emails.value eq "ann@example.com"`, ann},
+		{"/Users", `emails eq "ann@example.com"`, ann},
+		{"/Users", `emails[type eq "home"].value eq "ann@example.com"`, ""},
+		{"/Groups", `id eq "` + group + `" and members eq "` + ann + `"`, group},
+		{"/Groups", `members[value eq "` + ann + `"]`, group},
+		{"/Groups", `id eq "` + group + `" and members[value eq "` + ben + `"]`, ""},
+	} {
+		search, err := json.Marshal(map[string]any{
+			"schemas": []string{"urn:ietf:params:scim:api:messages:2.0:SearchRequest"}, "filter": c.filter,
+		})
+		require.NoError(f, err)
+		for _, response := range []string{
+			f.find(c.path, c.filter), f.scim(http.StatusOK, http.MethodPost, c.path+"/.search", string(search)),
+		} {
+			var page struct{ Resources []struct{ ID string } }
+			require.NoError(f, json.Unmarshal([]byte(response), &page))
+			var found string
+			for _, resource := range page.Resources {
+				found += resource.ID
+			}
+			require.Equal(f, c.want, found, c.filter)
+		}
+	}
+	for _, filter := range []string{
+		`userName eq "a" or userName eq "b"`, `emails[value co "a"]`, `name.givenName eq "a"`,
+	} {
+		f.scim(http.StatusBadRequest, http.MethodGet, "/Users?filter="+url.QueryEscape(filter), "")
+	}
 }
 
 func testSCIMUsers(f *scimFixture) {

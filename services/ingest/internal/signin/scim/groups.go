@@ -39,6 +39,11 @@ CROSS JOIN LATERAL (
     WHERE p.community_id = $1 AND p.id = m.person AND p.user_name IS NOT NULL OFFSET 0) AS p
 WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`
 
+	// Returns the groups of user $2. Indexes: people_scim_id, scim_members_person.
+	sqlGroupsOfUser = `
+SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $1 AND m.person = (
+    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = $2 AND p.user_name IS NOT NULL))`
+
 	// Index: groups_pkey.
 	sqlSaveGroup = `UPDATE ingest.groups SET scim_id = $3, external_id = $4 WHERE community_id = $1 AND handle = $2`
 
@@ -101,6 +106,9 @@ func (g scimGroups) list(ctx context.Context, r txn.Reader, q query) (page []res
 		return nil, 0, errFilter
 	}
 	found, err := findGroups(ctx, r, q.attribute, q.value)
+	if err == nil && q.list != "" {
+		found, err = withMember(ctx, r, found, q)
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -118,6 +126,22 @@ func (g scimGroups) list(ctx context.Context, r txn.Reader, q query) (page []res
 		page = append(page, resource{row.ID, doc})
 	}
 	return page, len(found), nil
+}
+
+// withMember returns the groups that have the member whom q names.
+func withMember(ctx context.Context, r txn.Reader, found []groupRow, q query) ([]groupRow, error) {
+	user, ok := q.element["value"].(string)
+	if !ok || q.list != "members" || len(q.element) > 1 {
+		return nil, errFilter
+	}
+	if !validID(user) {
+		return nil, nil
+	}
+	var handles []string
+	if err := r.Conn.QueryRow(ctx, sqlGroupsOfUser, r.Community, user).Scan(&handles); err != nil {
+		return nil, fmt.Errorf("read user's groups: %w", err)
+	}
+	return slices.DeleteFunc(found, func(row groupRow) bool { return !slices.Contains(handles, row.Handle) }), nil
 }
 
 func (g scimGroups) document(ctx context.Context, r txn.Reader, row groupRow, withMembers bool) (document, error) {

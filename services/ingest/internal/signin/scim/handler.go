@@ -12,7 +12,6 @@ import (
 	"github.com/elimity-com/scim/optional"
 	"github.com/elimity-com/scim/schema"
 	"github.com/google/uuid"
-	"github.com/scim2/filter-parser/v2"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -27,13 +26,6 @@ type document = map[string]any
 type resource struct {
 	ID  string
 	Doc document
-}
-
-// query selects a page of resources. If attribute is not empty, it is a lower-case name, and only
-// the resources in which it equals value are selected.
-type query struct {
-	attribute, value string
-	offset, limit    int
 }
 
 // collection stores one type of resource.
@@ -111,18 +103,18 @@ func (h handler) Get(r *http.Request, id string) (out scim.Resource, err error) 
 	return out, h.server.finish(r, err)
 }
 
-// GetAll implements scim.ResourceHandler. The only filter is one attribute's equality to a string,
-// which is what providers use to find a resource.
+// GetAll implements scim.ResourceHandler. It supports the filters that providers use to find a
+// resource; see query.
 func (h handler) GetAll(r *http.Request, params scim.ListRequestParams) (out scim.Page, err error) {
 	q := query{offset: min(params.StartIndex, maxUsers+1) - 1, limit: params.Count}
 	out.Resources = []scim.Resource{}
-	err = h.server.read(r, func(ctx context.Context, db txn.Reader) (err error) {
+	err = h.server.read(r, func(ctx context.Context, db txn.Reader) error {
 		if params.FilterValidator != nil {
-			if q.attribute, q.value, err = equality(params.FilterValidator.GetFilter()); err != nil {
+			if err := q.add(params.FilterValidator.GetFilter(), ""); err != nil {
 				return err
 			}
 		}
-		if !storable(q.value) || q.attribute == "id" && !validID(q.value) {
+		if q.matchesNothing {
 			return nil
 		}
 		page, total, err := h.store.list(ctx, db, q)
@@ -188,21 +180,6 @@ func (h handler) Delete(r *http.Request, id string) error {
 		}
 		return h.store.drop(ctx, tx, id)
 	}))
-}
-
-var errFilter = badRequest(scimerrors.ScimTypeInvalidFilter,
-	`only filters such as userName eq "name" are supported, on id, externalId, userName or a group's displayName`)
-
-// equality returns the lower-case attribute and the value of a filter of the form `name eq "value"`.
-func equality(e filter.Expression) (attribute, value string, err error) {
-	comparison, ok := e.(*filter.AttributeExpression)
-	if !ok || comparison.Operator != filter.EQ || comparison.AttributePath.SubAttribute != nil {
-		return "", "", errFilter
-	}
-	if value, ok = comparison.CompareValue.(string); !ok {
-		return "", "", errFilter
-	}
-	return strings.ToLower(comparison.AttributePath.AttributeName), value, nil
 }
 
 // storable reports whether Postgres accepts text.

@@ -103,13 +103,14 @@ func patchMatches(
 	blank := document{}
 	matches := func(document) bool { return true }
 	if op.Path.ValueExpression != nil {
-		name, value, err := equality(op.Path.ValueExpression)
-		sub, ok := attribute.SubAttributes().ContainsAttribute(name)
-		if err != nil || !ok {
+		var q query
+		err := q.add(op.Path.ValueExpression, "")
+		sub, ok := attribute.SubAttributes().ContainsAttribute(q.attribute)
+		if err != nil || !ok || q.list != "" {
 			return nil, badRequest(scimerrors.ScimTypeInvalidFilter, `a path's filter must have the form name eq "value"`)
 		}
-		blank[sub.Name()] = value
-		matches = func(item document) bool { return item[sub.Name()] == value }
+		blank[sub.Name()] = q.value
+		matches = func(item document) bool { return item[sub.Name()] == q.value }
 	}
 	if op.Op != scim.PatchOperationRemove && !slices.ContainsFunc(list, matches) {
 		list = append(list, blank)

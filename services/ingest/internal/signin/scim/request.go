@@ -92,6 +92,16 @@ func normalize(r *http.Request) (selection, error) {
 		if json.Unmarshal(body, &search) != nil {
 			return selection{}, errSyntax
 		}
+		if standard := standardFilter(search.Filter); standard != search.Filter {
+			var fields document
+			_ = json.Unmarshal(body, &fields) // it was just parsed
+			fields["filter"] = standard
+			body, _ = json.Marshal(fields)
+		}
+	}
+	if parameters := r.URL.Query(); parameters.Has("filter") {
+		parameters.Set("filter", standardFilter(parameters.Get("filter")))
+		r.URL.RawQuery = parameters.Encode()
 	}
 	if !isSimple(search.Filter) || !isSimple(r.URL.Query().Get("filter")) {
 		return selection{}, errFilter

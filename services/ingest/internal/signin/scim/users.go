@@ -45,6 +45,14 @@ WHERE p.community_id = $1 AND p.user_name IS NOT NULL`
 	// Index: people_external_id.
 	sqlUserByExternalID = selectUsers + ` AND p.external_id = $2`
 
+	// Selects the users who have an email address with the sub-attributes in the JSON array $2, in any case.
+	withEmail = ` AND lower(p.scim_attributes ->> 'emails')::jsonb @> lower($2)::jsonb`
+	// Index: people_scim_id.
+	sqlUsersByEmail = selectUsers + withEmail + ` ORDER BY p.scim_id OFFSET $3 LIMIT $4`
+	// Index: people_scim_id.
+	sqlCountUsersByEmail = `
+SELECT count(*) FROM ingest.people p WHERE p.community_id = $1 AND p.user_name IS NOT NULL` + withEmail
+
 	// Index: people_scim_id.
 	sqlCountUsers = `SELECT count(*) FROM ingest.people WHERE community_id = $1 AND user_name IS NOT NULL`
 
@@ -101,6 +109,9 @@ var (
 type users struct{ groups *groups.Store }
 
 func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, total int, err error) {
+	if q.list != "" {
+		return usersByEmail(ctx, r, q)
+	}
 	if q.attribute == "" {
 		if err := r.Conn.QueryRow(ctx, sqlCountUsers, r.Community).Scan(&total); err != nil {
 			return nil, 0, fmt.Errorf("count users: %w", err)
@@ -117,6 +128,20 @@ func (users) list(ctx context.Context, r txn.Reader, q query) (page []resource, 
 		page = found
 	}
 	return page, len(found), err
+}
+
+func usersByEmail(ctx context.Context, r txn.Reader, q query) (page []resource, total int, err error) {
+	element, err := json.Marshal([]any{q.element})
+	if err != nil || q.list != "emails" || q.attribute != "" {
+		return nil, 0, errFilter
+	}
+	if err := r.Conn.QueryRow(ctx, sqlCountUsersByEmail, r.Community, string(element)).Scan(&total); err != nil {
+		return nil, 0, fmt.Errorf("count users: %w", err)
+	}
+	if total > 0 {
+		page, err = queryUsers(ctx, r, sqlUsersByEmail, r.Community, string(element), q.offset, q.limit)
+	}
+	return page, total, err
 }
 
 func queryUsers(ctx context.Context, r txn.Reader, statement string, args ...any) ([]resource, error) {
