@@ -17,7 +17,9 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/setup-node@v5
-        with: {node-version: 22}
+        with: {node-version: 24}
+      - uses: actions/setup-python@v6
+        with: {python-version: "3.12"}
       - uses: actions/cache@v4
         with:
           path: |

@@ -57,6 +57,8 @@ run() { # RELAYS
 }
 
 (cd tools/interop && npm ci --silent)
+BUZZ_CLIENTS=$(tools/interop/buzz/setup.sh)
+export BUZZ_CLIENTS
 
 export APIARY_MEDIA_MIRROR_ALLOW=127.0.0.1 # the mirror test runs its own origin server
 
@@ -74,6 +76,7 @@ gateways=$(node -e '
 	console.log(state.processes.filter((p) => p.service === "gateway").map((p) => "ws://localhost:" + p.address.split(":").pop()).join(","))
 ' "$data/cluster/cluster.json")
 run "$gateways"
+APIARY_TEST_RELAYS=$gateways npm --prefix "$root/tools/interop" test -- buzz/clients.mjs
 APIARY_TEST_RELAYS="ws://localhost:$port" npm --prefix "$root/tools/interop" test -- nostr-tools.test.mjs
 node tools/interop/chat.mjs "ws://localhost:$port"
 stop cluster
