@@ -72,7 +72,7 @@ test("a mention tags the person who was picked, and nobody else", async ({ owner
 
   await test.step("code and addresses", async () => {
     await say(page, "three `root@Sam` `@Sam` root@Sam @Samuel https://example.com/@Sam\n```\n@channel\n```");
-    expect((await stored(owner, "three")).tags.map(([name]) => name)).toEqual(["h", "nonce"]);
+    expect((await stored(owner, "three")).tags.map(([name]) => name)).toEqual(["h", "syntax", "nonce"]);
   });
 
   await test.step("people with the same name", async () => {

@@ -14,6 +14,7 @@ import { withAttachmentLinks } from "./Attachment";
 import { useChannelLabel } from "./ChannelLabel";
 import { maxTitleLength, withTitle } from "./ForumPost";
 import { editLastMessage } from "./MessageEditor";
+import { chatSyntaxTag } from "./RichText";
 import { hasKeyboard, isComposing, maxTextLength, TextEditor } from "./TextEditor";
 import { emptyDraft, useDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
@@ -34,7 +35,7 @@ export function Composer({ channel, thread }: ComposerProps) {
   const input = useRef<HTMLTextAreaElement>(null);
   const typingSentAt = useRef(0);
   const [draft, update] = useDraft(thread ?? channel.id);
-  const mentions = useMentions(channel, draft);
+  const mentions = useMentions(channel, draft, "chat");
   const uploads = useUploads(input, draft, update);
   const channelLabel = useChannelLabel(channel.id);
   const kind = kindFor({ channel, thread });
@@ -52,7 +53,12 @@ export function Composer({ channel, thread }: ComposerProps) {
     typingSentAt.current = 0;
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
-      const tags = [...threadTags, ...(await mentions.loadTags()), ...draft.files.map(imetaTag)];
+      const tags = [
+        ...threadTags,
+        ...(await mentions.loadTags()),
+        ...draft.files.map(imetaTag),
+        chatSyntaxTag,
+      ];
       await sendMessage(channel.id, content, tags, kind);
     } catch (error) {
       update(({ text, title, files, picked }) => ({
@@ -112,6 +118,7 @@ export function Composer({ channel, thread }: ComposerProps) {
         draft={draft}
         update={update}
         mentions={mentions}
+        syntax="chat"
         multiline={isPost}
         autoFocus={hasKeyboard() && !isPost}
         onSubmit={send}

@@ -22,7 +22,7 @@ import { splitTitle, Votes } from "./ForumPost";
 import { MessageActions } from "./MessageActions";
 import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEditor";
 import { Reactions } from "./Reactions";
-import { RichText, useTagged } from "./RichText";
+import { RichText, syntaxOf, useTagged } from "./RichText";
 import { groups } from "./useMentions";
 
 interface MessageProps {
@@ -140,7 +140,7 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
       {event.kind === Kind.Diff ? (
         <Diff event={event} patch={text} />
       ) : (
-        <RichText text={text} references={references} />
+        <RichText text={text} references={references} syntax={syntaxOf(event)} />
       )}
       {edit && (
         <Text size="xs" c="dimmed" title={formatDateTime(edit.created_at)}>

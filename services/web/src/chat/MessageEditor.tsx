@@ -9,10 +9,11 @@ import type { Channel } from "../state/channels";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
 import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
-import { useTagged } from "./RichText";
+import { syntaxOf, useTagged } from "./RichText";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
+import { focusComposer } from "./useRowFocus";
 
 /** The changes to each message that is being edited. They outlast a row that scrolls out of view. */
 const useEdits = create<Record<string, Partial<Draft> | undefined>>(() => ({}));
@@ -53,11 +54,12 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   const current = edit ?? message;
   const files = attachmentsOf(message);
   const text = withoutAttachmentLinks(current.content, files);
-  const initial = { ...emptyDraft, text, picked: findReferences(text, useTagged(message, edit)) };
+  const syntax = syntaxOf(message);
+  const initial = { ...emptyDraft, text, picked: findReferences(text, useTagged(message, edit), syntax) };
   const draft = { ...initial, ...useEdits((edits) => edits[id]) };
   const update: UpdateDraft = (change) =>
     useEdits.setState((edits) => ({ [id]: { ...edits[id], ...change({ ...initial, ...edits[id] }) } }));
-  const mentions = useMentions(channel, draft);
+  const mentions = useMentions(channel, draft, syntax);
   const content = withAttachmentLinks(draft.text, files);
 
   useEffect(() => {
@@ -69,10 +71,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
   }, [id]);
 
   const close = () => {
-    input.current
-      ?.closest("section")
-      ?.querySelector<HTMLElement>(".composer:not(article *) textarea")
-      ?.focus();
+    focusComposer(input.current);
     useEdits.setState({ [id]: undefined });
   };
 
@@ -101,6 +100,7 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
       draft={draft}
       update={update}
       mentions={mentions}
+      syntax={syntax}
       multiline={message.kind === Kind.ForumPost}
       onSubmit={save}
       onKeyDown={({ key }: KeyboardEvent) => key === "Escape" && close()}

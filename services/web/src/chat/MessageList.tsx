@@ -17,6 +17,7 @@ import { Async, Empty, Loading } from "../ui/states";
 import { KeyNotice } from "./KeyNotice";
 import { Message } from "./Message";
 import { UnreadBar } from "./UnreadBar";
+import { useRowFocus } from "./useRowFocus";
 import { useStickToBottom } from "./useStickToBottom";
 import { rowsOnScreen, useArrival, useViewport } from "./useViewport";
 
@@ -153,6 +154,7 @@ function Rows({
       void history.loadOlder();
   });
 
+  const focus = useRowFocus(scroller, virtualizer, rows);
   const [headings] = useState(() => new Set<string>());
   const items = useMemo(() => layOut(rows, headings, thread, divider), [rows, headings, thread, divider]);
   const renderRow = ({ row, newDay, firstReply, continued }: (typeof items)[number], index: number) => (
@@ -182,17 +184,20 @@ function Rows({
   return (
     <div className="pane">
       <UnreadBar history={history} />
+      {focus.before}
       <div
         ref={scroller}
         className="messages"
         role="log"
         aria-label="Messages"
         aria-live={atEnd ? "polite" : "off"}
+        {...focus.handlers}
       >
-        <Virtualizer ref={virtualizer} data={items} shift={useShift(rows)}>
+        <Virtualizer ref={virtualizer} data={items} shift={useShift(rows)} keepMounted={focus.keepMounted}>
           {renderRow}
         </Virtualizer>
       </div>
+      {focus.after}
       {!atEnd && (
         <Button
           className="jump"
@@ -212,7 +217,7 @@ function Rows({
 /** Stands for the deleted first message of a thread. thread is the path of its replies. */
 function DeletedMessage({ thread }: { thread?: string }) {
   return (
-    <article className="message">
+    <article className="message" tabIndex={-1}>
       <span className="deleted-icon">
         <Trash2 />
       </span>

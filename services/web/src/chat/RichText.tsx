@@ -1,11 +1,11 @@
 import { decode } from "nostr-tools/nip19";
 import { openProfile } from "../account/profile";
-import { type Event, isHex32, tagsNamed, tagValues } from "../relay/events";
+import { type Event, isHex32, tagsNamed, tagValue, tagValues } from "../relay/events";
 import { useChannels } from "../state/channels";
 import { mentionedGroups } from "../state/groups";
 import { useProfiles } from "../state/people";
 import { Markdown } from "../ui/Markdown";
-import { longestFirst, type Reference } from "../ui/markup";
+import { longestFirst, type Reference, type Syntax } from "../ui/markup";
 import { emojiNamed, useEmoji } from "./emoji";
 import { groups, qualifiedMention, type Target } from "./useMentions";
 
@@ -13,6 +13,16 @@ import { groups, qualifiedMention, type Target } from "./useMentions";
 const maxReferences = 50;
 
 const distinct = (text: string, pattern: RegExp) => [...new Set(text.match(pattern))].slice(0, maxReferences);
+
+/** One or more emoji codes that are not part of a name such as a::b::c. */
+const emojiCodes = /(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,40}:)+(?![A-Za-z0-9:])/g;
+
+/** Marks a message that a person typed in this app. */
+export const chatSyntaxTag = ["syntax", "chat"];
+
+/** Returns the syntax of a message and its edits. Programs and other clients write Markdown. */
+export const syntaxOf = (message: Event): Syntax =>
+  tagValue(message, "syntax") === "chat" ? "chat" : "markdown";
 
 /** Returns the key in a NIP-27 link to a profile, or "". */
 function keyOf(link: string): string {
@@ -47,11 +57,17 @@ export function useTagged(message: Event, edit?: Event): Reference[] {
   return references.sort(longestFirst);
 }
 
+interface RichTextProps {
+  text: string;
+  references?: Reference[];
+  syntax?: Syntax;
+}
+
 /** Markdown with emoji codes, NIP-27 profile links, the user's channels and further references. */
-export function RichText({ text, references = [] }: { text: string; references?: Reference[] }) {
+export function RichText({ text, references = [], syntax }: RichTextProps) {
   const links = distinct(text, /nostr:(?:npub|nprofile)1[a-z0-9]+/g).filter((link) => isHex32(keyOf(link)));
   const linked = useProfiles(links.map(keyOf));
-  const codes = distinct(text, /(?<![A-Za-z0-9]):[a-z0-9_+-]{1,40}:/g);
+  const codes = distinct(distinct(text, emojiCodes).join(""), /:[^:]+:/g);
   const emoji = useEmoji(codes.length > 0).data;
   const channels = useChannels().data ?? [];
   const implied: Reference[] = [
@@ -71,6 +87,7 @@ export function RichText({ text, references = [] }: { text: string; references?:
     <Markdown
       text={text}
       references={[...references, ...implied.sort(longestFirst)]}
+      syntax={syntax}
       onPerson={openProfile}
     />
   );

@@ -4,7 +4,7 @@ import { Bold, Code, Eye, Italic, List, Smile, TextQuote } from "lucide-react";
 import { type ChangeEvent, type KeyboardEvent, type ReactNode, type RefObject, useState } from "react";
 import type { Channel } from "../state/channels";
 import { IconButton } from "../ui/actions";
-import { endsInCode, endsInCodeBlock } from "../ui/markup";
+import { endsInCode, endsInCodeBlock, type Syntax } from "../ui/markup";
 import { EmojiButton } from "./EmojiButton";
 import { emojiNamed, useEmoji } from "./emoji";
 import { formatCode, insertText, toggleMarker, togglePrefix } from "./formatting";
@@ -47,6 +47,8 @@ interface TextEditorProps
   update: UpdateDraft;
   /** Without it, only emoji are suggested. */
   mentions?: Mentions;
+  /** How the preview reads the text. */
+  syntax?: Syntax;
   /** Makes Enter start a new line. Ctrl+Enter always submits. */
   multiline?: boolean;
   onSubmit(): void;
@@ -65,6 +67,7 @@ export function TextEditor(props: TextEditorProps) {
     draft,
     update,
     mentions,
+    syntax,
     multiline,
     onSubmit,
     onKeyDown,
@@ -127,7 +130,7 @@ export function TextEditor(props: TextEditorProps) {
       {previewing && draft.text.trim() && (
         // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll
         <figure className="composer-preview" aria-label="Preview" tabIndex={0}>
-          <RichText text={draft.text} references={mentions?.found} />
+          <RichText text={draft.text} references={mentions?.found} syntax={syntax} />
         </figure>
       )}
       <Textarea

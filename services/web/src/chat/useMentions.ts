@@ -3,7 +3,7 @@ import { type Channel, useAllChannels, useChannels } from "../state/channels";
 import { groupTag, refreshGroups, useGroups } from "../state/groups";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
 import { loadProfiles, type Profile, usePeople, useProfiles } from "../state/people";
-import { findReferences, longestFirst, type Reference } from "../ui/markup";
+import { findReferences, longestFirst, type Reference, type Syntax } from "../ui/markup";
 import type { Draft } from "./useDraft";
 
 /** The values of a mention tag, which notifies the whole channel. */
@@ -73,7 +73,7 @@ const isBound = (reference: Reference) => tagOf(reference).length > 0;
  * Resolves the mentions and channel links in a draft. Text that was picked from the suggestions keeps
  * its key. Text that was typed counts only if it is the whole name of exactly one person.
  */
-export function useMentions(channel: Channel, { text, picked }: Draft) {
+export function useMentions(channel: Channel, { text, picked }: Draft, syntax: Syntax) {
   const hasAtSign = /(?<![A-Za-z0-9])@/.test(text);
   const members = useMembers(channel, hasAtSign);
   const userGroups = useGroups((state) => state.groups);
@@ -91,7 +91,7 @@ export function useMentions(channel: Channel, { text, picked }: Draft) {
         .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
     ];
     const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
-    return { targets, found: findReferences(text, references) };
+    return { targets, found: findReferences(text, references, syntax) };
   };
   const { targets, found } = resolve(useProfiles(members));
   const canRead = (pubkey: string) => channel.type === "open" || pubkey in channel.members;

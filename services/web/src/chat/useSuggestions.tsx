@@ -10,7 +10,11 @@ import type { Target } from "./useMentions";
 const maxSuggestions = 6;
 
 /** An unfinished mention, channel name or emoji code at the end of the text. A name can have spaces. */
-const trigger = /(?<=^|[\s(])(?:@(?:[^\s@][^\n@#:]{0,40}(?<!\s)|[^\s@]?)|#[^\s#]{0,80}|:[a-z0-9_+-]{2,40})$/;
+const trigger =
+  /(?<=^|[\s(])(?:@(?:[^\s@][^\n@#:]{0,40}(?<!\s)|[^\s@]?)|#[^\s#]{0,80}|:[a-z+-][a-z0-9_+-]{1,39})$/;
+
+/** Text such as :id or #12 is often meant as it is, so Enter completes it only after an arrow key. */
+const ambiguous = /^(?::|#\d*$)/;
 
 export interface Suggestion {
   text: string;
@@ -111,19 +115,20 @@ export function useSuggestions({ channel, targets, head, onPick }: Options) {
         .slice(0, maxSuggestions)
         .map(({ emoji, names }) => ({ text: emoji, view: <Text truncate>{`${emoji} :${names[0]}:`}</Text> }))
     : matchTargets(targets, typed, channel);
-  const selected = selection.head === head ? Math.min(selection.index, suggestions.length - 1) : 0;
+  const initial = ambiguous.test(typed) ? -1 : 0;
+  const selected = selection.head === head ? Math.min(selection.index, suggestions.length - 1) : initial;
 
   const pick = (suggestion: Suggestion) => {
     onPick(suggestion, typed.length);
     setDismissed({ start, text: `${suggestion.text} ` });
   };
   const move = (step: number) =>
-    setSelection({ head, index: (selected + step + suggestions.length) % suggestions.length });
+    setSelection({ head, index: (Math.max(selected + step, -1) + suggestions.length) % suggestions.length });
 
   /** Reports whether the list consumed the key. */
   const handleKey = ({ key, shiftKey }: KeyboardEvent): boolean => {
-    const suggestion = suggestions[selected];
-    if (!suggestion || shiftKey) return false;
+    const suggestion = suggestions[Math.max(selected, 0)];
+    if (!suggestion || shiftKey || (key === "Enter" && selected < 0)) return false;
     if (key === "ArrowDown") move(1);
     else if (key === "ArrowUp") move(-1);
     else if (key === "Enter" || key === "Tab") pick(suggestion);
@@ -152,5 +157,5 @@ export function useSuggestions({ channel, targets, head, onPick }: Options) {
       ))}
     </div>
   );
-  return { list, activeId: list ? id + selected : undefined, handleKey };
+  return { list, activeId: list && selected >= 0 ? id + selected : undefined, handleKey };
 }

@@ -3,7 +3,7 @@ import DOMPurify from "dompurify";
 import { useEffectEvent, useLayoutEffect, useRef } from "react";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
-import { type Reference, toHtml } from "./markup";
+import { type Reference, type Syntax, toHtml } from "./markup";
 
 /** Longer code blocks start collapsed. */
 const maxExpandedLines = 20;
@@ -59,8 +59,8 @@ function decorateCode(pre: HTMLElement) {
   highlight(pre.firstElementChild as HTMLElement).catch(console.warn);
 }
 
-function render(text: string, references: Reference[], onPerson: (pubkey: string) => void) {
-  const { html, found } = toHtml(text, references);
+function render(text: string, references: Reference[], syntax: Syntax, onPerson: (pubkey: string) => void) {
+  const { html, found } = toHtml(text, references, syntax);
   const fragment = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: allowedTags.split(" "),
     ALLOWED_ATTR: ["href", "class", "start", "data-ref"],
@@ -87,18 +87,19 @@ interface MarkdownProps {
   text: string;
   /** In order of precedence. */
   references?: Reference[];
+  syntax?: Syntax;
   /** Called when a mention is clicked. */
   onPerson?(pubkey: string): void;
 }
 
 /** Renders untrusted Markdown. No other component may turn user input into HTML. */
-export function Markdown({ text, references = [], onPerson }: MarkdownProps) {
+export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
   useLayoutEffect(
-    () => container.current?.replaceChildren(render(text, JSON.parse(json), openPerson)),
-    [text, json],
+    () => container.current?.replaceChildren(render(text, JSON.parse(json), syntax, openPerson)),
+    [text, json, syntax],
   );
   return <div ref={container} className="markdown" />;
 }

@@ -36,3 +36,47 @@ test("a code block ends only at a fence like its first", () => {
   assert.ok(!endsInCodeBlock("```inline```"));
   assert.ok(!endsInCodeBlock(codeBlock("````\n```")));
 });
+
+const chatHtml = (text: string) =>
+  toHtml(text, [], "chat")
+    .html.replace(/&#(\d+);/g, (_, code) => String.fromCharCode(code))
+    .replaceAll(' class="unformatted"', "");
+
+test("the chat syntax keeps technical text as it was typed", () => {
+  for (const text of [
+    "see __init__.py and __FILE__",
+    String.raw`C:\temp\*.log \\host\share\_a_ \d+\.\d+ ¯\_(ツ)_/¯`,
+    "src/*.go pkg/*.go **/*.ts a/**/b/** *.c x.*",
+    "2*3*4 x**2 + y**2 f(*args, **kwargs) snake_case_name",
+    "cp ~/a ~b~ &amp; &#65; <std::map> handlers[i](event)",
+    "# replicas\nspec:\n  ports:\n    - 80\n---\nname: a\n===",
+    "- name: a\n  image: b\n- name: c",
+    "- old\n+ new",
+    "    at main()\n\tat run()",
+    "make \\\n  test",
+    "* * * * * backup",
+    "3. first\n7. second",
+    ">>> 1\n>= 2",
+    "[warn]: disk",
+  ]) {
+    assert.equal(chatHtml(text), `<p>${text}</p>`);
+  }
+});
+
+test("the chat syntax formats what the toolbar writes", () => {
+  for (const [text, expected] of Object.entries({
+    "**a**, (_b_) *c*. ~~d~~ `e`":
+      "<p><strong>a</strong>, (<em>b</em>) <em>c</em>. <del>d</del> <code>e</code></p>",
+    "**_a_** これは**重要**です": "<p><strong><em>a</em></strong> これは<strong>重要</strong>です</p>",
+    "[a](https://a.test)": '<p><a href="https://a.test">a</a></p>',
+    "to do:\n- a\n  - **b**": "<p>to do:</p><ul><li>a<ul><li><strong>b</strong></li></ul></li></ul>",
+    "> a\nb": "<blockquote><p>a</p></blockquote><p>b</p>",
+    "a\n```\n# b\n```": "<p>a</p><pre><code># b</code></pre>",
+  })) {
+    assert.equal(chatHtml(text).replaceAll("\n", ""), expected);
+  }
+});
+
+test("Markdown from programs keeps its headings and escapes", () => {
+  assert.equal(toHtml("# a\n__b__ \\*", []).html, "<h1>a</h1>\n<p><strong>b</strong> *</p>\n");
+});

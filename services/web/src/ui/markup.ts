@@ -1,6 +1,7 @@
 // Converts Markdown to HTML, which is not safe until Markdown.tsx has sanitized it.
 
-import { Marked, type TokenizerAndRendererExtension } from "marked";
+import { Marked, type MarkedExtension, type TokenizerAndRendererExtension } from "marked";
+import { chatTokenizer } from "./chatSyntax";
 
 /** Crafted Markdown can take quadratic time to parse, so longer text is parsed by paragraph. */
 const maxDocumentLength = 16_000;
@@ -8,6 +9,9 @@ const maxDocumentLength = 16_000;
 const maxParagraphLength = 4000;
 /** Longer text is shown unformatted, because it could have too many paragraphs and code blocks. */
 const maxFormattedLength = 70_000;
+
+/** How text is read: as GitHub Flavored Markdown, or as the subset in chatSyntax.ts. */
+export type Syntax = "markdown" | "chat";
 
 /** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
 export interface Reference {
@@ -26,6 +30,16 @@ export interface Reference {
 const escapeHtml = (text: string) => text.replace(/[&<>"']/g, (char) => `&#${char.charCodeAt(0)};`);
 
 const escapeRegExp = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
+
+const chat: MarkedExtension = {
+  tokenizer: chatTokenizer,
+  renderer: {
+    paragraph({ tokens }) {
+      return `<p class="unformatted">${this.parser.parseInline(tokens)}</p>`;
+    },
+    text: (token) => ("tokens" in token && token.tokens ? false : escapeHtml(token.raw)), // keeps &amp;
+  },
+};
 
 interface Segment {
   lines: string[];
@@ -73,7 +87,7 @@ export const longestFirst = (a: Reference, b: Reference) => b.source.length - a.
  * Returns the HTML for text, and the references that occur in it. The data-ref attribute of a mark
  * element is an index into those. Where several references match, the first one wins.
  */
-export function toHtml(text: string, references: Reference[]) {
+export function toHtml(text: string, references: Reference[], syntax: Syntax = "markdown") {
   const candidates = references.filter(({ source }) => text.includes(source));
   const sources = candidates.map(({ source }) => escapeRegExp(source)).join("|") || "(?!)";
   const word = `(?:${sources})(?![-_]?[\\p{L}\\p{N}])`;
@@ -107,6 +121,7 @@ export function toHtml(text: string, references: Reference[]) {
       checkbox: ({ checked }) => (checked ? "☑ " : "☐ "),
     },
   });
+  if (syntax === "chat") marked.use(chat);
 
   const unformatted = (prose: string) => {
     const parts = prose.split(anywhere).map((part, i) => (i % 2 ? mark(part) : escapeHtml(part)));
@@ -133,7 +148,7 @@ export function toHtml(text: string, references: Reference[]) {
   return { html, found };
 }
 
-/** Returns the references that Markdown would highlight in text. */
-export function findReferences(text: string, references: Reference[]): Reference[] {
-  return references.some(({ source }) => text.includes(source)) ? toHtml(text, references).found : [];
+/** Returns the references that would be highlighted in text. */
+export function findReferences(text: string, references: Reference[], syntax?: Syntax): Reference[] {
+  return references.some(({ source }) => text.includes(source)) ? toHtml(text, references, syntax).found : [];
 }

@@ -4,6 +4,7 @@ import { modals } from "@mantine/modals";
 import { Fragment } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { channelPath } from "../state/channels";
+import { unreadIn } from "../state/unread";
 import { openDialog } from "../ui/actions";
 import { Switcher } from "./Switcher";
 import { useCurrentChannelId, useSidebar } from "./sidebar";
@@ -16,7 +17,10 @@ const shortcuts = {
   "Jump to a channel or person": "Mod+K",
   "Search messages": "Mod+Shift+F",
   "Previous or next channel": "Alt+↑ Alt+↓",
-  "Move within a sidebar list": "↑ ↓",
+  "Previous or next unread channel": "Alt+Shift+↑ Alt+Shift+↓",
+  "Move within a sidebar list or between messages": "↑ ↓",
+  "Go from the message box to the messages": "Shift+Tab",
+  "Go to a message's links and actions": "Enter",
   "Send the message": "Enter",
   "Start a new line": "Shift+Enter",
   "Send from inside a code block": "Mod+Enter",
@@ -60,8 +64,10 @@ export function openShortcuts() {
 export function useShortcuts() {
   const { starred, channels, recent } = useSidebar();
   const currentId = useCurrentChannelId();
-  const step = (offset: number) => {
-    const listed = [...starred, ...channels, ...recent];
+  const step = (offset: number, unreadOnly = false) => {
+    const listed = [...starred, ...channels, ...recent].filter(
+      ({ id }) => !unreadOnly || id === currentId || unreadIn({ channel: id })?.unread,
+    );
     const at = listed.findIndex(({ id }) => id === currentId);
     const next = listed.at(Math.max(-1, at + offset) % listed.length);
     if (next) navigate(channelPath(next.id));
@@ -73,6 +79,8 @@ export function useShortcuts() {
       ["mod+/", openShortcuts],
       ["alt+ArrowUp", () => step(-1)],
       ["alt+ArrowDown", () => step(1)],
+      ["alt+shift+ArrowUp", () => step(-1, true)],
+      ["alt+shift+ArrowDown", () => step(1, true)],
     ],
     [],
   );

@@ -1,0 +1,62 @@
+// The subset of Markdown for text that people type or paste into a chat. It formats only what is
+// unlikely to be a path, an identifier, a pattern or a configuration file (ADR 103).
+
+import { Tokenizer, type TokenizerObject } from "marked";
+
+const standard = Tokenizer.prototype;
+const never = () => undefined;
+
+/** Every line is an item. A YAML sequence of mappings has other lines, and a diff has other markers. */
+const list = /^- .*(?:\n *- .*)*(?=\n\n|\n?$)/;
+const quote = /^> .*(?:\n>(?: .*)?$)*/my;
+/** A paragraph ends before a blank line, a code fence, a quote or a list. */
+const paragraph = /^.+(?:\n(?![ \t]*$| {0,3}(?:```|~~~)|> |- ).+)*/my;
+/** Text that only starts like a list is not split at its later items. */
+const listLike = /^- .*(?:\n(?![ \t]*$| {0,3}(?:```|~~~)).+)*/my;
+
+/** Next to these, a delimiter is part of a name, path or expression. marked masks a backslash as "+". */
+const joinsBefore = /[A-Za-z0-9/\\.=$*_+-]/;
+const joinsAfter = /^(?:[A-Za-z0-9/\\*_]|\.[A-Za-z0-9])/;
+const nameOrGlob = /^(?:__|\*[./]|\*\*\/)/;
+const linkTarget = /^(?:https?:\/\/|mailto:)/i;
+
+function matchStart(pattern: RegExp, source: string): string | undefined {
+  pattern.lastIndex = 0;
+  return pattern.exec(source)?.[0];
+}
+
+/** Overrides marked's tokenizers. Returning undefined rejects the syntax, and false accepts the default. */
+export const chatTokenizer: TokenizerObject = {
+  heading: never,
+  lheading: never,
+  hr: never,
+  code: never, // indented code
+  def: never,
+  br: never, // paragraphs keep their white space
+  list(source) {
+    const raw = matchStart(list, source);
+    return raw ? standard.list.call(this, raw) : undefined;
+  },
+  blockquote(source) {
+    const raw = matchStart(quote, source);
+    return raw ? standard.blockquote.call(this, raw) : undefined;
+  },
+  paragraph(source) {
+    const raw = matchStart(listLike, source) ?? matchStart(paragraph, source);
+    return raw ? { type: "paragraph", raw, text: raw, tokens: this.lexer.inline(raw) } : undefined;
+  },
+  escape: never,
+  emStrong(source, masked, previous) {
+    if (!/^[*_]/.test(source) || nameOrGlob.test(source)) return;
+    const before = masked[masked.length - source.length - 1] ?? "";
+    if (joinsBefore.test(before) || /[A-Za-z0-9]/.test(previous ?? "")) return;
+    const token = standard.emStrong.call(this, source, masked, previous);
+    return token && !joinsAfter.test(source.slice(token.raw.length)) ? token : undefined;
+  },
+  del: (source) => (source.startsWith("~~") ? false : undefined),
+  link(source) {
+    const token = standard.link.call(this, source);
+    return token && linkTarget.test(token.href) ? token : undefined;
+  },
+  autolink: (source) => (linkTarget.test(source.slice(1, 10)) ? false : undefined),
+};
