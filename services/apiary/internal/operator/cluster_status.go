@@ -30,10 +30,6 @@ type target struct {
 	Ingest string `help:"Address of an ingest replica, to inspect a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
 }
 
-func (t *target) status(ctx context.Context, diagnose bool) (*statusv1.GetStatusResponse, error) {
-	return t.getStatus(ctx, &statusv1.GetStatusRequest{Diagnose: diagnose})
-}
-
 // Status is the status command.
 type Status struct {
 	target `embed:""`
@@ -42,12 +38,12 @@ type Status struct {
 
 // Run implements command.Command.
 func (c *Status) Run(ctx context.Context, env command.Env) error {
-	previous, err := c.status(ctx, false) // the baseline for rates
+	previous, err := c.status(ctx, &statusv1.GetStatusRequest{}) // the baseline for rates
 	if err != nil {
 		return err
 	}
 	for {
-		current, err := c.status(ctx, false)
+		current, err := c.status(ctx, &statusv1.GetStatusRequest{})
 		switch {
 		case err == nil:
 			if c.Watch && !env.JSON {

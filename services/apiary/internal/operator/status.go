@@ -10,8 +10,8 @@ import (
 	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
-// getStatus returns the state of all replicas, and their findings if req asks for them.
-func (t *target) getStatus(
+// status returns the state of all replicas, and their findings if req asks for them.
+func (t *target) status(
 	ctx context.Context, req *statusv1.GetStatusRequest,
 ) (resp *statusv1.GetStatusResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
