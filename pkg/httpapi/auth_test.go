@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -122,19 +123,16 @@ func TestDo_LimitsStalledBodiesPerNetwork(t *testing.T) {
 	})
 }
 
-func TestRequire_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
+func TestDo_PassesKeyAndBodyAndReleasesSlot(t *testing.T) {
 	a := NewAuthenticator(new(tokenCounter), 1, time.Minute, nil)
-	var concurrent fault.Reason
-	next := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		concurrent = authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), Policy{})
-		fmt.Fprint(w, CallerFrom(r.Context()).PubKey)
-		io.Copy(w, r.Body)
-	})
-	reject := func(_ http.ResponseWriter, _ *http.Request, err error) { t.Error(err) }
-	w := httptest.NewRecorder()
-	a.Require(Policy{MaxBody: 100}, next, reject).ServeHTTP(w, signedPost(t, "::1", strings.NewReader(payload)))
-	require.Equal(t, nostrtest.PubKey("alice").String()+payload, w.Body.String())
-	require.Equal(t, fault.Accepted, concurrent)
+	var got string
+	require.NoError(t, a.Do(httptest.NewRecorder(), signedPost(t, "::1", strings.NewReader(payload)), Policy{MaxBody: 100},
+		func(_ context.Context, req *Request) error {
+			got = req.PubKey.String() + string(req.Body)
+			return nil
+		}))
+	require.Equal(t, nostrtest.PubKey("alice").String()+payload, got)
+	require.Equal(t, fault.Accepted, authenticate(a, signedPost(t, "::1", strings.NewReader(payload)), Policy{}))
 }
 
 func TestDo_QueuesRequestsFairly(t *testing.T) {
@@ -195,18 +193,19 @@ func (w stalledWriter) SetWriteDeadline(t time.Time) error { return w.conn.SetWr
 
 func TestRespond_PreemptsStalledResponseOfBusiestNetwork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, large := NewAuthenticator(new(tokenCounter), 2, time.Minute, nil), strings.Repeat("x", smallBody)
+		m := NewMux(Config{Log: slog.New(slog.DiscardHandler), MaxResponses: 2})
+		large := strings.Repeat("x", smallBody)
 		busy, other := signedPost(t, "192.0.2.1", nil), signedPost(t, "192.0.2.2", nil)
 		ended := make(chan error, 2)
 		for range 2 {
 			conn, peer := net.Pipe()
 			defer peer.Close()
-			go func() { ended <- a.Respond(stalledWriter{httptest.NewRecorder(), conn}, busy, large) }()
+			go func() { ended <- m.respond(stalledWriter{httptest.NewRecorder(), conn}, busy, large) }()
 		}
 		synctest.Wait()
-		require.Equal(t, fault.Overloaded, fault.ReasonOf(a.Respond(httptest.NewRecorder(), busy, large)))
-		require.NoError(t, a.Respond(httptest.NewRecorder(), busy, "small"))
-		require.NoError(t, a.Respond(httptest.NewRecorder(), other, large))
+		require.Equal(t, fault.Overloaded, fault.ReasonOf(m.respond(httptest.NewRecorder(), busy, large)))
+		require.NoError(t, m.respond(httptest.NewRecorder(), busy, "small"))
+		require.NoError(t, m.respond(httptest.NewRecorder(), other, large))
 		require.NoError(t, <-ended)
 		synctest.Wait()
 		require.Empty(t, ended)

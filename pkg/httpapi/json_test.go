@@ -1,11 +1,14 @@
 package httpapi
 
 import (
+	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 )
 
@@ -28,7 +31,7 @@ func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 		`{"max_uses":`:                          `the body must be a JSON object`,
 		``:                                      `the body must be a JSON object`,
 	} {
-		err := DecodeJSON([]byte(body), &options{})
+		err := decodeJSON([]byte(body), &options{})
 		if want == "" {
 			require.NoError(t, err, body)
 			continue
@@ -36,4 +39,26 @@ func TestDecode_RequiresOneObjectWithKnownFields(t *testing.T) {
 		require.Equal(t, fault.Invalid, fault.ReasonOf(err), body)
 		require.Equal(t, want, fault.Message(err), body)
 	}
+}
+
+func FuzzDecodeInput(f *testing.F) {
+	for i := range api.Routes() {
+		f.Add(uint(i), "ab", "limit=1&host=a.example&since=2026-01-31T09:00:00Z", []byte(`{"name":"x"}`))
+		f.Add(uint(i), "\x00", "", []byte(`{}`))
+	}
+	routes := api.Routes()
+	f.Fuzz(func(t *testing.T, index uint, wildcard, query string, body []byte) {
+		route := routes[index%uint(len(routes))]
+		if route.Raw {
+			return
+		}
+		r := httptest.NewRequestWithContext(t.Context(), route.Method(), "/", nil)
+		r.URL.RawQuery = query
+		for _, p := range route.Params() {
+			r.SetPathValue(p.Name, wildcard)
+		}
+		if err := decodeInput(route, r, body, reflect.New(route.In).Interface()); err != nil {
+			require.Equal(t, fault.Invalid, fault.ReasonOf(err), route.Pattern)
+		}
+	})
 }

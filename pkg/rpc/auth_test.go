@@ -102,6 +102,8 @@ func TestAuthorize_LogsOperatorCalls(t *testing.T) {
 	deps := authDeps(t, serviceauth.NewKeyring(serviceauth.Operator).Config(serviceauth.Operator), "ingest")
 	s := &Server{opts: ServerOptions{Deps: deps, Callers: Callers{serviceauth.Operator: {"pkg.Service"}}}}
 	s.opts.Log = slog.New(slog.NewTextHandler(&out, nil))
-	require.NoError(t, s.authorize(t.Context(), deps.Credentials.Token("ingest"), "/pkg.Service/Method", ""))
+	caller, err := s.authorize(t.Context(), deps.Credentials.Token("ingest"), "/pkg.Service/Method", "")
+	require.NoError(t, err)
+	require.Equal(t, serviceauth.Operator, caller)
 	require.Contains(t, out.String(), `msg="operator call" method=/pkg.Service/Method`)
 }

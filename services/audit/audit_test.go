@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -289,7 +290,7 @@ func TestAPI_RejectsBadRequests(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, http.StatusBadRequest, resp.StatusCode, "%s: %s", path, resp.Body)
 	}
-	err := f.client(1, member).HTTP.Call(t.Context(), http.MethodGet, "/audit/entries", nil, nil)
+	_, err := api.ListAuditEntries.Call(t.Context(), f.client(1, member), api.AuditQuery{})
 	require.ErrorContains(t, err, "only owners and admins")
 }
 

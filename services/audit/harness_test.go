@@ -19,6 +19,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/auditlog"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
@@ -70,7 +71,7 @@ func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 func (f *fixture) client(community tenant.ID, key nostr.PubKey) auditlog.Client {
 	proxy := httpapi.NewProxy(f, f.log)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller := httpapi.Caller{Community: community, PubKey: key}
+		caller := httpapi.Caller{Community: community, Operator: community == store.RelayLog, PubKey: key}
 		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	f.t.Cleanup(server.Close)
@@ -109,7 +110,13 @@ func (f *fixture) entries(community tenant.ID, query string) (all []auditlog.Ent
 	f.t.Helper()
 	params, err := url.ParseQuery(query)
 	require.NoError(f.t, err)
-	for line, err := range f.client(community, admin).Entries(f.t.Context(), params) {
+	var in api.AuditQuery
+	for _, p := range api.ListAuditEntries.Params() {
+		require.NoError(f.t, p.Set(&in, params[p.Name]))
+		params.Del(p.Name)
+	}
+	require.Empty(f.t, params)
+	for line, err := range f.client(community, admin).Entries(f.t.Context(), in) {
 		require.NoError(f.t, err)
 		var e auditlog.Entry
 		require.NoError(f.t, json.Unmarshal(line, &e))

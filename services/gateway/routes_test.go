@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	auditv1 "github.com/apiary-relay/apiary/proto/gen/apiary/audit/v1"
 	"github.com/apiary-relay/apiary/services/gateway"
@@ -63,11 +66,54 @@ func TestRoutes_RequireMemberAuthenticatesBeforeProxying(t *testing.T) {
 	require.Equal(t, nostrtest.PubKey("alice").String(), body)
 	gw.Tokens.WithLock(func() { require.Len(t, gw.Tokens.Used, 1, "the token must be consumed") })
 
-	status, _, _ = gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
-	require.Equal(t, http.StatusUnauthorized, status)
+	status, _ = gw.Get("alice", path, "/audit/entries")
+	require.Equal(t, http.StatusUnauthorized, status, "the token must cover the query string")
+	status, header, _ := gw.Request(http.MethodPost, gatewaytest.OpenHost, path, nil)
+	require.Equal(t, http.StatusMethodNotAllowed, status)
+	require.Equal(t, "GET, HEAD, OPTIONS", header.Get("Allow"))
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	status, _ = gw.Get("alice", path, path)
 	require.Equal(t, http.StatusForbidden, status)
+}
+
+var wildcard = regexp.MustCompile(`\{\w+\}`)
+
+// examplePath returns a path that selects the route.
+func examplePath(route *api.Route) string {
+	return wildcard.ReplaceAllString(route.Path(), strings.Repeat("ab", 32))
+}
+
+// The open community's host is not an operator host.
+func TestRoutes_EnforceTheirCaller(t *testing.T) {
+	gw := gatewaytest.New(t, gatewaytest.WithHTTPBackend(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusTeapot)
+	}))
+	for _, route := range api.Routes() {
+		send := func(host string, header http.Header) int {
+			header.Set("Content-Type", route.Consumes)
+			status, _, _ := gw.Request(route.Method(), host, examplePath(route), header)
+			return status
+		}
+		signed := func(host string) http.Header {
+			header, err := client.Config{Key: nostrtest.Key("alice")}.Authorization(
+				route.Method(), "http://"+host+examplePath(route), nil)
+			require.NoError(t, err)
+			return http.Header{"Authorization": {header}}
+		}
+		switch route.Caller {
+		case api.Internal, api.Operator:
+			require.Equal(t, http.StatusNotFound, send(gatewaytest.OpenHost, signed(gatewaytest.OpenHost)), route.Pattern)
+		case api.Member, api.Moderator, api.Owner:
+			require.Equal(t, http.StatusForbidden, send(gatewaytest.ClosedHost, signed(gatewaytest.ClosedHost)), route.Pattern)
+			fallthrough
+		case api.AnyKey, api.Publisher:
+			require.Equal(t, http.StatusUnauthorized, send(gatewaytest.OpenHost, http.Header{}), route.Pattern)
+		default:
+			if route.Service != api.Gateway {
+				require.Equal(t, http.StatusTeapot, send(gatewaytest.ClosedHost, http.Header{}), route.Pattern)
+			}
+		}
+	}
 }
 
 func TestRoutes_RelayRejectionOfUnreadUpload(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
@@ -145,9 +146,7 @@ func TestService_HidesArchivedCommunity(t *testing.T) {
 	access, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{Community: int64(other)})
 	require.NoError(t, err)
 	require.False(t, access.GetCommunityNotFound())
-	_, err = c.ListModeration(t.Context(), &searchv1.ListModerationRequest{
-		Community: int64(archived), Actor: alice[:], List: searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS,
-	})
+	_, err = api.ReadManagement.Call(t.Context(), as(s, archived, alice), api.ManagementMethod{Method: "listbannedpubkeys"})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 }
 

@@ -9,12 +9,15 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/querymux"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
@@ -56,6 +59,11 @@ func serve(tb testing.TB, s *Service) client {
 	require.NoError(tb, err)
 	tb.Cleanup(func() { conn.Close() })
 	return client{searchv1.NewSearchServiceClient(conn), querymux.NewClient(noRetry{conn})}
+}
+
+// as returns a client for the service's HTTP operations.
+func as(s *Service, community tenant.ID, key nostr.PubKey) api.Client {
+	return apitest.Client(s, httpapi.Caller{Community: community, PubKey: key})
 }
 
 func principal(keys ...nostr.PubKey) *commonv1.Principal {

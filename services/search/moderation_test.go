@@ -1,22 +1,22 @@
 package search
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/testing/protocmp"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func TestListModeration(t *testing.T) {
+func TestReadManagement_RendersEachList(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
-	c := serve(t, s)
+	serve(t, s)
 	alice, bob, carol, dave := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol"),
 		nostrtest.PubKey("dave")
 	community, other := db.Community(t, "open", carol), db.Community(t, "open")
@@ -52,42 +52,38 @@ func TestListModeration(t *testing.T) {
 		VALUES ($1, $2, $3, to_timestamp($4))`,
 		int64(community), reopened[:], alice[:], nostrtest.Epoch+8)
 
-	list := func(actor nostr.PubKey, which searchv1.ModerationList) ([]*searchv1.ModerationEntry, error) {
-		resp, err := c.ListModeration(t.Context(),
-			&searchv1.ListModerationRequest{Community: int64(community), Actor: actor[:], List: which})
-		return resp.GetEntries(), err
+	list := func(actor nostr.PubKey, method string) (string, error) {
+		out, err := api.ReadManagement.Call(t.Context(), as(s, community, actor), api.ManagementMethod{Method: method})
+		return string(out.Result), err
 	}
-	entry := func(value, reason string) *searchv1.ModerationEntry {
-		return &searchv1.ModerationEntry{Value: value, Reason: reason}
+	want := map[string]string{
+		"listbannedpubkeys":  fmt.Sprintf(`[{"pubkey":"%s","reason":"rude"}]`, dave),
+		"listallowedpubkeys": fmt.Sprintf(`[{"pubkey":"%s"},{"pubkey":"%s"}]`, carol, alice),
+		"listbannedevents":   fmt.Sprintf(`[{"id":"%s","reason":"spam"}]`, id),
+		"listallowedkinds":   `[7,9]`,
+		"listblockedips":     `[{"ip":"10.0.0.0/8","reason":"flood"}]`,
+		"listeventsneedingmoderation": fmt.Sprintf(
+			`[{"id":"%s","reason":"illegal: after review"},{"id":"%s","reason":"%s"},{"id":"%s","reason":"nudity"}]`,
+			reopened, nostr.ID{3}, strings.Repeat("é", 256), target),
 	}
-	for which, want := range map[searchv1.ModerationList][]*searchv1.ModerationEntry{
-		searchv1.ModerationList_MODERATION_LIST_BANNED_PUBKEYS:  {entry(dave.String(), "rude")},
-		searchv1.ModerationList_MODERATION_LIST_ALLOWED_PUBKEYS: {entry(carol.String(), ""), entry(alice.String(), "")},
-		searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS:   {entry(id.String(), "spam")},
-		searchv1.ModerationList_MODERATION_LIST_ALLOWED_KINDS:   {entry("7", ""), entry("9", "")},
-		searchv1.ModerationList_MODERATION_LIST_BLOCKED_IPS:     {entry("10.0.0.0/8", "flood")},
-		searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS: {
-			entry(reopened.String(), "illegal: after review"), entry(nostr.ID{3}.String(), strings.Repeat("é", 256)),
-			entry(target.String(), "nudity"),
-		},
-	} {
-		got, err := list(alice, which)
+	for _, method := range api.ManagementLists() {
+		got, err := list(alice, method)
 		require.NoError(t, err)
-		require.Empty(t, cmp.Diff(want, got, protocmp.Transform()), which)
+		require.JSONEq(t, want[method], got, method)
 		for name, actor := range map[string]nostr.PubKey{"member": carol, "owner elsewhere": bob, "non-member": {1}} {
-			_, err := list(actor, which)
-			require.Equal(t, fault.Restricted, fault.ReasonOf(err), name)
+			_, err := list(actor, method)
+			require.Equal(t, errcode.ModeratorRequired, fault.CodeOf(err), name)
 		}
 	}
 	db.Promote(t, community, "admin", carol)
-	_, err := list(carol, searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS)
+	db.Exec(t, `DELETE FROM ingest.banned_events`)
+	got, err := list(carol, "listbannedevents")
 	require.NoError(t, err)
+	require.Equal(t, `[]`, got)
 	db.Ban(t, community, carol)
-	_, err = list(carol, searchv1.ModerationList_MODERATION_LIST_BANNED_EVENTS)
+	_, err = list(carol, "listbannedevents")
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err), "a banned admin must be rejected")
 
-	_, err = list(alice, searchv1.ModerationList_MODERATION_LIST_UNSPECIFIED)
-	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
-	_, err = c.ListModeration(t.Context(), &searchv1.ListModerationRequest{Community: int64(community)})
+	_, err = list(alice, "listnothing")
 	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
 }

@@ -1,18 +1,20 @@
 package search
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
 
-func TestModerationService_Lists(t *testing.T) {
+func TestModerationLists_ServeModeratorsOnly(t *testing.T) {
 	s, db := newService(t, DefaultConfig())
 	serve(t, s)
 	alice, bob, carol := nostrtest.PubKey("alice"), nostrtest.PubKey("bob"), nostrtest.PubKey("carol")
@@ -47,62 +49,105 @@ INSERT INTO ingest.report_decisions (community_id, report_id, status, action, de
 VALUES ($1, $2, 'escalated', 'escalate', $3)`,
 		int64(community), escalated.ID[:], alice[:])
 
-	statuses := func(limit uint32, status searchv1.ReportStatus) (list []searchv1.ReportStatus) {
-		resp, err := s.ListReports(t.Context(),
-			&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: limit, Status: status})
+	owner := as(s, community, alice)
+	statuses := func(limit int, status string) (list []string) {
+		reports, err := api.ListReports.Call(t.Context(), owner, reportQuery(limit, status))
 		require.NoError(t, err)
-		for _, r := range resp.GetReports() {
-			require.Equal(t, r.GetStatus() == searchv1.ReportStatus_REPORT_STATUS_ESCALATED, r.GetDecideTime() != nil)
-			list = append(list, r.GetStatus())
+		for _, r := range reports {
+			require.Equal(t, r.Status == "escalated", r.ResolvedAt != nil)
+			list = append(list, r.Status)
 		}
 		return list
 	}
-	require.Equal(t, []searchv1.ReportStatus{
-		searchv1.ReportStatus_REPORT_STATUS_ESCALATED, searchv1.ReportStatus_REPORT_STATUS_OPEN,
-		searchv1.ReportStatus_REPORT_STATUS_RESOLVED, searchv1.ReportStatus_REPORT_STATUS_OPEN,
-	}, statuses(500, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED))
-	require.Len(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_UNSPECIFIED), 2)
-	require.Len(t, statuses(3, searchv1.ReportStatus_REPORT_STATUS_OPEN), 2,
-		"the status filter must apply before the limit")
-	require.Empty(t, statuses(2, searchv1.ReportStatus_REPORT_STATUS_DISMISSED))
+	require.Equal(t, []string{"escalated", "open", "resolved", "open"}, statuses(500, ""))
+	require.Len(t, statuses(2, ""), 2)
+	require.Len(t, statuses(3, "open"), 2, "the status filter must apply before the limit")
+	require.Empty(t, statuses(2, "dismissed"))
 
-	actions, err := s.ListActions(t.Context(),
-		&searchv1.ListActionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
+	actions, err := api.ListModerationActions.Call(t.Context(), owner, api.ModerationQuery{})
 	require.NoError(t, err)
-	require.Len(t, actions.GetActions(), 2)
-	require.Equal(t, "two", actions.GetActions()[0].GetReason())
-	require.Nil(t, actions.GetActions()[0].GetExpireTime())
-	restricted, err := s.ListRestrictions(t.Context(),
-		&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: alice[:], Limit: 10})
+	require.Len(t, actions, 2)
+	require.Equal(t, new("two"), actions[0].Reason)
+	require.Nil(t, actions[0].ExpiresAt)
+	restricted, err := api.ListRestrictions.Call(t.Context(), owner, api.ModerationQuery{})
 	require.NoError(t, err)
-	require.Len(t, restricted.GetRestrictions(), 2, "expired restrictions must be omitted")
-	require.Equal(t, bob[:], restricted.GetRestrictions()[0].GetPubkey())
-	require.False(t, restricted.GetRestrictions()[0].GetBanned())
-	require.Equal(t, carol[:], restricted.GetRestrictions()[1].GetPubkey())
-	require.True(t, restricted.GetRestrictions()[1].GetBanned())
+	require.Len(t, restricted, 2, "expired restrictions must be omitted")
+	require.Equal(t, bob, restricted[0].PubKey)
+	require.False(t, restricted[0].Banned)
+	require.Equal(t, carol, restricted[1].PubKey)
+	require.True(t, restricted[1].Banned)
 
-	listAll := func(actor nostr.PubKey, limit uint32) []error {
-		_, a := s.ListReports(t.Context(),
-			&searchv1.ListReportsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
-		_, b := s.ListActions(t.Context(),
-			&searchv1.ListActionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
-		_, c := s.ListRestrictions(t.Context(),
-			&searchv1.ListRestrictionsRequest{Community: int64(community), Actor: actor[:], Limit: limit})
-		return []error{a, b, c}
+	listAll := func(actor nostr.PubKey, limit int) []error {
+		c := as(s, community, actor)
+		_, reports := api.ListReports.Call(t.Context(), c, reportQuery(limit, ""))
+		_, actions := api.ListModerationActions.Call(t.Context(), c, api.ModerationQuery{Limit: &limit})
+		_, restrictions := api.ListRestrictions.Call(t.Context(), c, api.ModerationQuery{Limit: &limit})
+		return []error{reports, actions, restrictions}
 	}
 	for _, actor := range []nostr.PubKey{bob, carol, {1}} {
 		for _, err := range listAll(actor, 1) {
 			require.Equal(t, fault.Restricted, fault.ReasonOf(err))
+			require.Equal(t, "restricted: moderator access required", fault.Message(err), "Buzz defines the text")
 		}
 	}
-	for _, limit := range []uint32{0, 501} {
+	for _, limit := range []int{0, 501} {
 		for _, err := range listAll(alice, limit) {
 			require.Equal(t, fault.Invalid, fault.ReasonOf(err))
+			require.Equal(t, "limit must be 1 to 500", fault.Message(err))
 		}
 	}
-	_, err = s.ListReports(t.Context(),
-		&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 1, Status: 9})
-	require.Equal(t, fault.Invalid, fault.ReasonOf(err))
+	_, err = api.ListReports.Call(t.Context(), owner, reportQuery(1, "known"))
+	require.Equal(t, "status must be open, resolved, dismissed or escalated", fault.Message(err))
+}
+
+func reportQuery(limit int, status string) api.ReportQuery {
+	return api.ReportQuery{ModerationQuery: api.ModerationQuery{Limit: &limit}, Status: status}
+}
+
+func TestModerationLists_HaveBuzzForm(t *testing.T) {
+	s, db := newService(t, DefaultConfig())
+	serve(t, s)
+	alice := nostrtest.PubKey("alice")
+	bob := nostrtest.PubKey("bob")
+	community := db.Community(t, "open")
+	db.Promote(t, community, "owner", alice)
+	get := func(route *api.Route) string {
+		var body json.RawMessage
+		require.NoError(t, as(s, community, alice).Send(t.Context(), api.Request{Route: route, Path: route.Path()}, &body))
+		return string(body)
+	}
+	for _, route := range []*api.Route{api.ListReports.Route, api.ListModerationActions.Route, api.ListRestrictions.Route} {
+		require.Equal(t, `[]`, get(route))
+	}
+
+	db.Channel(t, community, "hall", "open", alice)
+	message := nostrtest.Event(t, "bob", nostrtest.Kind(9), nostrtest.Channel("hall"))
+	ofEvent := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(2), nostrtest.Content("why"),
+		nostrtest.Tag("e", message.ID.String(), "spam"), nostrtest.Tag("p", bob.String()))
+	ofUser := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(1),
+		nostrtest.Tag("p", bob.String()))
+	db.Insert(t, community, message, ofEvent, ofUser)
+	db.Exec(t, `
+INSERT INTO ingest.report_decisions (community_id, report_id, status, action, decided_by, decided_at)
+VALUES ($1, $2, 'escalated', 'escalate', $3, to_timestamp(7.5))`, int64(community), ofUser.ID[:], alice[:])
+	require.JSONEq(t, fmt.Sprintf(`[
+		{"id":"%[1]s","report_event_id":"%[1]s","reporter_pubkey":"%[3]s","target_kind":"event","target":"%[4]s",
+			"channel_id":"hall","report_type":"spam","note":"why","status":"open","resolved_by":null,"resolved_at":null,
+			"action_id":null,"created_at":"1970-01-01T00:00:02Z"},
+		{"id":"%[2]s","report_event_id":"%[2]s","reporter_pubkey":"%[3]s","target_kind":"pubkey","target":"%[5]s",
+			"channel_id":null,"report_type":"other","note":null,"status":"escalated","action":"escalate",
+			"resolved_by":"%[3]s","resolved_at":"1970-01-01T00:00:07Z","action_id":null,"created_at":"1970-01-01T00:00:01Z"}]`,
+		ofEvent.ID, ofUser.ID, alice, message.ID, bob), get(api.ListReports.Route))
+
+	db.Exec(t, `
+WITH ban AS (INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by, decided_at)
+    VALUES ($1, $2, $2, to_timestamp(5)))
+INSERT INTO ingest.timeouts (community_id, pubkey, decided_by, decided_at, expires_at, reason)
+VALUES ($1, $2, $3, to_timestamp(7), '2999-01-01Z', 'loud')`, int64(community), bob[:], alice[:])
+	require.JSONEq(t, fmt.Sprintf(`[
+		{"pubkey":"%s","banned":true,"ban_expires_at":null,"ban_reason":null,"muted_until":"2999-01-01T00:00:00Z",
+			"mute_reason":"loud","actor_pubkey":"%s","updated_at":"1970-01-01T00:00:07Z"}]`, bob, alice),
+		get(api.ListRestrictions.Route))
 }
 
 // A flood of reports from one member and their agent must not displace other reports. Banning the
@@ -135,26 +180,24 @@ func TestListReports_PerMemberQuota(t *testing.T) {
 	flood("bot", 300, "")
 	flood("mallory", 300, "")
 	db.Insert(t, community, all...)
-	lists := func() (reports []*searchv1.ReportEntry, events []*searchv1.ModerationEntry) {
-		a, err := s.ListReports(t.Context(), &searchv1.ListReportsRequest{
-			Community: int64(community), Actor: alice[:], Limit: 500, Status: searchv1.ReportStatus_REPORT_STATUS_OPEN,
-		})
+	owner := as(s, community, alice)
+	lists := func() (reports []api.Report, events []managementEntry) {
+		reports, err := api.ListReports.Call(t.Context(), owner, reportQuery(500, "open"))
 		require.NoError(t, err)
-		b, err := s.ListModeration(t.Context(), &searchv1.ListModerationRequest{
-			Community: int64(community), Actor: alice[:], List: searchv1.ModerationList_MODERATION_LIST_REPORTED_EVENTS,
-		})
+		out, err := api.ReadManagement.Call(t.Context(), owner, api.ManagementMethod{Method: "listeventsneedingmoderation"})
 		require.NoError(t, err)
-		return a.GetReports(), b.GetEntries()
+		require.NoError(t, json.Unmarshal(out.Result, &events))
+		return reports, events
 	}
 	_, events := lists()
 	require.Len(t, events, quota+1, "a member and their agent must share one quota")
-	require.Equal(t, serious.String(), events[quota].GetValue())
+	require.Equal(t, serious.String(), events[quota].ID)
 
 	db.Ban(t, community, mallory)
 	reports, events := lists()
 	require.Len(t, reports, 1)
 	require.Len(t, events, 1)
-	require.Equal(t, serious.String(), events[0].GetValue())
+	require.Equal(t, serious.String(), events[0].ID)
 
 	// A reviewed report stays visible while its author is banned.
 	dismissed := all[len(all)-1]
@@ -168,12 +211,11 @@ VALUES ($1, $2, 'dismissed', 'dismiss', $3)`,
 	again, events := lists()
 	require.Len(t, again, len(reports), "a dismissed report must not be listed as open")
 	require.Len(t, events, 1)
-	resp, err := s.ListReports(t.Context(),
-		&searchv1.ListReportsRequest{Community: int64(community), Actor: alice[:], Limit: 500})
+	reports, err := api.ListReports.Call(t.Context(), owner, reportQuery(500, ""))
 	require.NoError(t, err)
-	require.Len(t, resp.GetReports(), 2)
-	require.Equal(t, searchv1.ReportStatus_REPORT_STATUS_DISMISSED, resp.GetReports()[0].GetStatus())
-	require.Equal(t, rawJSON(dismissed)[0], string(resp.GetReports()[0].GetEvent()))
+	require.Len(t, reports, 2)
+	require.Equal(t, "dismissed", reports[0].Status)
+	require.Equal(t, dismissed.ID, reports[0].ID)
 }
 
 // reportTarget returns the ID of the reported event.

@@ -89,7 +89,7 @@ func WithFanouts(n int) Option {
 	}
 }
 
-// WithHTTPBackend serves the proxied routes of audit, workflow and media with handler.
+// WithHTTPBackend serves the HTTP operations of all other services with handler.
 func WithHTTPBackend(handler http.HandlerFunc) Option {
 	return func(h *Harness, _ *gateway.Config) { h.backend = handler }
 }
@@ -188,6 +188,9 @@ func (h *Harness) StartFanout(i int) string {
 func (h *Harness) serve(name string, register func(grpc.ServiceRegistrar)) string {
 	server := rpc.NewServer(rpc.ServerConfig{}, rpc.ServerOptions{Deps: rpc.Deps{Memory: h.memory}, MemoryName: name})
 	server.Register(register)
+	if h.backend != nil {
+		server.HandleHTTP(httpapi.Receive(h.backend))
+	}
 	h.run(name, server.Run)
 	return "mem:///" + name
 }

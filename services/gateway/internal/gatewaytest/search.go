@@ -10,7 +10,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/querymux"
-	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 )
@@ -229,11 +228,4 @@ func (n *Names) WithLock(f func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	f()
-}
-
-func requireModerator(actor []byte) error {
-	if alice := nostrtest.PubKey("alice"); string(actor) != string(alice[:]) {
-		return fault.New(fault.Restricted, "not an owner or admin of the community")
-	}
-	return nil
 }

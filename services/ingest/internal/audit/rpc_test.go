@@ -2,17 +2,21 @@ package audit_test
 
 import (
 	"context"
+	"encoding/json"
+	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/rpc"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -20,7 +24,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
-	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -28,73 +31,93 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// unaudited lists the ingest RPCs that write no audit record of their own, with the reason.
+// unaudited lists the ingest RPCs and routes that write no audit record of their own, with the reason.
 var unaudited = map[string]string{
-	"Publish":          "covered by envelopes and TestAudit_CoversEveryCommand",
-	"PublishAsRelay":   "audited like Publish",
-	"ImportEvents":     "covered by events.TestCommit_ImportSkipsLiveDeliveryAndWorkflows",
-	"ExportState":      "follows ExportEvents",
-	"FindCommunity":    "read-only",
-	"FindEvents":       "read-only",
-	"GetHost":          "read-only",
-	"ListOwned":        "read-only",
-	"GetJoinPolicy":    "read-only",
-	"GetPresence":      "read-only",
-	"AcceptJoinPolicy": "stateless",
-	"GetRelayKey":      "read-only",
-	"GetCursorKey":     "read-only",
-	"ListInvites":      "read-only",
-	"ListTokens":       "read-only",
-	"VerifyToken":      "the authenticated request is audited instead",
-	"ReconnectClients": "stateless",
-	"SignOverlays":     "stateless",
-	"MarkRead":         "read positions are private to their user",
-	"ReportSessions":   "presence is ephemeral",
-	"ConsumeToken":     "replay protection; the authenticated request is audited instead",
+	"Publish":        "covered by envelopes and TestAudit_CoversEveryCommand",
+	"PublishAsRelay": "audited like Publish",
+	"ImportEvents":   "covered by events.TestCommit_ImportSkipsLiveDeliveryAndWorkflows",
+	"ExportState":    "follows ExportEvents",
+	"FindCommunity":  "read-only",
+	"FindEvents":     "read-only",
+	"GetPresence":    "read-only",
+	"GetRelayKey":    "read-only",
+	"GetCursorKey":   "read-only",
+	"VerifyToken":    "the authenticated request is audited instead",
+	"SignOverlays":   "stateless",
+	"MarkRead":       "read positions are private to their user",
+	"ReportSessions": "presence is ephemeral",
+	"ConsumeToken":   "replay protection; the authenticated request is audited instead",
 
 	"PublishRepositoryState": "media audits the push",
 
 	"JoinHuddle":  "kind 48101 records it; only a new channel membership is audited",
 	"LeaveHuddle": "kind 48102 records it",
 	"RenewHuddle": "leases are ephemeral",
+
+	api.AcceptJoinPolicy.Pattern: "stateless",
+	api.ReconnectClients.Pattern: "stateless",
+	api.PreviewRetention.Pattern: "read-only",
 }
 
-// rpcCall is a server method bound to a request.
+// rpcCall is a gRPC method or an HTTP operation, bound to a request.
 type rpcCall struct {
-	request proto.Message
-	run     func(context.Context) error
+	name string
+	run  func(context.Context, api.Client) error
 }
 
 func call[Req proto.Message, Resp any](method func(context.Context, Req) (Resp, error), req Req) rpcCall {
-	return rpcCall{req, func(ctx context.Context) error {
+	return rpcCall{string(proto.MessageName(req)), func(ctx context.Context, _ api.Client) error {
 		_, err := method(ctx, req)
 		return err
 	}}
 }
 
-// This test fails if an ingest RPC has no row and is not listed in unaudited. The rows run in order
-// and build on each other.
+func operation[In, Out any](op api.Operation[In, Out], in In) rpcCall {
+	return rpcCall{op.Pattern, func(ctx context.Context, c api.Client) error {
+		_, err := op.Call(ctx, c, in)
+		return err
+	}}
+}
+
+func (r *recorder) mux() *httpapi.Mux {
+	m := httpapi.NewMux(httpapi.Config{Service: api.Ingest, Log: slog.New(slog.NewTextHandler(r.T.Output(), nil))})
+	r.Members.Handle(m)
+	r.Moderation.Handle(m)
+	(&tokens.Server{DB: r.Events}).Handle(m)
+	(&retention.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
+	(&settings.Server{DB: r.Events, Communities: r.Communities}).Handle(m)
+	(&communities.Server{
+		Store: r.Communities, Announce: func(context.Context, txn.Revocation) error { return nil }, WakePurge: func() {},
+	}).Handle(m)
+	return m
+}
+
+// as returns a client for the named user. The name "operator" is an operator who calls through a gateway.
+func (r *recorder) as(name string) httpapi.Client {
+	caller := httpapi.Caller{Operator: name == "operator", PubKey: nostrtest.PubKey(name)}
+	if !caller.Operator {
+		caller.Community = tenant.ID(r.Community)
+	}
+	return apitest.Client(apitest.Partial(r.mux()), caller)
+}
+
+// This test fails if an RPC or a mutating route has no row and is not listed in unaudited. The rows run
+// in order and build on each other.
 func TestAudit_CoversEveryRPC(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t).WithKey()}
-	dir := &communities.Server{
-		Store: f.Communities, Announce: func(context.Context, txn.Revocation) error { return nil }, WakePurge: func() {},
-	}
-	invites := &membership.InviteServer{Store: f.Members}
 	agents := &membership.AgentServer{Store: f.Members, MaxAgents: 1}
-	mod := &moderation.Server{Store: f.Moderation}
 	hist := &importer.HistoryServer{Store: f.Events, Identities: f.Identities}
 	metadataEvent := nostrtest.Event(t, "source", nostrtest.Kind(nostr.KindGroupMetadata), nostrtest.Tag("d", "c"))
 	const host = "one.example"
-	ref := &ingestv1.CommunityRef{By: &ingestv1.CommunityRef_Host{Host: host}}
+	ref := api.CommunityRef{Host: host}
+	bobHex := nostrtest.PubKey("bob").String()
+	member := api.MemberRef{CommunityRef: ref, PubKey: bobHex}
+	owned := api.OwnedRef{CommunityRef: ref, AnyOwner: true}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
 	f.CreateChannel("hidden")
-	apiTokens := &tokens.Server{DB: f.Events}
-	newToken := &ingestv1.CreateTokenRequest{
-		Community: f.Community, Actor: bob, Name: secret, Scopes: []string{"repos:read"}, Channels: []string{"hidden"},
-	}
-	token, err := apiTokens.CreateToken(t.Context(), newToken)
+	newToken := api.TokenRequest{Name: secret, Grant: api.Grant{Scopes: []string{"repos:read"}, Channels: []string{"hidden"}}}
+	token, err := api.CreateToken.Call(t.Context(), f.as("bob"), newToken)
 	require.NoError(t, err)
-	tokenID := token.GetToken().GetId()
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
 		policy.RoleMember, time.Hour, 0)
 	require.NoError(t, err)
@@ -102,68 +125,63 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	require.NoError(t, err)
 	setup := f.next()
 	inviteID := setup[len(setup)-1].GetObjectId()
-	md, _ := metadata.FromOutgoingContext(rpc.WithOperator(t.Context(), nostrtest.PubKey("operator")))
-	ctx := metadata.NewIncomingContext(t.Context(), md)
+	ctx := httpapi.WithCaller(t.Context(), f.as("operator").Caller)
 
-	covered := map[protoreflect.FullName]bool{}
+	covered := map[string]bool{}
 	for _, tt := range []struct {
 		rpcCall
 		actor string
 		want  string // regular expression for the result of summarize
 	}{
 		{
-			call(invites.MintInvite, &ingestv1.MintInviteRequest{Community: f.Community, Actor: owner, MaxUses: 3}),
+			operation(api.CreateInvite, api.InviteRequest{MaxUses: new(uint32(3))}),
 			"owner", `invite.created invite:\w{16} expires_at=\d+ max_uses=3`,
 		},
 		{
-			call(invites.ClaimInvite, &ingestv1.ClaimInviteRequest{Community: f.Community, Pubkey: bob, Code: invite.Code}),
+			operation(api.ClaimInvite, api.Claim{Code: invite.Code}),
 			"bob", `invite.claimed invite:` + inviteID,
 		},
 		{
-			call(invites.RevokeInvite, &ingestv1.RevokeInviteRequest{Community: f.Community, Actor: owner, Id: inviteID}),
+			operation(api.RevokeInvite, api.InviteRef{ID: inviteID}),
 			"owner", `invite.revoked invite:` + inviteID,
 		},
-		{call(apiTokens.CreateToken, newToken), "bob", `token.created token:\w{16} expires_at=\d+ scopes=repos:read`},
+		{operation(api.CreateToken, newToken), "bob", `token.created token:\w{16} expires_at=\d+ scopes=repos:read`},
 		{
-			call(apiTokens.RevokeToken, &ingestv1.RevokeTokenRequest{Community: f.Community, Actor: owner, Id: tokenID}),
-			"owner", `token.revoked token:` + tokenID,
+			operation(api.RevokeToken, api.TokenRef{ID: token.ID}),
+			"owner", `token.revoked token:` + token.ID,
 		},
 		{
 			call(agents.Attest, &ingestv1.AttestRequest{Community: f.Community, Agent: storetest.Key("bot"), Owner: bob}),
 			"bot", `agent.attested pubkey:\w+ owner=bob`,
 		},
 		{
-			call(mod.Moderate, &ingestv1.ModerateRequest{
-				Community: f.Community, Actor: owner, Change: &ingestv1.ModerateRequest_UnallowPubkey{UnallowPubkey: bob},
-			}),
+			operation(api.ApplyManagement, []byte(`{"method":"unallowpubkey","params":["`+bobHex+`"]}`)),
 			"owner", `member.removed pubkey:bob`,
 		},
 		{
-			call(dir.CreateCommunity, &ingestv1.CreateCommunityRequest{
-				Host: "two.example", Name: secret, Access: ingestv1.Access_ACCESS_CLOSED, Owner: bob,
-			}),
+			operation(api.CreateCommunity, api.CommunityRequest{Host: "two.example", Name: secret, Owner: bobHex}),
 			"operator", `community.created community access=closed hosts=two.example; member.added pubkey:bob role=owner`,
 		},
 		{
-			call(dir.UpdateCommunity, &ingestv1.UpdateCommunityRequest{
-				Host: host, Name: new(secret), Access: ingestv1.Access_ACCESS_CLOSED,
+			operation(api.UpdateCommunitySettings, api.HostSettings{
+				HostQuery: api.HostQuery{Host: host}, Settings: api.Settings{Name: new(secret), Access: new(api.AccessClosed)},
 			}),
 			"operator", `community.updated community access=closed setting=profile`,
 		},
 		{
-			call(dir.PutMember, &ingestv1.PutMemberRequest{Host: host, Pubkey: bob, Role: "member"}),
+			operation(api.PutCommunityMember, api.MemberRequest{MemberRef: member, Role: "member"}),
 			"operator", `member.added pubkey:bob role=member`,
 		},
 		{
-			call(dir.PutMember, &ingestv1.PutMemberRequest{Host: host, Pubkey: bob, Role: "admin"}),
+			operation(api.PutCommunityMember, api.MemberRequest{MemberRef: member, Role: "admin"}),
 			"operator", `member.role_changed pubkey:bob role=admin`,
 		},
 		{
-			call(dir.InviteOwner, &ingestv1.InviteOwnerRequest{Host: host}),
+			operation(api.InviteOwner, ref),
 			"operator", `invite.created invite:\w{16} role=owner`,
 		},
 		{
-			call(dir.RemoveMember, &ingestv1.RemoveMemberRequest{Host: host, Pubkey: bob}),
+			operation(api.RemoveCommunityMember, member),
 			"operator", `member.removed pubkey:bob`,
 		},
 		{
@@ -192,46 +210,54 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			"operator", `history.exported community`,
 		},
 		{
-			call((&retention.Server{DB: f.Events, Communities: f.Communities}).UpdateRetention,
-				&ingestv1.UpdateRetentionRequest{Host: "one.example", Days: new(int32(90))}),
-			"operator", `retention.updated community days=90`,
+			operation(api.SetChannelRetention, api.RetentionChange{Host: host, Channel: "hidden", Days: new(int32(90))}),
+			"operator", `retention.updated community #hidden days=90`,
 		},
 		{
-			call(dir.PutHost, &ingestv1.PutHostRequest{Community: ref, Alias: "alias.example"}),
+			operation(api.UpdateSettings, api.Settings{RetentionDays: new(90), Downloads: new("public")}),
+			"owner", `retention.updated community days=90; community.updated community downloads=public retention_days=90`,
+		},
+		{
+			operation(api.UpdateSettings, api.Settings{HideNotificationText: new(true)}),
+			"owner", `community.updated community hide_notification_text=true`,
+		},
+		{operation(api.CreateInviteEvent, api.Empty{}), "owner", `invite.created invite:\w{16} expires_at=\d+.*`},
+		{
+			operation(api.AddAlias, api.AliasRequest{CommunityRef: ref, Alias: "alias.example"}),
 			"operator", `host.added host:alias.example`,
 		},
 		{
-			call(dir.RemoveHost, &ingestv1.RemoveHostRequest{Community: ref, Alias: "alias.example"}),
+			operation(api.RemoveAlias, api.AliasRequest{CommunityRef: ref, Alias: "alias.example"}),
 			"operator", `host.removed host:alias.example`,
 		},
 		{
-			call(dir.ReleaseHost, &ingestv1.ReleaseHostRequest{Host: "retired.example"}),
+			operation(api.ReleaseHost, api.HostRequest{Host: "retired.example"}),
 			"operator", `host.released host:retired.example`,
 		},
 		{
-			call(dir.TransferCommunity, &ingestv1.TransferCommunityRequest{Community: ref, NewOwner: bob}),
+			operation(api.TransferCommunity, api.TransferRequest{CommunityRef: ref, NewOwner: bobHex, AnyOwner: true}),
 			"operator", `community.transferred community owner=bob previous_owner=\w+ previous_owner_role=member`,
 		},
 		{
-			call(dir.ArchiveCommunity, &ingestv1.ArchiveCommunityRequest{Community: ref}),
+			operation(api.ArchiveCommunity, owned),
 			"operator", `community.archived community`,
 		},
 		{
-			call(dir.UnarchiveCommunity, &ingestv1.UnarchiveCommunityRequest{Community: ref}),
+			operation(api.UnarchiveCommunity, owned),
 			"operator", `community.unarchived community`,
 		},
 		{
-			call(dir.ArchiveCommunity, &ingestv1.ArchiveCommunityRequest{Community: ref}),
+			operation(api.ArchiveCommunity, owned),
 			"operator", `community.archived community`,
 		},
 		{
-			call(dir.DeleteCommunity, &ingestv1.DeleteCommunityRequest{Community: ref, Owner: bob, RequestId: secret}),
+			operation(api.DeleteCommunity, api.DeletionRequest{CommunityRef: ref, Owner: bobHex, RequestID: secret}),
 			"operator", `community.deleted community owner=bob`,
 		},
 	} {
-		name := proto.MessageName(tt.request)
+		name := tt.name
 		covered[name] = true
-		require.NoError(t, tt.run(ctx), name)
+		require.NoError(t, tt.run(ctx, f.as(tt.actor)), name)
 		records := f.next()
 		require.Regexp(t, "^"+tt.want+"$", summarize(records), name)
 		for _, r := range records {
@@ -240,13 +266,19 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		}
 	}
 
-	protoregistry.GlobalFiles.RangeFilesByPackage(proto.MessageName(ref).Parent(),
+	for _, route := range apitest.Mutations(api.Ingest) {
+		// The end-to-end tests check the records of groups, sign-in and SCIM, which mux does not serve.
+		if f.mux().Handler(route) != nil && !covered[route.Pattern] && unaudited[route.Pattern] == "" {
+			t.Errorf("%s has no audit action: add a row, or list it in unaudited", route.Pattern)
+		}
+	}
+	protoregistry.GlobalFiles.RangeFilesByPackage("apiary.ingest.v1",
 		func(file protoreflect.FileDescriptor) bool {
 			for i := range file.Services().Len() {
 				methods := file.Services().Get(i).Methods()
 				for j := range methods.Len() {
 					m := methods.Get(j)
-					if !covered[m.Input().FullName()] && unaudited[string(m.Name())] == "" {
+					if !covered[string(m.Input().FullName())] && unaudited[string(m.Name())] == "" {
 						t.Errorf("%s has no audit action: add a row, or list it in unaudited", m.FullName())
 					}
 				}
@@ -255,44 +287,38 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		})
 }
 
-// This test fails if a case of ModerateRequest.change has no row.
 func TestAudit_CoversEveryManagementMethod(t *testing.T) {
 	f := &recorder{Fixture: storetest.New(t)}
 	f.next()
-	bob, id := storetest.Key("bob"), nostr.ID{1}
-	rows := map[protoreflect.Name]struct {
-		arg  any
-		want string
+	bob := nostrtest.PubKey("bob")
+	id := nostr.ID{1}
+	rows := map[string]struct {
+		params []any
+		want   string
 	}{
-		"ban_pubkey":     {bob, "user.banned pubkey:bob"},
-		"unban_pubkey":   {bob, "user.unbanned pubkey:bob"},
-		"allow_pubkey":   {bob, "user.allowed pubkey:bob"},
-		"unallow_pubkey": {bob, "member.removed pubkey:bob"},
-		"ban_event":      {id[:], "event.banned event:" + id.String()},
-		"allow_event":    {id[:], "event.allowed event:" + id.String()},
-		"allow_kind":     {uint32(7), "kind.allowed kind:7"},
-		"disallow_kind":  {uint32(7), "kind.disallowed kind:7"},
-		"block_ip":       {"192.0.2.1", "network.blocked network:192.0.2.1/32"},
-		"unblock_ip":     {"192.0.2.1", "network.unblocked network:192.0.2.1/32"},
-		"name":           {secret, "community.updated community setting=profile"},
-		"description":    {secret, "community.updated community setting=profile"},
-		"icon":           {"https://a.example/" + secret, "community.updated community setting=profile"},
-		"min_pow":        {uint32(8), "community.updated community min_pow=8"},
-		"assign_role": {
-			(&ingestv1.RoleAssignment{Pubkey: bob, Role: "guest"}).ProtoReflect(),
-			"member.role_changed pubkey:bob role=guest",
-		},
+		"banpubkey":              {[]any{bob}, "user.banned pubkey:bob"},
+		"unbanpubkey":            {[]any{bob}, "user.unbanned pubkey:bob"},
+		"allowpubkey":            {[]any{bob}, "user.allowed pubkey:bob"},
+		"unallowpubkey":          {[]any{bob}, "member.removed pubkey:bob"},
+		"assignrole":             {[]any{bob, "guest"}, "member.role_changed pubkey:bob role=guest"},
+		"banevent":               {[]any{id}, "event.banned event:" + id.String()},
+		"allowevent":             {[]any{id}, "event.allowed event:" + id.String()},
+		"allowkind":              {[]any{7}, "kind.allowed kind:7"},
+		"disallowkind":           {[]any{7}, "kind.disallowed kind:7"},
+		"blockip":                {[]any{"192.0.2.1"}, "network.blocked network:192.0.2.1/32"},
+		"unblockip":              {[]any{"192.0.2.1"}, "network.unblocked network:192.0.2.1/32"},
+		"changerelayname":        {[]any{secret}, "community.updated community setting=profile"},
+		"changerelaydescription": {[]any{secret}, "community.updated community setting=profile"},
+		"changerelayicon":        {[]any{"https://a.example/" + secret}, "community.updated community setting=profile"},
+		"changerelayminpow":      {[]any{8}, "community.updated community min_pow=8"},
 	}
-	server := &moderation.Server{Store: f.Moderation}
-	req := &ingestv1.ModerateRequest{Community: f.Community, Actor: storetest.Key("owner"), Reason: secret}
-	fields := req.ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
-	for i := range fields.Len() {
-		field := fields.Get(i)
-		row, ok := rows[field.Name()]
-		require.True(t, ok, "add a row for %s", field.Name())
-		req.ProtoReflect().Set(field, protoreflect.ValueOf(row.arg))
-		_, err := server.Moderate(t.Context(), req)
-		require.NoError(t, err, field.Name())
-		require.Equal(t, row.want, summarize(f.next()), field.Name())
+	for _, method := range api.ManagementChanges() {
+		row, ok := rows[method]
+		require.True(t, ok, "add a row for %s", method)
+		body, err := json.Marshal(map[string]any{"method": method, "params": append(row.params, secret)})
+		require.NoError(t, err)
+		_, err = api.ApplyManagement.Call(t.Context(), f.as("owner"), body)
+		require.NoError(t, err, method)
+		require.Equal(t, row.want, summarize(f.next()), method)
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -107,9 +106,8 @@ func TestVanish_IgnoresWriteRestrictions(t *testing.T) {
 	f.MustAccept(note)
 	f.Moderate(moderation.BanPubKey(nostrtest.PubKey("alice")))
 	f.Moderate(moderation.AllowKind(9))
-	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(60))}))
-	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Access: new(api.AccessClosed)})
+	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(60)}))
+	_, err := f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})
 	require.NoError(t, err)
 	request := f.Candidate("alice", vanish(nostrtest.Epoch)...)
 	f.MustAccept(request)

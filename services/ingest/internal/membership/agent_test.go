@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
@@ -154,17 +154,17 @@ func TestAgent_RejectedWhenCommunityRefusesAgents(t *testing.T) {
 	require.NoError(t, f.Attest(closed, "bot", "bob", time.Time{}))
 	version := f.ACLVersion(closed)
 	change := func(agents string) {
-		_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: &agents})
+		_, err := f.UpdateSettings(closed, api.Settings{Agents: &agents})
 		require.NoError(t, err)
 	}
-	change(communities.AgentsRefuse)
+	change("refuse")
 	require.Equal(t, version+1, f.ACLVersion(closed))
 	require.Equal(t, policy.NotMember, f.Submit(f.CandidateIn(closed, "bot")))
-	change(communities.AgentsRefuse)
+	change("refuse")
 	require.Equal(t, version+1, f.ACLVersion(closed))
 	f.PutMember(closed, "bot", policy.RoleMember)
 	f.MustAccept(f.CandidateIn(closed, "bot"))
-	change(communities.AgentsAdmit)
+	change("admit")
 }
 
 // This covers every path that adds a member or grants a role.
@@ -246,7 +246,7 @@ func TestKick_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, &bob, removeAsOperator(false), "the owner is reported even if the agent was not a member")
 	f.PutMember(closed, "bot", policy.RoleMember)
 	require.Equal(t, &bob, removeAsOperator(true))
-	_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsRefuse)})
+	_, err := f.UpdateSettings(closed, api.Settings{Agents: new("refuse")})
 	require.NoError(t, err)
 	require.Nil(t, moderate(moderation.UnallowPubKey(bot)), "agents are refused")
 	require.Nil(t, removeAsOperator(false), "the agent must not retain access")
@@ -277,10 +277,10 @@ func TestRemoveMember_ReportsAdmittingOwner(t *testing.T) {
 	require.Equal(t, policy.Verdict{}, v, "carol is not an agent")
 	require.Equal(t, policy.Verdict{}, remove(f.Community), "an open community reports no owner")
 
-	_, err := f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsRefuse)})
+	_, err := f.UpdateSettings(closed, api.Settings{Agents: new("refuse")})
 	require.NoError(t, err)
 	require.Equal(t, policy.Verdict{}, remove(closed), "agents are refused")
-	_, err = f.Communities.UpdateCommunity(t.Context(), closed, communities.Update{Agents: new(communities.AgentsAdmit)})
+	_, err = f.UpdateSettings(closed, api.Settings{Agents: new("admit")})
 	require.NoError(t, err)
 	f.MustAccept(f.Command(closed, "owner", nostr.KindRelayRemoveMember, storetest.P("bob")))
 	require.Equal(t, policy.Verdict{}, remove(closed), "the owner is no longer a member")

@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
@@ -19,7 +21,6 @@ import (
 func TestInvite_ListAndRevoke(t *testing.T) {
 	f := storetest.New(t).WithKey()
 	other := f.NewClosedCommunity()
-	server := &membership.InviteServer{Store: f.Members}
 	mint := func(ttl time.Duration, uses int) string {
 		invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"), policy.RoleGuest, ttl, uses)
 		require.NoError(t, err)
@@ -30,14 +31,13 @@ func TestInvite_ListAndRevoke(t *testing.T) {
 			membership.Claim{Community: f.Community, PubKey: nostrtest.PubKey(name), Code: code})
 		return err
 	}
-	list := func(actor string) ([]*ingestv1.OpenInvite, error) {
-		resp, err := server.ListInvites(t.Context(),
-			&ingestv1.ListInvitesRequest{Community: f.Community, Actor: storetest.Key(actor)})
-		return resp.GetInvites(), err
+	list := func(actor string) ([]api.Invite, error) {
+		out, err := f.Members.ListInvites(t.Context(), f.Caller(actor), api.Empty{})
+		return out.Invites, err
 	}
 	revoke := func(community int64, actor, id string) error {
-		_, err := server.RevokeInvite(t.Context(),
-			&ingestv1.RevokeInviteRequest{Community: community, Actor: storetest.Key(actor), Id: id})
+		caller := httpapi.Caller{Community: tenant.ID(community), PubKey: nostrtest.PubKey(actor)}
+		_, err := f.Members.RevokeInvite(t.Context(), caller, api.InviteRef{ID: id})
 		return err
 	}
 	var ownerCode string
@@ -55,16 +55,16 @@ func TestInvite_ListAndRevoke(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, invites, 1, "expired, used-up and owner invites are not listed")
 	invite := invites[0]
-	require.Equal(t, []any{"guest", uint32(1), uint32(5)}, []any{invite.GetRole(), invite.GetUses(), invite.GetMaxUses()})
+	require.Equal(t, []any{"guest", uint32(1), uint32(5)}, []any{invite.Role, invite.Uses, invite.MaxUses})
 	_, err = list("bob")
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 
 	ownerID := hex.EncodeToString(policy.HashInviteCode(ownerCode)[:8])
 	require.Equal(t, fault.NotFound, fault.ReasonOf(revoke(f.Community, "owner", ownerID)))
-	require.Equal(t, fault.NotFound, fault.ReasonOf(revoke(other, "owner", invite.GetId())))
-	require.Equal(t, fault.Restricted, fault.ReasonOf(revoke(f.Community, "bob", invite.GetId())))
+	require.Equal(t, fault.NotFound, fault.ReasonOf(revoke(other, "owner", invite.ID)))
+	require.Equal(t, fault.Restricted, fault.ReasonOf(revoke(f.Community, "bob", invite.ID)))
 	require.Equal(t, fault.Invalid, fault.ReasonOf(revoke(f.Community, "owner", "")))
-	require.NoError(t, revoke(f.Community, "owner", invite.GetId()))
+	require.NoError(t, revoke(f.Community, "owner", invite.ID))
 	require.ErrorIs(t, claim("carol", code), membership.ErrInviteInvalid)
 	require.Contains(t, f.MemberList(f.Community), nostrtest.PubKey("bob").String())
 }

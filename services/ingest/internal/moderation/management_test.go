@@ -29,7 +29,7 @@ func TestModerate_LogsEveryChange(t *testing.T) {
 		moderation.AllowEvent(nostr.ID{1}),
 		moderation.AllowKind(1), moderation.DisallowKind(1), moderation.BlockNetwork(network),
 		moderation.UnblockNetwork(network),
-		moderation.UpdateSettings(moderation.Settings{Name: new("One")}),
+		moderation.UpdateSettings(api.Settings{Name: new("One")}),
 	}
 	for _, c := range changes {
 		f.Moderate(c)
@@ -271,10 +271,10 @@ SELECT $1, ('10.' || n / 256 || '.' || n % 256 || '.0/24')::cidr, '' FROM genera
 
 func TestUpdateSettings_KeepsOtherFields(t *testing.T) {
 	f := storetest.New(t)
-	f.Moderate(moderation.UpdateSettings(moderation.Settings{Name: new("One")}))
-	f.Moderate(moderation.UpdateSettings(moderation.Settings{About: new("About")}))
-	f.Moderate(moderation.UpdateSettings(moderation.Settings{Icon: new("https://one.example/i.png")}))
-	require.EqualValues(t, 1, f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))})),
+	f.Moderate(moderation.UpdateSettings(api.Settings{Name: new("One")}))
+	f.Moderate(moderation.UpdateSettings(api.Settings{Description: new("About")}))
+	f.Moderate(moderation.UpdateSettings(api.Settings{Icon: new("https://one.example/i.png")}))
+	require.EqualValues(t, 1, f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(4)})),
 		"this change must not bump the ACL version")
 	require.Equal(t, 1, f.Count(`
 SELECT count(*) FROM ingest.communities
@@ -283,7 +283,7 @@ WHERE name = 'One' AND description = 'About' AND icon = 'https://one.example/i.p
 
 func TestUpdateSettings_EnforcesMinPow(t *testing.T) {
 	f := storetest.New(t)
-	f.Moderate(moderation.UpdateSettings(moderation.Settings{MinPow: new(int16(4))}))
+	f.Moderate(moderation.UpdateSettings(api.Settings{MinPow: new(4)}))
 	mine := func(target string, enough func(bits int) bool) *policy.Candidate {
 		for n := 0; ; n++ {
 			if c := f.Candidate("bob", nostrtest.Tag("nonce", strconv.Itoa(n), target)); enough(c.Event.ID.LeadingZeroBits()) {

@@ -8,10 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/retention"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	rules "github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
@@ -39,11 +40,23 @@ func (f fixture) exec(sql string, args ...any) {
 	require.NoError(f.T, err)
 }
 
-func (f fixture) set(channel string, days int32, dryRun bool) *ingestv1.UpdateRetentionResponse {
-	resp, err := f.server.UpdateRetention(f.T.Context(),
-		&ingestv1.UpdateRetentionRequest{Host: "one.example", Channel: channel, Days: &days, DryRun: dryRun})
+// set changes or previews the period of a channel, or of the community if channel is empty.
+func (f fixture) set(channel string, days int32, preview bool) (policy api.Retention) {
+	ctx := f.T.Context()
+	change := api.RetentionChange{Host: "one.example", Channel: channel, Days: &days}
+	var err error
+	switch {
+	case preview:
+		policy, err = f.server.Preview(ctx, httpapi.Caller{}, change)
+	case channel != "":
+		policy, err = f.server.SetChannel(ctx, httpapi.Caller{}, change)
+	default:
+		_, err = f.UpdateSettings(f.Community, api.Settings{RetentionDays: new(int(days))})
+		require.NoError(f.T, err)
+		policy, err = f.server.Get(ctx, httpapi.Caller{}, api.HostQuery{Host: change.Host})
+	}
 	require.NoError(f.T, err)
-	return resp
+	return policy
 }
 
 func (f fixture) makeDue() {
@@ -96,10 +109,10 @@ func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	require.Zero(t, f.sweep(), "off by default")
 
 	f.set("b", retention.Forever, false)
-	require.EqualValues(t, len(old), f.set("", 30, true).GetEvents())
+	require.EqualValues(t, len(old), f.set("", 30, true).Expired.Events)
 	require.Zero(t, f.sweep(), "a dry run saves nothing")
 
-	require.Equal(t, map[string]int32{"b": 0}, f.set("", 30, false).GetChannelDays())
+	require.Equal(t, map[string]int32{"b": 0}, f.set("", 30, false).Channels)
 	_, found, err := f.server.Sweep(t.Context())
 	require.NoError(t, err)
 	require.False(t, found, "the first sweep is delayed")
@@ -114,7 +127,7 @@ func TestSweep_DeletesHistoryAndKeepsState(t *testing.T) {
 	records := f.AuditRecords()
 	require.Equal(t, map[string]string{"events": "1002", "files": "0"}, records[len(records)-1].GetDetails())
 
-	require.Empty(t, f.set("b", retention.Default, false).GetChannelDays())
+	require.Empty(t, f.set("b", retention.Default, false).Channels)
 	require.EqualValues(t, 1, f.sweep().Events)
 }
 
@@ -127,7 +140,7 @@ func TestSweep_DeletesOnlyUnreferencedFiles(t *testing.T) {
 		f.Chat("owner", "a", f.upload("attached")+" "+shared), f.Chat("owner", "b", shared, recent()),
 		f.Candidate("alice", nostrtest.Kind(nostr.KindMetadata), nostrtest.Content(`{"picture":"`+f.upload("avatar")+`"}`)))
 
-	require.EqualValues(t, 10, f.set("a", 30, true).GetFileBytes())
+	require.EqualValues(t, 10, f.set("a", 30, true).Expired.FileBytes)
 	f.set("a", 30, false)
 	require.Equal(t, Deleted{Events: 1, Files: 1}, f.sweep())
 	f.set("", 101, false)

@@ -23,12 +23,9 @@ func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
 		return v
 	}
 	name := "renamed"
-	require.EqualValues(t, 1, version(f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Name: &name})), "renaming does not affect access")
-	require.EqualValues(t, 1, version(f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Access: new(api.AccessOpen)})), "already open")
-	require.EqualValues(t, 2, version(f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Access: new(api.AccessClosed)})))
+	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Name: &name})), "renaming does not affect access")
+	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessOpen)})), "already open")
+	require.EqualValues(t, 2, version(f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})))
 	require.EqualValues(t, 3, version(f.Communities.PutMember(t.Context(), f.Community, bob, "member")))
 	require.EqualValues(t, 3, version(f.Communities.PutMember(t.Context(), f.Community, bob, "member")))
 	require.EqualValues(t, 4, version(f.Communities.PutMember(t.Context(), f.Community, bob, "admin")))
@@ -40,42 +37,40 @@ func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
 	require.Equal(t, 1, f.Count(`SELECT count(*) FROM ingest.communities WHERE name = 'renamed' AND access = 'closed'`))
 }
 
-func TestUpdateCommunity_CannotCloseWithoutMembers(t *testing.T) {
+func TestUpdateAsOperator_CannotCloseWithoutMembers(t *testing.T) {
 	f := storetest.New(t)
 	created, err := f.Communities.CreateCommunity(t.Context(),
 		communities.Spec{Host: "empty.example", Access: api.AccessOpen})
 	require.NoError(t, err)
-	_, err = f.Communities.UpdateCommunity(t.Context(), created.ID,
-		communities.Update{Access: new(api.AccessClosed), Name: new("renamed")})
-	require.ErrorIs(t, err, communities.ErrNoMembers)
+	_, err = f.UpdateSettings(created.ID, api.Settings{Access: new(api.AccessClosed), Name: new("renamed")})
+	require.ErrorIs(t, err, settings.ErrNoMembers)
 	require.Zero(t, f.Count(fmt.Sprintf(`
 SELECT count(*) FROM ingest.communities WHERE id = %d AND (name = 'renamed' OR access = 'closed')`, created.ID)),
 		"a rejected update must roll back")
 	_, err = f.Communities.PutMember(t.Context(), created.ID, nostrtest.PubKey("alice"), policy.RoleOwner)
 	require.NoError(t, err)
-	_, err = f.Communities.UpdateCommunity(t.Context(), created.ID,
-		communities.Update{Access: new(api.AccessClosed)})
+	_, err = f.UpdateSettings(created.ID, api.Settings{Access: new(api.AccessClosed)})
 	require.NoError(t, err)
 }
 
-func TestUpdateCommunity_RestrictsUnknownKinds(t *testing.T) {
+func TestUpdateAsOperator_RestrictsUnknownKinds(t *testing.T) {
 	f := storetest.New(t)
 	unknown := func(content string) *policy.Candidate {
 		return f.Candidate("bob", nostrtest.Kind(1234), nostrtest.Content(content))
 	}
 	set := func(to string) {
-		version, err := f.Communities.UpdateCommunity(t.Context(), f.Community, communities.Update{UnknownKinds: &to})
+		version, err := f.UpdateSettings(f.Community, api.Settings{UnknownKinds: &to})
 		require.NoError(t, err)
 		require.EqualValues(t, 1, version, "this change must not bump the ACL version")
 	}
 	f.MustAccept(unknown("at first"))
-	set(communities.UnknownKindsRegistryOnly)
+	set("registry-only")
 	require.Equal(t, policy.UnknownKind, f.Submit(unknown("then")))
 	f.MustAccept(f.Candidate("bob"))
-	_, err := f.Communities.UpdateCommunity(t.Context(), f.Community, communities.Update{Name: new("renamed")})
+	_, err := f.UpdateSettings(f.Community, api.Settings{Name: new("renamed")})
 	require.NoError(t, err)
 	require.Equal(t, policy.UnknownKind, f.Submit(unknown("still")))
-	set(communities.UnknownKindsAllow)
+	set("allow")
 	f.MustAccept(unknown("again"))
 }
 
@@ -85,11 +80,11 @@ func TestAccessChange_RevokesAllConnections(t *testing.T) {
 	all := func() txn.Revocation {
 		return txn.Revocation{Community: f.Community, All: true, ACLVersion: f.ACLVersion(f.Community)}
 	}
-	for name, change := range map[string]communities.Update{
-		"closed": {Access: new(api.AccessClosed)}, "without agents": {Agents: new(communities.AgentsRefuse)},
+	for name, change := range map[string]api.Settings{
+		"closed": {Access: new(api.AccessClosed)}, "without agents": {Agents: new("refuse")},
 	} {
 		*revocations = nil
-		_, err := f.Communities.UpdateCommunity(t.Context(), f.Community, change)
+		_, err := f.UpdateSettings(f.Community, change)
 		require.NoError(t, err)
 		require.Equal(t, []txn.Revocation{all()}, *revocations, name)
 	}
@@ -105,8 +100,7 @@ func TestAccessChange_RevokesAllConnections(t *testing.T) {
 	require.ErrorIs(t, f.Communities.RemoveHost(t.Context(), f.Community, "alias.example"), txn.ErrNoCommunity)
 	require.Equal(t, before, f.ACLVersion(f.Community))
 	require.Empty(t, *revocations)
-	_, err = f.Communities.UpdateCommunity(t.Context(), f.Community,
-		communities.Update{Name: new("Two"), Access: new(api.AccessClosed)})
+	_, err = f.UpdateSettings(f.Community, api.Settings{Name: new("Two"), Access: new(api.AccessClosed)})
 	require.NoError(t, err)
 	require.Empty(t, *revocations)
 }

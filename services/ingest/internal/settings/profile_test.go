@@ -5,9 +5,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
-	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
@@ -17,35 +17,35 @@ func TestSetProfile_Parse(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		opts []nostrtest.Option
-		want *membership.SetProfile
+		want *settings.SetProfile
 		msg  string
 	}{
 		{
 			"icon",
 			[]nostrtest.Option{tag(icon, "https://a.example/i.png")},
-			&membership.SetProfile{Icon: new("https://a.example/i.png")}, "",
+			&settings.SetProfile{Change: api.Settings{Icon: new("https://a.example/i.png")}}, "",
 		},
-		{"empty icon", []nostrtest.Option{tag(icon, "")}, &membership.SetProfile{Icon: new("")}, ""},
-		{"no tags clears the icon", nil, &membership.SetProfile{Icon: new("")}, ""},
+		{"empty icon", []nostrtest.Option{tag(icon, "")}, &settings.SetProfile{Change: api.Settings{Icon: new("")}}, ""},
+		{"no tags clears the icon", nil, &settings.SetProfile{Change: api.Settings{Icon: new("")}}, ""},
 		{
 			"only unknown tags",
 			[]nostrtest.Option{tag("alt", "x")},
 			nil,
 			"missing icon, outgoing_webhooks or thread_replies_in_channel tag",
 		},
-		{"inline replies false", []nostrtest.Option{tag(replies, "false")}, &membership.SetProfile{Display: true}, ""},
-		{"inline replies Off", []nostrtest.Option{tag(replies, "Off")}, &membership.SetProfile{Display: true}, ""},
+		{"inline replies false", []nostrtest.Option{tag(replies, "false")}, &settings.SetProfile{Display: true}, ""},
+		{"inline replies Off", []nostrtest.Option{tag(replies, "Off")}, &settings.SetProfile{Display: true}, ""},
 		{
 			"icon and inline replies off",
 			[]nostrtest.Option{tag(replies, "0"), tag(icon, "")},
-			&membership.SetProfile{Icon: new(""), Display: true}, "",
+			&settings.SetProfile{Change: api.Settings{Icon: new("")}, Display: true}, "",
 		},
-		{"inline replies on", []nostrtest.Option{tag(replies, "yes")}, nil, membership.NoRepliesInChannel.Message},
+		{"inline replies on", []nostrtest.Option{tag(replies, "yes")}, nil, settings.NoRepliesInChannel.Message},
 		{
 			"icon and inline replies on",
 			[]nostrtest.Option{tag(icon, ""), tag(replies, "true")},
 			nil,
-			membership.NoRepliesInChannel.Message,
+			settings.NoRepliesInChannel.Message,
 		},
 		{
 			"inline replies empty", []nostrtest.Option{tag(replies, "")}, nil, "thread_replies_in_channel must be true or false",

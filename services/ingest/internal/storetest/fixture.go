@@ -10,7 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -147,4 +149,9 @@ func (f *Fixture) Replica() *Fixture {
 func Key(name string) []byte {
 	key := nostrtest.PubKey(name)
 	return key[:]
+}
+
+// Caller returns a user of the default community, as the gateway describes them.
+func (f *Fixture) Caller(name string) httpapi.Caller {
+	return httpapi.Caller{Community: tenant.ID(f.Community), PubKey: nostrtest.PubKey(name)}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -53,6 +54,11 @@ func (f *Fixture) PutMember(community int64, name string, role policy.Role) {
 	f.T.Helper()
 	_, err := f.Communities.PutMember(f.T.Context(), community, nostrtest.PubKey(name), role)
 	require.NoError(f.T, err)
+}
+
+// UpdateSettings changes a community's settings as the operator, and returns the ACL version.
+func (f *Fixture) UpdateSettings(community int64, change api.Settings) (uint64, error) {
+	return (&settings.Server{DB: f.Events}).UpdateAsOperator(f.T.Context(), community, change)
 }
 
 // AddMembers inserts n generated members into the default community and each of its channels.

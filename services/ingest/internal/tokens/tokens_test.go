@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -16,19 +17,20 @@ import (
 )
 
 // issue creates a token and returns a function that verifies it.
-func issue(t *testing.T, f *storetest.Fixture, issuer string, channels ...string) func() (*ingestv1.Token, error) {
+func issue(
+	t *testing.T, f *storetest.Fixture, issuer string, channels ...string,
+) func() (*ingestv1.VerifyTokenResponse, error) {
 	t.Helper()
 	s := &tokens.Server{DB: f.Events}
-	created, err := s.CreateToken(t.Context(), &ingestv1.CreateTokenRequest{
-		Community: f.Community, Actor: storetest.Key(issuer), Name: "ci",
-		Scopes: []string{"messages:read"}, Channels: channels,
-	})
+	created, err := s.CreateToken(t.Context(), f.Caller(issuer), request(channels...))
 	require.NoError(t, err)
-	return func() (*ingestv1.Token, error) {
-		resp, err := s.VerifyToken(t.Context(),
-			&ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.GetSecret())})
-		return resp.GetToken(), err
+	return func() (*ingestv1.VerifyTokenResponse, error) {
+		return s.VerifyToken(t.Context(), &ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.Secret)})
 	}
+}
+
+func request(channels ...string) api.TokenRequest {
+	return api.TokenRequest{Name: "ci", Grant: api.Grant{Scopes: []string{"messages:read"}, Channels: channels}}
 }
 
 func TestToken_DoesNotReturnWithReadmittedIssuer(t *testing.T) {
@@ -65,10 +67,7 @@ func TestCreateToken_RejectsMissingAndHiddenChannelsAlike(t *testing.T) {
 	f := storetest.New(t)
 	f.CreateChannel("dev")
 	create := func() error {
-		_, err := (&tokens.Server{DB: f.Events}).CreateToken(t.Context(), &ingestv1.CreateTokenRequest{
-			Community: f.Community, Actor: storetest.Key("bob"), Name: "ci",
-			Scopes: []string{"messages:read"}, Channels: []string{"dev", "ops"},
-		})
+		_, err := (&tokens.Server{DB: f.Events}).CreateToken(t.Context(), f.Caller("bob"), request("dev", "ops"))
 		return err
 	}
 	missing := create()
@@ -82,11 +81,10 @@ func TestListTokens_OmitsTokenWhoseChannelsAreDeleted(t *testing.T) {
 	f.CreateChannel("ops")
 	issue(t, f, "owner", "ops")
 	f.MustAccept(f.Command(f.Community, "owner", nostr.KindDeleteGroup, nostrtest.Channel("ops")))
-	owner := storetest.Key("owner")
-	list, err := (&tokens.Server{DB: f.Events}).ListTokens(t.Context(),
-		&ingestv1.ListTokensRequest{Community: f.Community, Actor: owner, Issuer: owner})
+	owner := f.Caller("owner")
+	list, err := (&tokens.Server{DB: f.Events}).ListTokens(t.Context(), owner, api.TokenQuery{Issuer: owner.PubKey})
 	require.NoError(t, err)
-	require.Empty(t, list.GetTokens(), "it would appear to cover all channels")
+	require.Empty(t, list.Tokens, "it would appear to cover all channels")
 }
 
 func TestCreateToken_ReplacesTokensWhoseChannelsAreDeleted(t *testing.T) {

@@ -69,8 +69,8 @@ func runCrashingReplica(t *testing.T, args []string) {
 	f.connect(db)
 	f.catalog.Objects = c
 	r := f.start()
-	next := r.Handler
-	r.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	next := r.backend.Config.Handler
+	r.backend.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Body = io.NopCloser(c.halfway("receiving", r.Body, r.ContentLength))
 		next.ServeHTTP(w, r)
 	})

@@ -16,10 +16,12 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/config"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/objstore"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/gittest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -78,7 +80,8 @@ func (f *fixture) connect(db *pgxpool.Pool) {
 // replica is a server with its own cache, behind the gateway's reverse proxy.
 type replica struct {
 	*git.Server
-	url string // includes Alice's credentials
+	url     string // includes Alice's credentials
+	backend *httptest.Server
 }
 
 func (f *fixture) start() replica {
@@ -91,7 +94,9 @@ func (f *fixture) start() replica {
 		Log: log, Meter: noop.Meter{},
 	})
 	require.NoError(f, err)
-	backend := httptest.NewServer(server)
+	m := httpapi.NewMux(httpapi.Config{Service: api.Media, Log: log})
+	server.Handle(m)
+	backend := httptest.NewServer(apitest.Partial(m))
 	f.Cleanup(backend.Close)
 	proxy := httpapi.NewProxy(&http.Transport{
 		Proxy: func(*http.Request) (*url.URL, error) { return url.Parse(backend.URL) },
@@ -101,7 +106,8 @@ func (f *fixture) start() replica {
 		proxy.ServeHTTP(w, r.WithContext(httpapi.WithCaller(r.Context(), caller)))
 	}))
 	f.Cleanup(gateway.Close)
-	return replica{server, gittest.SignedURL(f, gateway.URL+gitrepo.Path(nostrtest.PubKey("alice"), "site"), "alice")}
+	signed := gittest.SignedURL(f, gateway.URL+gitrepo.Path(nostrtest.PubKey("alice"), "site"), "alice")
+	return replica{server, signed, backend}
 }
 
 func (f *fixture) exec(sql string, args ...any) {

@@ -10,9 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
-	"github.com/apiary-relay/apiary/services/media/internal/server"
 )
 
 // The rows run in order and build on each other.
@@ -36,7 +37,6 @@ func TestAudit_CoversEveryMediaRoute(t *testing.T) {
 		{"PUT /media/upload", blossom.Upload, blob, "blob.uploaded"},
 		{"PUT /mirror", blossom.Upload, `{"url":"` + origin.URL + `"}`, "blob.uploaded"},
 		{"DELETE /{blob}", blossom.Delete, "", "blob.deleted"},
-		{"PUT /api/media/settings", "", `{"downloads":"public"}`, "community.updated"},
 		{"PUT /api/media/blocked/{blob}", "", "", "blob.blocked"},
 		{"DELETE /api/media/blocked/{blob}", "", "", "blob.unblocked"},
 	} {
@@ -54,9 +54,8 @@ func TestAudit_CoversEveryMediaRoute(t *testing.T) {
 		require.Equal(t, tt.action, batch.GetRecords()[0].GetAction(), tt.pattern)
 		covered[tt.pattern] = true
 	}
-	for pattern := range server.Patterns() {
-		if !covered[pattern] {
-			require.Regexp(t, "^(GET|HEAD) ", pattern, "a mutating route needs an audit action and a row in this test")
-		}
+	for _, route := range apitest.Mutations(api.Media) {
+		require.True(t, covered[route.Pattern] || route.Caller == api.GitClient,
+			"%s needs an audit action and a row in this test", route.Pattern)
 	}
 }

@@ -101,10 +101,10 @@ func TestDownload_FollowsAccessChangesImmediately(t *testing.T) {
 	f.exec(`INSERT INTO ingest.banned_pubkeys (community_id, pubkey, decided_by) VALUES (2, $1, $1)`, key("bob"))
 	bob.get("data").fails(403, "banned")
 
-	require.NoError(t, f.catalog.UpdateSettings(t.Context(), alice.id(), blossom.Settings{Downloads: "public"}))
+	f.exec(`UPDATE ingest.communities SET downloads = 'public'`)
 	anyone.get("data").is(200)
 	f.exec(`UPDATE ingest.communities SET access = 'open'`)
-	require.NoError(t, f.catalog.UpdateSettings(t.Context(), alice.id(), blossom.Settings{Downloads: "members"}))
+	f.exec(`UPDATE ingest.communities SET downloads = 'members'`)
 	anyone.get("data").is(401)
 	f.exec(`UPDATE ingest.communities SET archived_at = now()`)
 	alice.get("data").is(404)

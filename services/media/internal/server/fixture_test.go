@@ -25,6 +25,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/objstore"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/s3test"
@@ -94,7 +95,7 @@ func (f *fixture) start() {
 		Catalog: f.catalog, Spool: uploads, Log: log, Meter: noop.Meter{}, Members: members.New(f.catalog, nil),
 	})
 	require.NoError(f, err)
-	backend := httptest.NewServer(handler)
+	backend := httptest.NewServer(apitest.Partial(handler.Mux))
 	f.Cleanup(backend.Close)
 	backend.Client().Transport.(*http.Transport).ExpectContinueTimeout = time.Minute
 	proxy := httpapi.NewProxy(roundTripFunc(func(r *http.Request) (*http.Response, error) {

@@ -46,8 +46,6 @@ var staticStatements = map[string]string{
 	"countEvents":      countEvents,
 	"channelNames":     channelNames,
 	"purgeCommunity":   purgeCommunity,
-	"communities":      communities,
-	"members":          members,
 	"isModerator":      isModerator,
 	"decidedTargets":   decidedTargets,
 	"profilesByText":   profilesByText,

@@ -12,7 +12,9 @@ import (
 	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/testkit/apitest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -47,7 +49,10 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	require.NoError(t, err)
 	webhooks, err := incoming.New(db, nil, budget.New(nil), noop.Meter{})
 	require.NoError(t, err)
-	handler, ctx := New(e, webhooks, notifier, log, nil), httpapi.WithCaller(t.Context(), owner)
+	handler, err := New(e, webhooks, notifier, log, nil)
+	require.NoError(t, err)
+	caller, err := json.Marshal(owner)
+	require.NoError(t, err)
 
 	var run struct {
 		ID      string `json:"run_id"`
@@ -63,20 +68,19 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		{"DELETE /workflows/{id}/secrets/{name}", "workflow.secret_deleted"},
 		{"POST /api/webhooks", "webhook.created"},
 		{"DELETE /api/webhooks/{id}", "webhook.revoked"},
-		{"PUT /api/notifications/settings", "notifications.text_hidden"},
 	} {
 		values := strings.NewReplacer("webhooks/{id}", "webhooks/"+run.Webhook,
 			"{id}", id, "{run}", run.ID, "{name}", "TOKEN")
 		method, path, _ := strings.Cut(values.Replace(tt.pattern), " ")
-		body := strings.NewReader(`{"origin":"https://a.test","value":"hunter2"}`)
-		if path == "/api/webhooks" {
-			body.Reset(`{"channel":"ops","name":"Alerts"}`)
-		}
-		if path == "/api/notifications/settings" {
-			body.Reset(`{"hide_text":true}`)
-		}
+		body := map[string]string{
+			api.TriggerWorkflow.Pattern: `{"value":"hunter2"}`,
+			api.SetSecret.Pattern:       `{"origin":"https://a.test","value":"hunter2"}`,
+			api.CreateWebhook.Pattern:   `{"channel":"ops","name":"Alerts"}`,
+		}[tt.pattern]
+		r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
+		r.Header.Set("Apiary-Caller", string(caller))
 		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, path, body))
+		handler.ServeHTTP(w, r)
 		require.Equal(t, 2, w.Code/100, "%s: %s", tt.pattern, w.Body)
 		require.NoError(t, json.Unmarshal(w.Body.Bytes(), &run))
 
@@ -90,7 +94,6 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 		require.Equal(t, tt.action, batch.GetRecords()[0].GetAction(), tt.pattern)
 		covered[tt.pattern] = true
 	}
-	covered["POST /workflows/validate"] = true // changes nothing
 	// These need ingest. The end-to-end tests check their records.
 	covered["POST /webhooks/{id}"] = true
 	covered["POST /webhooks/{id}/{secret}"] = true
@@ -102,9 +105,7 @@ func TestAudit_CoversEveryWorkflowRoute(t *testing.T) {
 	} {
 		covered[pattern] = true
 	}
-	for pattern := range new(server).routes() {
-		if !covered[pattern] {
-			require.Regexp(t, "^(GET|HEAD) ", pattern, "a mutating route needs an audit action and a row in this test")
-		}
+	for _, route := range apitest.Mutations(api.Workflow) {
+		require.True(t, covered[route.Pattern], "%s needs an audit action and a row in this test", route.Pattern)
 	}
 }
