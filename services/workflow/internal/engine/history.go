@@ -186,7 +186,7 @@ func (h *History) Cancel(ctx context.Context, id uuid.UUID) (api.Run, error) {
 			return current, err
 		}
 		if current.Status.Ended() {
-			return current, fault.New(fault.Exists, "the run has already "+string(current.Status))
+			return current, fault.New(fault.Exists, "the run has already "+string(current.Status)).WithCode(errcode.Conflict)
 		}
 		r, err := h.engine.load(ctx, id)
 		if err == nil && !r.status.Ended() {

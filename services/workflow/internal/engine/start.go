@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
@@ -186,7 +187,8 @@ func (s *starter) start(
 	case err != nil:
 		return nil, fmt.Errorf("insert run: %w", err)
 	case !bytes.Equal(storedHash, payloadHash):
-		return nil, fault.New(fault.Exists, "the idempotency key was already used with a different body")
+		return nil, fault.New(fault.Exists, "the idempotency key was already used with a different body").
+			WithCode(errcode.Conflict)
 	}
 	return nil, nil
 }

@@ -152,7 +152,8 @@ func (s *Service) Create(
 	}
 	switch {
 	case !ch.IsAdmin:
-		return none, fault.New(fault.Restricted, "a webhook posts as an admin of its channel; give yourself that role first")
+		return none, fault.New(fault.Restricted, "a webhook posts as an admin of its channel; give yourself that role first").
+			WithCode(errcode.ChannelAdminRequired)
 	case !ch.CanWrite:
 		return none, errReadOnly
 	}
@@ -173,7 +174,8 @@ func (s *Service) Create(
 	})
 	if errors.Is(err, pgx.ErrNoRows) {
 		return none, fault.New(fault.Restricted, fmt.Sprintf(
-			"a channel can have at most %d webhooks, and a user %d; revoke one first", maxPerChannel, maxPerCreator))
+			"a channel can have at most %d webhooks, and a user %d; revoke one first", maxPerChannel, maxPerCreator)).
+			WithCode(errcode.LimitReached)
 	}
 	return w, err
 }
