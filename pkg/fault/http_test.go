@@ -47,7 +47,7 @@ func TestHandler_RecoversFromPanics(t *testing.T) {
 	status, body, err := get("/panic")
 	require.NoError(t, err)
 	require.Equal(t, http.StatusInternalServerError, status)
-	require.Regexp(t, `^\{"error":"internal \(ref [^)]+\)"\}$`, body)
+	require.Regexp(t, `^\{"code":"internal","error":"internal \(ref [^)]+\)"\}$`, body)
 	_, _, err = get("/half")
 	require.Error(t, err, "a partial response must be aborted")
 	_, _, err = get("/abort")

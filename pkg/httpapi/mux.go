@@ -233,17 +233,19 @@ func (m *Mux) respond(w http.ResponseWriter, r *http.Request, out any) error {
 // send. Only a raw handler that writes its own errors needs to call it.
 func (m *Mux) Public(r *http.Request, err error) error {
 	ctx := r.Context()
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return fault.New(fault.Canceled, "")
-	}
 	if m.cfg.Classify != nil {
 		err = m.cfg.Classify(err)
 	}
 	// The path is not logged, because it can be a secret.
 	route := slog.String("route", r.Pattern)
 	switch e := fault.From(err); {
+	case errors.Is(ctx.Err(), context.Canceled):
+		// An expired read deadline also cancels the context. That client still waits for its error.
+		if e.Reason == fault.InternalFault {
+			return fault.New(fault.Canceled, "")
+		}
 	case e.Reason == fault.InternalFault:
-		if e.Ref == "" {
+		if e.Ref == "" && e.Cause != nil { // without a cause, the message has another service's reference
 			err = fault.Internal(err)
 		}
 		m.cfg.Log.LogAttrs(ctx, slog.LevelError, "HTTP request failed", route, slog.Any(telemetry.KeyError, err))

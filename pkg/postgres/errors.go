@@ -16,7 +16,6 @@ import (
 const (
 	codeUniqueViolation     = "23505"
 	codeForeignKeyViolation = "23503"
-	codeCheckViolation      = "23514"
 	codeSerialization       = "40001"
 	codeDeadlock            = "40P01"
 	codeLockNotAvailable    = "55P03"
@@ -42,9 +41,6 @@ func IsUniqueViolation(err error) bool { return code(err) == codeUniqueViolation
 
 // IsForeignKeyViolation reports whether err is a foreign key violation.
 func IsForeignKeyViolation(err error) bool { return code(err) == codeForeignKeyViolation }
-
-// IsCheckViolation reports whether err is a CHECK constraint violation.
-func IsCheckViolation(err error) bool { return code(err) == codeCheckViolation }
 
 // IsDenied reports whether err is a privilege error or a write in a read-only transaction.
 func IsDenied(err error) bool {

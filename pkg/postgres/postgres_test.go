@@ -120,7 +120,6 @@ func TestErrorPredicates(t *testing.T) {
 	require.True(t, postgres.IsUniqueViolation(err))
 	require.Equal(t, "community_hosts_pkey", postgres.ConstraintName(err))
 	require.True(t, postgres.IsForeignKeyViolation(exec(insertHost+`('b', 99)`)))
-	require.True(t, postgres.IsCheckViolation(exec(insertHost+`('UPPER', 1)`)))
 	require.Empty(t, postgres.ConstraintName(errors.New("x")))
 	require.False(t, postgres.IsRetryable(err))
 	require.True(t, postgres.IsTimeout(context.DeadlineExceeded))

@@ -81,7 +81,8 @@ func TestAuth_RejectsReplayedToken(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	status, _, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/count", header, `[{}]`)
 	require.Equal(t, http.StatusUnauthorized, status)
-	require.JSONEq(t, `{"error":"replay detected: this authentication event was used before"}`, response)
+	require.JSONEq(t,
+		`{"code":"unauthorized","error":"replay detected: this authentication event was used before"}`, response)
 	gw.Tokens.WithLock(func() {
 		require.Len(t, gw.Tokens.Used, 1)
 		for _, token := range gw.Tokens.Used {
@@ -101,7 +102,7 @@ func TestAuth_RejectsKeyWithoutAccess(t *testing.T) {
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	status, response := gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"you are banned from this community"}`, response)
+	require.JSONEq(t, `{"code":"blocked","error":"you are banned from this community"}`, response)
 	require.Empty(t, gw.Search.Queries())
 	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
 	status, _ = gw.Post("alice", "/query", `[{}]`)
@@ -182,7 +183,7 @@ func TestCount_ReturnsCountAndHLL(t *testing.T) {
 	})
 	status, response = gw.Post("alice", "/count", `[{}]`)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.JSONEq(t, `{"error":"count filter requires narrower constraints"}`, response)
+	require.JSONEq(t, `{"code":"invalid","error":"count filter requires narrower constraints"}`, response)
 }
 
 func TestAPI_LimitsBodySize(t *testing.T) {
@@ -191,7 +192,7 @@ func TestAPI_LimitsBodySize(t *testing.T) {
 	}))
 	status, response := gw.Post("alice", "/count", `[{"search":"`+strings.Repeat("x", 100)+`"}]`)
 	require.Equal(t, http.StatusRequestEntityTooLarge, status)
-	require.JSONEq(t, `{"error":"the body is too large (maximum 100 bytes)"}`, response)
+	require.JSONEq(t, `{"code":"too_large","error":"the body is too large (maximum 100 bytes)"}`, response)
 }
 
 func TestAPI_SlowBodiesDoNotUseRequestSlots(t *testing.T) {
@@ -228,7 +229,7 @@ func TestAPI_RejectsWrongMethod(t *testing.T) {
 		status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, path, nil)
 		require.Equal(t, http.StatusMethodNotAllowed, status)
 		require.Equal(t, "application/json", header.Get("Content-Type"))
-		require.JSONEq(t, `{"error":"method not allowed"}`, body)
+		require.JSONEq(t, `{"code":"method_not_allowed","error":"method not allowed"}`, body)
 		require.Equal(t, "POST, OPTIONS", header.Get("Allow"))
 		status, header, _ = gw.Request(http.MethodOptions, gatewaytest.OpenHost, path, nil)
 		require.Equal(t, http.StatusNoContent, status)

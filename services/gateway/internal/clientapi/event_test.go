@@ -165,7 +165,8 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 	status, header, response := gw.RequestWithBody(http.MethodPost, gatewaytest.OpenHost, "/events",
 		gatewaytest.Token(t, "alice", "/events", body), body)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`, response)
+	require.JSONEq(t,
+		`{"code":"rate_limited","error":"rate-limited: quota exceeded; retry in 1s (maximum 1 events per second)"}`, response)
 	require.Equal(t, "1", header.Get("Retry-After"))
 	for range 3 {
 		status, response = gw.Post("alice", "/count", `[{}]`)
@@ -173,7 +174,8 @@ func TestAPI_RateLimitsPerKey(t *testing.T) {
 	}
 	status, response = gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusTooManyRequests, status)
-	require.JSONEq(t, `{"error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
+	require.JSONEq(t,
+		`{"code":"rate_limited","error":"quota exceeded; retry in 1s (maximum 1 requests per second)"}`, response)
 	status, response = gw.Post("bob", "/count", `[{}]`)
 	require.Equal(t, http.StatusOK, status, response)
 	require.Len(t, gw.Ingests[0].Received(), 2)
@@ -222,5 +224,5 @@ func TestAcceptPolicy_RateLimitsPerIP(t *testing.T) {
 		gatewaytest.Timeout, time.Millisecond, "the burst was never exhausted")
 	status, _, body := gw.Request(http.MethodGet, gatewaytest.ClosedHost, "/api/invites/accept-policy", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)
-	require.JSONEq(t, `{"error":"method not allowed"}`, body)
+	require.JSONEq(t, `{"code":"method_not_allowed","error":"method not allowed"}`, body)
 }

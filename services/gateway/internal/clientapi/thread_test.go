@@ -264,7 +264,8 @@ func TestWindow_RetriesOnceWhenACLChanges(t *testing.T) {
 		versions(3, 4, 4, 5)
 		status, response = gw.Post("alice", "/query", body)
 		require.Equal(t, http.StatusServiceUnavailable, status)
-		require.JSONEq(t, `{"error":"`+scope+` authorization changed; retry query"}`, response)
+		require.JSONEq(t,
+			`{"code":"unavailable","error":"`+scope+` authorization changed; retry query"}`, response)
 		require.Equal(t, 2, reads)
 	}
 }

@@ -30,7 +30,7 @@ func TestInvitePage_ExplainsHowToJoin(t *testing.T) {
 	for _, code := range []string{"", "%3Cscript%3E", "a/b", "a%0Ab", strings.Repeat("x", 129)} {
 		status, _, body = gw.Request(http.MethodGet, gatewaytest.OpenHost, "/invite/"+code, nil)
 		require.Equal(t, http.StatusNotFound, status, code)
-		require.JSONEq(t, `{"error":"not found"}`, body)
+		require.JSONEq(t, `{"code":"unknown_route","error":"not found"}`, body)
 	}
 	status, _, _ = gw.Request(http.MethodPost, gatewaytest.OpenHost, "/invite/v2.abc", nil)
 	require.Equal(t, http.StatusMethodNotAllowed, status)

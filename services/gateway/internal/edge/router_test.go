@@ -81,7 +81,7 @@ func TestRouter_Returns503WhenSearchIsDown(t *testing.T) {
 	status, header, body := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusServiceUnavailable, status)
 	require.NotEmpty(t, header.Get("Retry-After"))
-	require.JSONEq(t, `{"error":"temporarily unavailable"}`, body)
+	require.JSONEq(t, `{"code":"unavailable","error":"temporarily unavailable"}`, body)
 }
 
 func TestInfo_MatchesGoldenFile(t *testing.T) {
@@ -196,7 +196,7 @@ func TestRouter_RejectsBlockedNetworks(t *testing.T) {
 	})
 	status, header, want := gw.Request(http.MethodGet, gatewaytest.OpenHost, "/", nil)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"forbidden"}`, want)
+	require.JSONEq(t, `{"code":"blocked","error":"forbidden"}`, want)
 	require.NotContains(t, header, "Access-Control-Allow-Origin")
 	for _, path := range []string{"/nothing-here", "/query"} {
 		status, _, body := gw.Request(http.MethodPost, gatewaytest.OpenHost, path, nil)

@@ -42,7 +42,7 @@ func TestPlan_RejectsOtherUsersPrivateEvents(t *testing.T) {
 		for _, path := range []string{"/query", "/count"} {
 			status, body := gw.Post("alice", path, "["+tt.filters+"]")
 			require.Equal(t, http.StatusForbidden, status, tt.filters)
-			require.JSONEq(t, `{"error":"restricted: `+tt.message+`"}`, body)
+			require.JSONEq(t, `{"code":"forbidden","error":"restricted: `+tt.message+`"}`, body)
 		}
 	}
 	require.Empty(t, gw.Search.Queries())
@@ -84,13 +84,13 @@ func TestPlan_SearchMatchesOnlyStoredEvents(t *testing.T) {
 		for _, path := range []string{"/query", "/count"} {
 			status, body := gw.Post("alice", path, "["+filters+"]")
 			require.Equal(t, http.StatusBadRequest, status)
-			require.JSONEq(t, `{"error":"`+mixed+`"}`, body)
+			require.JSONEq(t, `{"code":"invalid","error":"`+mixed+`"}`, body)
 		}
 	}
 	status, body := gw.Post("alice", "/query",
 		`[{"search":"bees","search_mode":"prefix"},{"#h":["hive"],"top_level":true}]`)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.JSONEq(t, `{"error":"`+mixed+`"}`, body)
+	require.JSONEq(t, `{"code":"invalid","error":"`+mixed+`"}`, body)
 	require.Len(t, gw.Search.Queries(), 1)
 	require.Empty(t, gw.Fanouts[0].Subscribed)
 }
