@@ -113,7 +113,7 @@ func TestReceive_OperatorKeyCannotSpeakForOthers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, member, seen)
 	_, err = seenAs(t, client(serviceauth.Operator, member), api.GetSettings.Route)
-	require.Equal(t, errcode.NotFound, fault.CodeOf(err))
+	require.Equal(t, errcode.UnknownRoute, fault.CodeOf(err))
 	another := httpapi.Caller{Operator: true, PubKey: member.PubKey}
 	seen, err = seenAs(t, client(serviceauth.Operator, another), api.ListCommunities.Route)
 	require.NoError(t, err)

@@ -56,7 +56,7 @@ func TestServer_AuthenticatesHTTP(t *testing.T) {
 	ring := serviceauth.NewKeyring("gateway", "workflow")
 	addr := startMedia(t, ring.Config("media"))
 	require.Equal(t, "served", getAs(t, ring.Config("gateway"), addr))
-	require.Contains(t, getAs(t, ring.Config("workflow"), addr), "internal port")
+	require.Contains(t, getAs(t, ring.Config("workflow"), addr), "workflow is not allowed")
 	body, err := roundTrip(t.Context(), uncheckedPeers(t, addr), http.MethodGet, nil)
 	require.NoError(t, err)
 	require.Contains(t, body, "internal port")

@@ -64,6 +64,8 @@ func (*fixture) CheckAccess(
 
 func (f *fixture) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
+	r = r.Clone(r.Context())
+	r.Body = http.NoBody // a server never sees a nil body
 	f.ServeHTTP(w, r)
 	return w.Result(), nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
+	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
 
