@@ -241,6 +241,11 @@ func (s *restore) run(ctx context.Context) error {
 		if _, err := s.tx.Exec(ctx, sqlIndexTags, c.ID, 0, maxSequence); err != nil {
 			return fmt.Errorf("index tags: %w", err)
 		}
+		if s.archive.Schema < settingsSchema {
+			if _, err := s.tx.Exec(ctx, `SELECT ingest.upgrade_settings($1)`, c.ID); err != nil {
+				return fmt.Errorf("upgrade settings: %w", err)
+			}
+		}
 		tag, err := s.tx.Exec(ctx, sqlDelayRetention, c.ID)
 		if err != nil {
 			return fmt.Errorf("delay retention: %w", err)
@@ -354,9 +359,6 @@ func (s *restore) activate(ctx context.Context, action string) error {
 		b.Queue(`DELETE FROM ingest.community_hosts WHERE host = ANY ($1) AND community_id IS NULL`, c.Hosts)
 		b.Queue(sqlInsertHosts, c.ID, c.Hosts)
 		b.Queue(sqlStartHistory, c.ID)
-		if s.archive.Schema < settingsSchema {
-			b.Queue(`SELECT ingest.upgrade_settings($1)`, c.ID)
-		}
 		b.Queue(sqlResumeCursors, c.ID)
 		b.Queue(`SELECT search.request_rebuild($1)`, c.ID)
 	}
