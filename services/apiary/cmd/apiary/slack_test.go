@@ -204,7 +204,8 @@ SELECT community_id, sha256('ann@a.test'), '\x%s' FROM ingest.community_hosts WH
 
 // requireSlackOrder checks the order of five messages that were written within a second.
 func requireSlackOrder(h *historyTest, host string) {
-	rows, _ := h.db.Query(h.Context(), `SELECT id FROM ingest.events WHERE created_at = 1600000000 ORDER BY seq`)
+	rows, _ := h.db.Query(h.Context(), `SELECT id FROM ingest.events JOIN ingest.community_hosts USING (community_id)
+WHERE host = $1 AND created_at = 1600000000 ORDER BY seq`, host)
 	ids, err := pgx.CollectRows(rows, pgx.RowTo[[]byte])
 	require.NoError(h, err)
 	var texts []string
