@@ -1,6 +1,8 @@
 package api
 
 import (
+	"errors"
+	"net/mail"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -9,10 +11,10 @@ import (
 // Operations for operators. The apiary program's community commands call the same ones. Public keys in
 // their inputs are in hex or npub form. Buzz defines those that it has.
 var (
-	// GetStatus returns the state of all replicas, in the form of status.proto.
-	GetStatus = define[StatusQuery, Verbatim[map[string]any]](Route{
-		Pattern: "GET /operator/status", Service: Gateway, Caller: Operator,
-	})
+	// GetStatus returns the state of all replicas that are connected to NATS. It takes 0.5 to 8 seconds.
+	GetStatus = operate[StatusQuery, Status]("GET /operator/status")
+	// SendTestEmail makes each workflow replica send an email. It returns the status with its findings.
+	SendTestEmail = operate[TestEmail, Status]("POST /operator/test-email")
 
 	// ListCommunities lists a page of all communities, oldest first.
 	ListCommunities = operate[PageQuery, CommunityPage]("GET /operator/communities/all")
@@ -91,6 +93,22 @@ func operate[In, Out any](pattern string) Operation[In, Out] {
 type StatusQuery struct {
 	// Diagnose adds the findings of "apiary doctor".
 	Diagnose bool `json:"-" query:"diagnose"`
+}
+
+// Status is the JSON form of GetStatusResponse in status.proto.
+type Status = Verbatim[map[string]any]
+
+// TestEmail names a recipient.
+type TestEmail struct {
+	Address string `json:"address"`
+}
+
+// Validate checks that the address is a bare one.
+func (e *TestEmail) Validate() error {
+	if parsed, err := mail.ParseAddress(e.Address); err != nil || parsed.Address != e.Address {
+		return errors.New("address must be an email address, such as you@example.com")
+	}
+	return nil
 }
 
 // HostQuery selects a hostname.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/admin"
 	"github.com/apiary-relay/apiary/pkg/bus"
@@ -19,7 +18,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
-	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 )
 
 // Host specifies where an instance listens and where it finds its dependencies.
@@ -167,8 +165,6 @@ func (i *Instance) newServer(d Descriptor, h Host) *rpc.Server {
 	if service, ok := i.Service.(GRPCService); ok {
 		server.Register(service.Register)
 	}
-	// Descriptor.Callers decides whether this service offers it to operators.
-	server.Register(func(r grpc.ServiceRegistrar) { statusv1.RegisterStatusServiceServer(r, i.env.Status) })
 	if handler, ok := i.Service.(http.Handler); ok {
 		server.HandleHTTP(handler)
 	}

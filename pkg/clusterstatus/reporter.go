@@ -59,8 +59,6 @@ type Probe func(ctx context.Context) ([]*Finding, error)
 // Reporter reports the state of one replica and queries the other replicas. Its fields must not
 // change after Run is called.
 type Reporter struct {
-	statusv1.UnimplementedStatusServiceServer
-
 	// AllInOne selects the advice for a process that embeds its dependencies.
 	AllInOne bool
 	// Health, if set, supplies the state and the cached results of Checks.

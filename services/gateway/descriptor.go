@@ -23,10 +23,8 @@ func Describe(cfg *Config) boot.Descriptor {
 		Peers:   []string{"ingest", "fanout", "search", "audit", "workflow", "media"},
 		Public:  true,
 		NATS: bus.Permissions{
-			Publish: []string{subject.AllPairing, subject.AllStatusRequests, subject.Usage, subject.AllHuddleAudio},
-			Subscribe: []string{
-				subject.AllPairing, subject.AllControl, subject.AllStatusReplies, subject.Usage, subject.AllHuddles,
-			},
+			Publish:   []string{subject.AllPairing, subject.Usage, subject.AllHuddleAudio},
+			Subscribe: []string{subject.AllPairing, subject.AllControl, subject.Usage, subject.AllHuddles},
 		},
 		Stats: clusterstatus.Stats{
 			clusterstatus.Processed:     "apiary_gateway_event_results_total",

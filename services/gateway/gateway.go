@@ -62,7 +62,7 @@ type Deps struct {
 	Pairing pairing.Bus
 	// Huddles carries huddle audio between gateways. If it is nil, huddle audio is disabled.
 	Huddles huddle.Bus
-	// Status collects the state of the cluster. If it is nil, /operator/status returns 404.
+	// Status receives the probe of the reverse proxy. It may be nil.
 	Status *clusterstatus.Reporter
 	// Usage carries quota usage between gateways. If it is nil, this gateway allows the full quotas.
 	Usage usage.Bus

@@ -1,18 +1,14 @@
 package gateway
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/clusterstatus"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/clientapi"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -72,18 +68,6 @@ func (s *Service) handlePages(m *httpapi.Mux, deps Deps) {
 	} {
 		m.HandleRaw(httpapi.Raw(h), route)
 	}
-	httpapi.Handle(m, api.GetStatus,
-		func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Verbatim[map[string]any], error) {
-			if deps.Status == nil {
-				return nil, fault.New(fault.NotFound, "")
-			}
-			resp, err := deps.Status.GetStatus(ctx, &statusv1.GetStatusRequest{Diagnose: in.Diagnose})
-			if err != nil {
-				return nil, err
-			}
-			body, err := clusterstatus.JSON(resp)
-			return []byte(body), err
-		})
 }
 
 // handleHuddles registers the audio route, and advertises it unless it is disabled.

@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	importerv1 "github.com/apiary-relay/apiary/proto/gen/apiary/importer/v1"
 	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
-	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/diagnose"
 )
 
@@ -41,7 +40,7 @@ func Describe(cfg *Config) boot.Descriptor {
 				ingestv1.RelayService_PublishRepositoryState_FullMethodName,
 			},
 			serviceauth.Operator: {
-				rpc.HTTP, statusv1.StatusService_ServiceDesc.ServiceName,
+				rpc.HTTP,
 				ingestv1.HistoryService_ServiceDesc.ServiceName,
 				importerv1.StateService_ServiceDesc.ServiceName,
 			},
@@ -62,7 +61,7 @@ func Describe(cfg *Config) boot.Descriptor {
 			cfg.Shared = env.Shared
 			s, err := New(*cfg, Deps{
 				DB: database.Pool(env), Writable: database.Writable(env), Bus: env.Bus, Draining: env.Draining,
-				Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
+				Status: env.Status, Log: env.Log, Meter: env.Meter, Tracer: env.Tracer,
 			})
 			if err != nil {
 				return nil, err

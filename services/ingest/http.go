@@ -1,12 +1,15 @@
 package ingest
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/settings"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/scim"
@@ -27,7 +30,25 @@ func (s *Service) buildHandler(deps Deps) (http.Handler, error) {
 	(&scim.Server{DB: s.store, Groups: s.groups, Observe: s.metrics.recordSCIM}).Handle(m)
 	(&settings.Server{DB: s.store, Communities: s.communities}).Handle(m)
 	(&communities.Server{Store: s.communities, Announce: s.announce, WakePurge: s.deleted.Fire}).Handle(m)
+	httpapi.Handle(m, api.GetStatus, func(ctx context.Context, _ httpapi.Caller, in api.StatusQuery) (api.Status, error) {
+		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: in.Diagnose})
+	})
+	httpapi.Handle(m, api.SendTestEmail, func(ctx context.Context, _ httpapi.Caller, e api.TestEmail) (api.Status, error) {
+		return status(ctx, deps.Status, &statusv1.GetStatusRequest{Diagnose: true, Email: e.Address})
+	})
 	return m.Build()
+}
+
+func status(ctx context.Context, reporter *clusterstatus.Reporter, req *statusv1.GetStatusRequest) (api.Status, error) {
+	if reporter == nil {
+		return nil, fault.New(fault.NotFound, "")
+	}
+	resp, err := reporter.GetStatus(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	body, err := clusterstatus.JSON(resp)
+	return api.Status(body), err
 }
 
 // classify gives a reason to the errors that any transaction can return.

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -73,6 +74,8 @@ type Deps struct {
 	Writable func() error
 	// Bus is the NATS connection. The caller closes it after Run has returned.
 	Bus *bus.Bus
+	// Status collects the state of the cluster for operators. If it is nil, they get 404.
+	Status *clusterstatus.Reporter
 	// Draining is closed to reject new submissions and end the Publish streams. May be nil.
 	Draining <-chan struct{}
 	// Now is the clock for validating submitted events. The default is time.Now. Deletions and

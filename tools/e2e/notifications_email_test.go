@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/config"
@@ -174,12 +175,11 @@ func TestNotifications_Email(t *testing.T) {
 // awaitDiagnosis waits until workflow reports to "apiary doctor", with SMTP problems that match want.
 func awaitDiagnosis(t *testing.T, c *e2e.Cluster, want string) {
 	t.Helper()
-	conn, err := c.Dial("operator", "ingest")
-	require.NoError(t, err)
-	defer conn.Close()
 	require.EventuallyWithT(t, func(ct *assert.CollectT) {
-		resp, err := statusv1.NewStatusServiceClient(conn).GetStatus(t.Context(), &statusv1.GetStatusRequest{Diagnose: true})
+		body, err := api.GetStatus.Call(t.Context(), c.Operator(t), api.StatusQuery{Diagnose: true})
 		require.NoError(ct, err)
+		var resp statusv1.GetStatusResponse
+		require.NoError(ct, protojson.Unmarshal(body, &resp))
 		require.True(ct, slices.ContainsFunc(resp.GetReplicas(), func(r *statusv1.Replica) bool {
 			return r.GetService() == "workflow" && r.GetState() == "ready"
 		}))
@@ -195,18 +195,16 @@ func awaitDiagnosis(t *testing.T, c *e2e.Cluster, want string) {
 
 func testEmailRefusals(f *emailFixture) {
 	require.NotEmpty(f, f.requestCode("relay@example.com"), "the operator's fault must be retried")
-	f.must(notify.For(f.sam).SetEmail(f.Context(), "nobody@example.com"))
+	f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: "nobody@example.com"}))
 	require.Empty(f, f.deliver("email_code"), "an unknown recipient must end the job")
 }
 
 func testEmailFromDoctor(f *emailFixture) {
-	conn, err := f.c.Dial("operator", "ingest")
-	require.NoError(f, err)
-	defer conn.Close()
 	send := func(to string) (sent int, problems string) {
-		resp, err := statusv1.NewStatusServiceClient(conn).GetStatus(f.Context(),
-			&statusv1.GetStatusRequest{Diagnose: true, Email: to})
+		body, err := api.SendTestEmail.Call(f.Context(), f.c.Operator(f), api.TestEmail{Address: to})
 		require.NoError(f, err)
+		var resp statusv1.GetStatusResponse
+		require.NoError(f, protojson.Unmarshal(body, &resp))
 		return int(resp.GetEmailsSent()), fmt.Sprint(resp.GetFindings())
 	}
 	sent, problems := send("nobody@example.com")

@@ -7,11 +7,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/encoding/protojson"
 
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
-	"github.com/apiary-relay/apiary/services/apiary"
 	"github.com/apiary-relay/apiary/tools/e2e"
 )
 
@@ -39,16 +37,4 @@ func TestStatus_ListsRunningReplicas(t *testing.T) {
 
 	code, _ := e2e.OperatorRequestAs(t, c.Gateway(0), "mallory", http.MethodGet, "/operator/status", "")
 	require.Equal(t, http.StatusForbidden, code)
-	for _, d := range apiary.Services(&apiary.Config{}) {
-		if d.Public {
-			continue
-		}
-		for _, caller := range apiary.Callers() {
-			conn, err := c.Dial(caller, d.Name)
-			require.NoError(t, err)
-			allowed := callEmpty(t, conn, statusv1.StatusService_GetStatus_FullMethodName) != codes.PermissionDenied
-			require.Equal(t, caller == "operator" && d.Name == "ingest", allowed, "%s to %s", caller, d.Name)
-			require.NoError(t, conn.Close())
-		}
-	}
 }

@@ -48,9 +48,9 @@ func redactURLs(text []byte) []byte {
 
 // Bundle is the support-bundle command.
 type Bundle struct {
-	target `embed:""`
-	File   string   `arg:"" help:"ZIP file to create." type:"path"`
-	Admin  []string `help:"Admin addresses of the replicas whose settings, metrics and profiles to include. The default is that of the local server." env:"-" placeholder:"HOST:PORT"`
+	apiFlags `embed:""`
+	File     string   `arg:"" help:"ZIP file to create." type:"path"`
+	Admin    []string `help:"Admin addresses of the replicas whose settings, metrics and profiles to include. The default is that of the local server." env:"-" placeholder:"HOST:PORT"`
 }
 
 // part is one file of a bundle.
@@ -106,7 +106,7 @@ func (c *Bundle) adminAddresses() ([]string, error) {
 	if len(c.Admin) > 0 {
 		return c.Admin, nil
 	}
-	if c.Ingest != "" {
+	if c.Ingest != "" || c.URL != "" {
 		return nil, errors.New("set --admin to include the settings, metrics and profiles of a cluster's replicas")
 	}
 	data, err := c.Dir()

@@ -24,16 +24,10 @@ const (
 	clearScreen = "\x1b[H\x1b[2J"
 )
 
-// target selects the local server or a cluster.
-type target struct {
-	Flags  `embed:""`
-	Ingest string `help:"Address of an ingest replica, to inspect a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
-}
-
 // Status is the status command.
 type Status struct {
-	target `embed:""`
-	Watch  bool `help:"Refresh every two seconds until interrupted." short:"w" env:"-"`
+	apiFlags `embed:""`
+	Watch    bool `help:"Refresh every two seconds until interrupted." short:"w" env:"-"`
 }
 
 // Run implements command.Command.

@@ -125,7 +125,9 @@ func TestCommands_HealthyRelay(t *testing.T) {
 		}
 	}, 30*time.Second, time.Millisecond)
 
-	out, err := run(t.Context(), &Selftest{target: r.doctor.target, Gateway: r.gateway, Timeout: time.Minute})
+	out, err := run(t.Context(), &Selftest{
+		Flags: r.doctor.Flags, Ingest: r.doctor.Ingest, Gateway: r.gateway, Timeout: time.Minute,
+	})
 	require.NoError(t, err, out)
 	require.Equal(t, 7, strings.Count(out, " ok\n"), out)
 
@@ -149,7 +151,9 @@ func TestCommands_HealthyRelay(t *testing.T) {
 		}
 	}, 30*time.Second, 10*time.Millisecond)
 
-	out, err = run(t.Context(), &Selftest{target: r.doctor.target, Gateway: config.Loopback(1)})
+	out, err = run(t.Context(), &Selftest{
+		Flags: r.doctor.Flags, Ingest: r.doctor.Ingest, Gateway: config.Loopback(1),
+	})
 	require.ErrorContains(t, err, "gateway failed")
 	require.Contains(t, out, "connection refused")
 }

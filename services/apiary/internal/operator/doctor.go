@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/mail"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/clusterstatus"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
@@ -24,15 +24,15 @@ var errUnhealthy = errors.New("some checks failed")
 
 // Doctor is the doctor command.
 type Doctor struct {
-	target `embed:""`
-	Relay  string `help:"Public URL of a community, to also test a connection through your proxy." env:"-" placeholder:"URL"`
-	Email  string `help:"Address to which each workflow replica sends a test email." env:"-" placeholder:"ADDRESS"`
-	Strict bool   `help:"Fail on warnings as well as errors." env:"-"`
+	apiFlags `embed:""`
+	Relay    string `help:"Public URL of a community, to also test a connection through your proxy." env:"-" placeholder:"URL"`
+	Email    string `help:"Address to which each workflow replica sends a test email." env:"-" placeholder:"ADDRESS"`
+	Strict   bool   `help:"Fail on warnings as well as errors." env:"-"`
 }
 
 // Run implements command.Command.
 func (c *Doctor) Run(ctx context.Context, env command.Env) error {
-	if address, err := mail.ParseAddress(c.Email); c.Email != "" && (err != nil || address.Address != c.Email) {
+	if c.Email != "" && (&api.TestEmail{Address: c.Email}).Validate() != nil {
 		return command.Usagef("--email must be an address, such as you@example.com")
 	}
 	dialErr := c.dialRelay(ctx) // first, so that a gateway sees the proxy's headers

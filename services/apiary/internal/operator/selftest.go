@@ -30,7 +30,8 @@ var errNoRelayKey = errors.New("skipped because there is no relay key")
 
 // Selftest is the selftest command.
 type Selftest struct {
-	target     `embed:""`
+	Flags      `embed:""`
+	Ingest     string        `help:"Address of an ingest replica, to test a cluster instead of the local server." env:"-" placeholder:"HOST:PORT"`
 	Gateway    string        `help:"Address of a gateway, without TLS." default:"localhost:3000" hostport:"" env:"-"`
 	PathPrefix string        `help:"Value of --gateway.path-prefix, if it is set." env:"-" placeholder:"PATH"`
 	Timeout    time.Duration `help:"Maximum time to retry each step." default:"30s" env:"-"`

@@ -2,30 +2,30 @@ package operator
 
 import (
 	"context"
+	"fmt"
 
-	"github.com/apiary-relay/apiary/pkg/rpc"
-	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/apiary-relay/apiary/pkg/api"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
-	"github.com/apiary-relay/apiary/services/apiary/internal/command"
-	"github.com/apiary-relay/apiary/services/apiary/internal/serve"
 )
 
 // status returns the state of all replicas, and their findings if req asks for them.
-func (t *target) status(
-	ctx context.Context, req *statusv1.GetStatusRequest,
-) (resp *statusv1.GetStatusResponse, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	err = t.WithTarget(serve.Ingest, t.Ingest, func(address string, credentials *serviceauth.Credentials) error {
-		conn, err := rpc.Dial(address, rpc.Deps{Credentials: credentials, Service: serve.Ingest})
-		if err != nil {
-			return command.Usagef("--ingest: %v", err)
-		}
-		defer conn.Close()
-		if resp, err = statusv1.NewStatusServiceClient(conn).GetStatus(ctx, req); err != nil {
-			return Explain("get status", serve.Ingest, err)
-		}
-		return nil
-	})
-	return resp, err
+func (f *apiFlags) status(ctx context.Context, req *statusv1.GetStatusRequest) (*statusv1.GetStatusResponse, error) {
+	var body api.Status
+	var err error
+	if req.GetEmail() == "" {
+		body, err = Call(ctx, f, "get status", api.GetStatus, api.StatusQuery{Diagnose: req.GetDiagnose()})
+	} else {
+		body, err = Call(ctx, f, "get status", api.SendTestEmail, api.TestEmail{Address: req.GetEmail()})
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp := &statusv1.GetStatusResponse{}
+	// The relay may be newer than this program.
+	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, resp); err != nil {
+		return nil, fmt.Errorf("decode status: %w", err)
+	}
+	return resp, nil
 }

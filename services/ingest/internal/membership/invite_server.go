@@ -55,6 +55,9 @@ func (s *Store) createInvite(ctx context.Context, c httpapi.Caller, in api.Invit
 	}
 	role := cmp.Or(policy.Role(in.Role), policy.RoleMember)
 	invite, err := s.MintInvite(ctx, int64(c.Community), c.PubKey, role, ttl, uses)
+	if errors.Is(err, ErrNotModerator) { // the text is that of Buzz
+		err = fault.New(fault.Restricted, "only relay owners and admins can create invites").WithCode(ErrNotModerator.Code)
+	}
 	return api.NewInvite{
 		Code: invite.Code, ExpiresAt: invite.ExpiresAt.Unix(), MaxUses: in.MaxUses, UsesRemaining: in.MaxUses,
 		URL: c.SignedOrigin().String() + c.PathPrefix + "/invite/" + url.PathEscape(invite.Code),

@@ -77,7 +77,7 @@ func (Severity) EnumDescriptor() ([]byte, []int) {
 	return file_apiary_status_v1_status_proto_rawDescGZIP(), []int{0}
 }
 
-// GetStatusRequest is also the payload that is broadcast to the replicas.
+// GetStatusRequest is broadcast to the replicas.
 type GetStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// diagnose makes each replica probe its dependencies and report findings.
@@ -666,9 +666,7 @@ const file_apiary_status_v1_status_proto_rawDesc = "" +
 	"\bSeverity\x12\x18\n" +
 	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10SEVERITY_WARNING\x10\x01\x12\x12\n" +
-	"\x0eSEVERITY_ERROR\x10\x022e\n" +
-	"\rStatusService\x12T\n" +
-	"\tGetStatus\x12\".apiary.status.v1.GetStatusRequest\x1a#.apiary.status.v1.GetStatusResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/status/v1;statusv1b\x06proto3"
+	"\x0eSEVERITY_ERROR\x10\x02BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/status/v1;statusv1b\x06proto3"
 
 var (
 	file_apiary_status_v1_status_proto_rawDescOnce sync.Once
@@ -710,10 +708,8 @@ var file_apiary_status_v1_status_proto_depIdxs = []int32{
 	5,  // 9: apiary.status.v1.Replica.dependencies:type_name -> apiary.status.v1.Dependency
 	9,  // 10: apiary.status.v1.Replica.stats:type_name -> apiary.status.v1.Replica.StatsEntry
 	0,  // 11: apiary.status.v1.Finding.severity:type_name -> apiary.status.v1.Severity
-	1,  // 12: apiary.status.v1.StatusService.GetStatus:input_type -> apiary.status.v1.GetStatusRequest
-	2,  // 13: apiary.status.v1.StatusService.GetStatus:output_type -> apiary.status.v1.GetStatusResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
 	12, // [12:12] is the sub-list for extension type_name
 	12, // [12:12] is the sub-list for extension extendee
 	0,  // [0:12] is the sub-list for field type_name
@@ -732,7 +728,7 @@ func file_apiary_status_v1_status_proto_init() {
 			NumEnums:      1,
 			NumMessages:   9,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   0,
 		},
 		GoTypes:           file_apiary_status_v1_status_proto_goTypes,
 		DependencyIndexes: file_apiary_status_v1_status_proto_depIdxs,
