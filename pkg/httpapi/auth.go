@@ -255,7 +255,7 @@ func unauthorized(err error) error {
 	if e, ok := errors.AsType[*wire.DecodeError](err); ok {
 		return fault.Wrap(fault.AuthRequired, e.Msg, err)
 	}
-	return fault.Wrap(fault.AuthRequired, err.Error(), err)
+	return fault.Wrap(fault.AuthRequired, err.Error(), err).WithCode(auth.CodeOf(err))
 }
 
 func (a *Authenticator) readBody(w http.ResponseWriter, r *http.Request, c Caller, maxBytes int) ([]byte, error) {

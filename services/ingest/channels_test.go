@@ -30,6 +30,7 @@ func TestChannelTTL_ArchivesOnceAcrossReplicas(t *testing.T) {
 	require.Eventually(t, archived, waitTimeout, 10*time.Millisecond, "the channel was not archived")
 	v := c.submit(submitAs(community, event(t, "alice", nostrtest.Kind(9), nostrtest.Channel("hall")), "alice"))
 	requireVerdict(t, invalid, "channel is archived", v)
+	require.Equal(t, "channel_archived", v.GetCode())
 	require.Equal(t, 1, h.count(`SELECT count(*) FROM ingest.events WHERE body LIKE '%channel_auto_archived%'::bytea`))
 }
 

@@ -46,7 +46,7 @@ func TestMemberList_IsPublishedForEveryKindOfChange(t *testing.T) {
 	require.WithinDuration(t, time.Now().Add(72*time.Hour), time.Unix(invite.ExpiresAt, 0), time.Hour)
 	require.Equal(t, "joined", claim(t, one.as(community, "carol"), api.Claim{Code: invite.Code}))
 	_, err = api.ClaimInvite.Call(t.Context(), one.as(community, "bob"), api.Claim{Code: invite.Code})
-	requireCode(t, errcode.Blocked, err)
+	requireCode(t, errcode.Banned, err)
 
 	// A join request is not stored, but a retry on another replica must still be deduplicated.
 	join := event(t, "dave", nostrtest.Kind(nostr.KindRelayJoinRequest), nostrtest.Tag("claim", invite.Code))

@@ -281,7 +281,9 @@ func (s *submission) Complete(v policy.Verdict) {
 	s.endSpan(v)
 	st.mu.Lock()
 	st.pending--
-	st.verdicts = append(st.verdicts, &ingestv1.Verdict{Ref: s.ref, Reason: v.Reason, Message: v.Message})
+	st.verdicts = append(st.verdicts, &ingestv1.Verdict{
+		Ref: s.ref, Reason: v.Reason, Message: v.Message, Code: string(v.Code),
+	})
 	st.mu.Unlock()
 	select {
 	case st.wake <- struct{}{}:

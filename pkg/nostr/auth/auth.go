@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -18,6 +19,14 @@ var (
 		"this connection")
 	ErrRelay = errors.New("authentication event must have exactly one relay tag, with the URL of this relay")
 )
+
+// CodeOf returns the code for an authentication error of this package.
+func CodeOf(err error) errcode.Code {
+	if errors.Is(err, ErrTime) {
+		return errcode.ClockSkew
+	}
+	return errcode.Unauthorized
+}
 
 // CheckAuthEvent validates a client's response to a NIP-42 challenge. It checks, in order:
 //

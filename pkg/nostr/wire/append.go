@@ -59,6 +59,19 @@ func AppendClosed(dst []byte, subID, msg string) []byte {
 	return append(nostr.AppendString(append(dst, ','), msg), ']')
 }
 
+// CodesProtocol is the WebSocket subprotocol with which a client asks for an error code at the end of
+// each CLOSED and each OK that rejects.
+const CodesProtocol = "apiary.codes"
+
+// WithCode adds code as the last element of the frame that dst ends with. An empty code adds nothing.
+func WithCode(dst []byte, code string) []byte {
+	if code == "" {
+		return dst
+	}
+	dst[len(dst)-1] = ','
+	return append(nostr.AppendString(dst, code), ']')
+}
+
 // AppendNotice appends ["NOTICE",<msg>] (NIP-01).
 func AppendNotice(dst []byte, msg string) []byte {
 	return append(nostr.AppendString(append(dst, `["NOTICE",`...), msg), ']')

@@ -24,8 +24,9 @@ import (
 
 // Errors for keys without access. Clients match these messages.
 var (
-	ErrBanned    = fault.New(fault.Blocked, "you are banned from this community")
-	ErrLapsed    = fault.New(fault.Blocked, "sign in with your company account to continue")
+	ErrBanned = fault.New(fault.Blocked, "you are banned from this community").WithCode(errcode.Banned)
+	ErrLapsed = fault.New(fault.Blocked, "sign in with your company account to continue").
+			WithCode(errcode.SignInRequired)
 	ErrNotMember = fault.New(fault.Restricted, "not a relay member").WithCode(errcode.MembershipRequired)
 )
 

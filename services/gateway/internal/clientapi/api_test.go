@@ -102,7 +102,7 @@ func TestAuth_RejectsKeyWithoutAccess(t *testing.T) {
 	gw.Search.WithLock(func() { gw.Search.Allow = func([]byte) bool { return false } })
 	status, response := gw.Post("alice", "/query", `[{}]`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"code":"blocked","error":"you are banned from this community"}`, response)
+	require.JSONEq(t, `{"code":"banned","error":"you are banned from this community"}`, response)
 	require.Empty(t, gw.Search.Queries())
 	gw.Search.WithLock(func() { gw.Search.AccessErr = fault.New(fault.Overloaded, "") })
 	status, _ = gw.Post("alice", "/query", `[{}]`)

@@ -3,11 +3,9 @@ package clientapi
 import (
 	"bytes"
 	"context"
-	"strings"
 	"time"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -15,7 +13,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/quota"
-	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -68,10 +65,8 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 	case v.Reason == fault.Restricted && kind.Of(ev.Kind).Sender == kind.Relay:
 		// Status 400, as in Buzz: no permission would make this request valid.
 		return out, fault.New(fault.Invalid, text)
-	case v.Reason == fault.Restricted && strings.HasSuffix(text, authz.ErrNotMember.Message):
-		return out, fault.New(v.Reason, text).WithCode(errcode.MembershipRequired)
 	case !fault.Succeeded(v.Reason) && v.Reason != fault.Exists:
-		return out, fault.New(v.Reason, text)
+		return out, withPrefix(v.Err())
 	}
 	return api.Published{EventID: ev.ID, Accepted: fault.Succeeded(v.Reason), Message: text}, nil
 }

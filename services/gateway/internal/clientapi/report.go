@@ -43,8 +43,5 @@ func (a *API) publishReport(ctx context.Context, req request, raw []byte) error 
 	}
 	v := a.Publisher.Publish(ctx,
 		submit.Event{Community: req.community.ID, Principal: req.principal(), ID: ev.ID, Raw: raw})
-	if !fault.Succeeded(v.Reason) {
-		return fault.New(v.Reason, v.Message)
-	}
-	return nil
+	return v.Err()
 }

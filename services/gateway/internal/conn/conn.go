@@ -12,6 +12,8 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
@@ -80,6 +82,8 @@ type Conn struct {
 	}
 }
 
+var subprotocols = []string{wire.CodesProtocol}
+
 // Upgrader creates connections. It must not be modified after first use.
 type Upgrader struct {
 	Config  Config
@@ -103,6 +107,7 @@ func (u *Upgrader) Upgrade(
 
 	c.source = source{ctx: c.ctx, throttle: throttle}
 	ws, err := websocket.Accept(hijacker{w, &c.source}, r, &websocket.AcceptOptions{
+		Subprotocols:       subprotocols,
 		InsecureSkipVerify: true,
 		CompressionMode:    websocket.CompressionDisabled,
 		OnPingReceived:     c.onPing,
@@ -137,6 +142,17 @@ func (c *Conn) Start(h Handler, onClosed func()) {
 
 // Context returns a context that is canceled when the socket is closed.
 func (c *Conn) Context() context.Context { return c.ctx }
+
+// WantsCodes reports whether the client negotiated [wire.CodesProtocol].
+func (c *Conn) WantsCodes() bool { return c.ws.Subprotocol() != "" }
+
+// ErrorCode returns the code to send with err. It is empty if err is nil or the client wants no codes.
+func (c *Conn) ErrorCode(err error) string {
+	if err == nil || !c.WantsCodes() {
+		return ""
+	}
+	return string(fault.CodeOf(err))
+}
 
 // Cause returns the metrics outcome with which the connection was closed.
 func (c *Conn) Cause() string {

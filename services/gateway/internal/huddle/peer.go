@@ -91,7 +91,7 @@ func (p *peer) Addr() netip.Addr               { return p.client.Addr() }
 func (p *peer) Principal() *commonv1.Principal { return p.principal.Load() }
 func (p *peer) SetHosts(hosts []string)        { p.hosts.Store(&hosts) }
 func (p *peer) Kill()                          { p.conn.Kill() }
-func (p *peer) Revoke(reason string)           { p.eject(uncoded("revoked", reason)) }
+func (p *peer) Revoke(err error)               { p.eject(uncoded("revoked", fault.Frame(err))) }
 
 func (p *peer) Restart(time.Time) {
 	p.close(websocket.StatusServiceRestart, "service restart", metrics.OutcomeRestart)
@@ -114,7 +114,11 @@ func (p *peer) refuse(r *refusal) bool {
 	if p.closing.Swap(true) {
 		return false
 	}
-	p.conn.SendControl(textFrame(r))
+	sent := *r
+	if p.conn.WantsCodes() {
+		sent.Code = cmp.Or(r.Code, r.outcome)
+	}
+	p.conn.SendControl(textFrame(&sent))
 	status := websocket.StatusPolicyViolation
 	if r.Code == codeRetry {
 		status = websocket.StatusTryAgainLater

@@ -93,7 +93,7 @@ type refusal struct {
 	Pinned    int    `json:"pinned_version,omitempty"`
 	Requested int    `json:"requested_version,omitempty"`
 
-	outcome string // for metrics
+	outcome string // for metrics, and the code for a client that wants one where Buzz has none
 }
 
 func coded(code, message string) *refusal {

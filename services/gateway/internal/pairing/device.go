@@ -50,13 +50,13 @@ func (d *device) OnMessage(_ bool, msg []byte) {
 		d.send(wire.AppendNotice(nil, fault.FrameText(fault.Invalid, err.Error())))
 	case f.Label == wire.LabelEvent:
 		if err := d.publish(f.RawEvent); err != nil {
-			d.send(wire.AppendOK(nil, f.EventID, false, fault.Frame(err)))
+			d.send(wire.WithCode(wire.AppendOK(nil, f.EventID, false, fault.Frame(err)), d.conn.ErrorCode(err)))
 		} else {
 			d.send(wire.AppendOK(nil, f.EventID, true, ""))
 		}
 	case f.Label == wire.LabelReq:
 		if err := d.subscribe(f.SubID, f.Filters); err != nil {
-			d.send(wire.AppendClosed(nil, f.SubID, fault.Frame(err)))
+			d.send(wire.WithCode(wire.AppendClosed(nil, f.SubID, fault.Frame(err)), d.conn.ErrorCode(err)))
 		}
 	case f.Label != wire.LabelClose:
 		d.send(wire.AppendNotice(nil, fault.FrameText(fault.Unsupported, "pairing does not use "+f.Label.String())))

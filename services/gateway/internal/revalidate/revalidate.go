@@ -42,8 +42,8 @@ type Client interface {
 	Principal() *commonv1.Principal
 	// SetHosts updates the hosts that an authentication event may name.
 	SetHosts(hosts []string)
-	// Revoke tells the client the reason and closes the connection.
-	Revoke(reason string)
+	// Revoke reports err to the client and closes the connection.
+	Revoke(err error)
 }
 
 // Config holds the settings of a Revalidator.
@@ -176,11 +176,11 @@ func (r *Revalidator) checkHosts(
 		}
 		switch {
 		case result.err != nil, result.community.ID != community:
-			sess.Revoke(fault.Frame(errCommunityUnavailable))
+			sess.Revoke(errCommunityUnavailable)
 		case result.community.Blocks(sess.Addr()):
-			sess.Revoke(fault.Frame(errNetworkBlocked))
+			sess.Revoke(errNetworkBlocked)
 		case sess.Community().Public && !result.community.Public && sess.Principal() == nil:
-			sess.Revoke(fault.FrameText(fault.AuthRequired, "this community is no longer public"))
+			sess.Revoke(fault.New(fault.AuthRequired, "this community is no longer public"))
 		default:
 			sess.SetHosts(result.community.Hosts)
 			remaining = append(remaining, sess)
@@ -220,7 +220,7 @@ func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions [
 		}
 		for _, sess := range batch {
 			if access.communityNotFound {
-				sess.Revoke(fault.Frame(errCommunityUnavailable))
+				sess.Revoke(errCommunityUnavailable)
 				continue
 			}
 			if sess.Principal() == nil {
@@ -231,7 +231,7 @@ func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions [
 				allowed, checked := access.allowed[string(k)]
 				return allowed || !checked
 			}) {
-				sess.Revoke(fault.Frame(access.denial(sess)))
+				sess.Revoke(access.denial(sess))
 			}
 		}
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/bus/subject"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -94,7 +93,7 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 		}
 		inNetwork := func(sess Client) bool { return network.Contains(sess.Addr()) }
 		for _, sess := range r.findSessions(community, inNetwork) {
-			sess.Revoke(fault.Frame(errNetworkBlocked))
+			sess.Revoke(errNetworkBlocked)
 		}
 	}
 }

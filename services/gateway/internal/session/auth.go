@@ -23,6 +23,7 @@ import (
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
+	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
 // Messages for requests on a connection without a principal.
@@ -97,13 +98,14 @@ func (s *Session) stopAuthTimerLocked() {
 // closed community gets OK but no access, and may authenticate again after joining.
 func (s *Session) handleAuth(f *wire.Frame) {
 	start := time.Now()
-	reply := func(reason fault.Reason, msg string) { s.respond(f.EventID, reason, msg, start) }
+	reject := func(err error) { s.respond(f.EventID, submit.Rejection(err), start) }
 	switch anonymous := s.Principal() == nil && len(s.nonMembers()) == 0; {
 	case anonymous && s.auth.failures.Load() > 0:
-		reply(fault.Restricted, alreadyFailed)
+		reject(fault.New(fault.Restricted, alreadyFailed))
 		return
 	case s.auth.failures.Load() >= maxFailures:
-		reply(fault.Restricted, fmt.Sprintf("too many failed attempts on this connection (maximum %d)", maxFailures))
+		reject(fault.New(fault.Restricted,
+			fmt.Sprintf("too many failed attempts on this connection (maximum %d)", maxFailures)))
 		return
 	}
 	ev, err := s.decodeEvent(f)
@@ -122,18 +124,18 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		s.srv.Log.LogAttrs(s.ctx, slog.LevelDebug, "authentication failed",
 			slog.Uint64(telemetry.KeyConn, s.id), slog.Any(telemetry.KeyError, err))
 		s.recordAccess(nostr.PubKey{}, fault.AuthRequired)
-		reply(fault.AuthRequired, "verification failed: "+authErrorMessage(err))
+		reject(fault.New(fault.AuthRequired, "verification failed: "+authErrorMessage(err)).WithCode(auth.CodeOf(err)))
 		return
 	}
 	keys := s.Principal().GetPubkeys()
 	known := slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == string(ev.PubKey[:]) })
 	switch {
 	case known:
-		reply(fault.Accepted, "")
+		s.respond(f.EventID, submit.Verdict{}, start)
 		return
 	case len(keys)+len(s.nonMembers()) >= s.srv.cfg.MaxKeys && !slices.Contains(s.nonMembers(), ev.PubKey),
 		s.auth.nonMemberChecks >= maxNonMemberChecks:
-		reply(fault.Restricted, fmt.Sprintf("too many keys on this connection (maximum %d)", s.srv.cfg.MaxKeys))
+		reject(fault.New(fault.Restricted, fmt.Sprintf("too many keys on this connection (maximum %d)", s.srv.cfg.MaxKeys)))
 		return
 	}
 	attestation := validAttestation(ev)
@@ -151,7 +153,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		if attestation == nil && s.community.MayRequestJoin(err) { // agents get access through their owner
 			s.auth.nonMemberChecks++
 			s.addNonMember(ev.PubKey)
-			s.sendOK(f.EventID, fault.Accepted, "")
+			s.sendOK(f.EventID, submit.Verdict{})
 			return
 		}
 		// A backend outage does not count as a failed attempt.
@@ -159,7 +161,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		if reason == fault.Restricted || reason == fault.Blocked {
 			s.auth.failures.Add(1)
 		}
-		reply(reason, fault.Message(err))
+		reject(err)
 		if reason == fault.Blocked && s.Principal() == nil {
 			s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, fault.Frame(err), metrics.OutcomeAuth)
 		}
@@ -167,7 +169,7 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	}
 	s.addKey(ev.PubKey, owner)
 	s.RevalidateIfChanged(mark)
-	s.sendOK(f.EventID, fault.Accepted, "")
+	s.sendOK(f.EventID, submit.Verdict{})
 }
 
 // recordAccess counts a result for the audit log. key is zero if the client is unauthenticated.

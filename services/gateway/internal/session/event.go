@@ -23,7 +23,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	id := f.EventID
 	principal, onAccept, err := s.authorizeEvent(f, start)
 	if err != nil {
-		s.respond(id, fault.ReasonOf(err), fault.Message(err), start)
+		s.respond(id, submit.Rejection(err), start)
 		return
 	}
 	release, ok := s.acquireEventSlot()
@@ -47,7 +47,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 		}
 		s.repeatDisconnect()
 		s.updateTrust(v.Reason)
-		s.respond(id, v.Reason, v.Message, start)
+		s.respond(id, v, start)
 	})
 	if err != nil {
 		finish() // the connection has closed

@@ -17,12 +17,12 @@ import (
 func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	p := s.requestPrincipal()
 	if p == nil {
-		s.sendClosed(f.SubID, fault.Frame(s.unauthorizedError()))
+		s.sendClosed(f.SubID, s.unauthorizedError())
 		return
 	}
 	plan, err := s.srv.Queries.PlanSubscription(p, f.Filters)
 	if err != nil {
-		s.rejectReq(f.SubID, fault.Frame(err))
+		s.rejectReq(f.SubID, err)
 		return
 	}
 	if plan.Empty() {
@@ -33,19 +33,19 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 	sub := newSubscription(s, f.SubID, plan)
 	if f.Cursor != nil {
 		if sub.resume, err = s.newResumeState(s.ctx, plan, *f.Cursor); err != nil {
-			s.rejectReq(f.SubID, fault.Frame(err))
+			s.rejectReq(f.SubID, err)
 			return
 		}
 	}
 	if err := s.register(sub); err != nil {
-		s.sendClosed(f.SubID, fault.Frame(err))
+		s.sendClosed(f.SubID, err)
 		return
 	}
 	// The job may stay queued for a long time. It does not capture the plan, so closing the
 	// subscription frees the filters.
 	s.enqueue(func() {
 		if err := s.serveReq(sub, p); err != nil {
-			sub.fail(fault.Frame(err))
+			sub.fail(err)
 		}
 		s.srv.Metrics.Req(s.ctx, time.Since(start).Seconds())
 	})
@@ -53,9 +53,9 @@ func (s *Session) handleReq(f *wire.Frame, start time.Time) {
 
 // rejectReq sends CLOSED for a REQ. It also closes any subscription with that ID, which the client
 // considers replaced.
-func (s *Session) rejectReq(subID, text string) {
+func (s *Session) rejectReq(subID string, err error) {
 	s.unsubscribe(subID)
-	s.sendClosed(subID, text)
+	s.sendClosed(subID, err)
 }
 
 // register adds sub to the session. It first ends any subscription with the same ID, so that old
@@ -188,12 +188,12 @@ func (s *Session) attach(
 func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	p := s.requestPrincipal()
 	if p == nil {
-		s.sendClosed(f.SubID, fault.Frame(s.unauthorizedError()))
+		s.sendClosed(f.SubID, s.unauthorizedError())
 		return
 	}
 	plan, err := s.srv.Queries.Plan(p, f.Filters)
 	if err != nil {
-		s.sendClosed(f.SubID, fault.Frame(err))
+		s.sendClosed(f.SubID, err)
 		return
 	}
 	if plan.Empty() {
@@ -208,7 +208,7 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 	s.mu.Unlock()
 	if full {
 		s.recordRateLimit()
-		s.sendClosed(f.SubID, fault.FrameText(fault.RateLimited,
+		s.sendClosed(f.SubID, fault.New(fault.RateLimited,
 			fmt.Sprintf("too many concurrent COUNT requests (maximum %d)", s.srv.cfg.MaxCounts)))
 		return
 	}
@@ -227,9 +227,7 @@ func (s *Session) handleCount(f *wire.Frame, start time.Time) {
 		}
 		s.mu.Unlock()
 		if err != nil {
-			if text := fault.Frame(err); text != "" {
-				s.sendClosed(id, text)
-			}
+			s.sendClosed(id, err)
 		} else {
 			s.sendCount(id, n, hll)
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
 	"github.com/apiary-relay/apiary/services/gateway/internal/ratelimit"
+	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
@@ -138,9 +139,9 @@ func (s *Session) Kill() { s.conn.Kill() }
 // Addr returns the client's IP address, or the zero Addr if it is unknown.
 func (s *Session) Addr() netip.Addr { return s.client.Addr() }
 
-// Revoke sends reason in a CLOSED for each subscription and in a NOTICE, then closes the connection
+// Revoke reports err in a CLOSED for each subscription and in a NOTICE, then closes the connection
 // with status 1008. The session's keys go offline immediately.
-func (s *Session) Revoke(reason string) {
+func (s *Session) Revoke(err error) {
 	s.mu.Lock()
 	if s.closing {
 		s.mu.Unlock()
@@ -149,10 +150,11 @@ func (s *Session) Revoke(reason string) {
 	s.deactivateLocked()
 	for id, sub := range s.subs {
 		sub.end()
-		s.sendClosed(id, reason)
+		s.sendClosed(id, err)
 	}
 	clear(s.subs)
 	s.mu.Unlock()
+	reason := fault.Frame(err)
 	s.sendNotice(reason)
 	s.closeGracefully(DrainTimeout, websocket.StatusPolicyViolation, reason, metrics.OutcomePolicy)
 }
@@ -209,21 +211,21 @@ func (s *Session) rejectIfRateLimited(f *wire.Frame, now time.Time) bool {
 	case wire.LabelEvent:
 		err := s.checkEventRate(len(f.RawEvent), now)
 		if err != nil {
-			s.respond(f.EventID, fault.RateLimited, fault.Message(err), now)
+			s.respond(f.EventID, submit.Verdict{Reason: fault.RateLimited, Message: fault.Message(err)}, now)
 		}
 		return err != nil
 	case wire.LabelReq:
 		err := s.checkRequestRate(now)
 		if err != nil {
 			s.recordRateLimit()
-			s.rejectReq(f.SubID, fault.Frame(err))
+			s.rejectReq(f.SubID, err)
 		}
 		return err != nil
 	case wire.LabelCount:
 		err := s.checkRequestRate(now)
 		if err != nil {
 			s.recordRateLimit()
-			s.sendClosed(f.SubID, fault.Frame(err))
+			s.sendClosed(f.SubID, err)
 		}
 		return err != nil
 	default:
@@ -327,13 +329,13 @@ func (s *Session) rejectMalformed(err error, start time.Time) {
 	}
 	switch {
 	case de.HaveID && (de.Label == wire.LabelEvent || de.Label == wire.LabelAuth):
-		s.respond(de.EventID, reason, de.Msg, start)
+		s.respond(de.EventID, submit.Verdict{Reason: reason, Message: de.Msg}, start)
 	case de.SubID != "" && de.Label == wire.LabelReq:
-		s.rejectReq(de.SubID, fault.FrameText(reason, de.Msg))
+		s.rejectReq(de.SubID, fault.New(reason, de.Msg))
 	case de.SubID != "" && (de.Label == wire.LabelNegOpen || de.Label == wire.LabelNegMsg):
 		s.rejectNegentropy(de.SubID, fault.FrameText(reason, de.Msg))
 	case de.SubID != "" && de.Label == wire.LabelCount:
-		s.sendClosed(de.SubID, fault.FrameText(reason, de.Msg))
+		s.sendClosed(de.SubID, fault.New(reason, de.Msg))
 	default:
 		s.sendNotice(fault.FrameText(reason, de.Msg))
 	}
@@ -347,7 +349,7 @@ func (s *Session) OnWritable() {
 	for _, sub := range s.lagged {
 		if s.subs[sub.id] == sub { // not closed or replaced by the client
 			delete(s.subs, sub.id)
-			s.sendClosed(sub.id, laggedMessage)
+			s.sendClosed(sub.id, errLagged)
 		}
 	}
 	s.lagged = nil
@@ -357,24 +359,34 @@ func (s *Session) sendNotice(text string) {
 	s.conn.SendControl(wsframe.Build(len(text)+16, func(b []byte) []byte { return wire.AppendNotice(b, text) }))
 }
 
-func (s *Session) sendClosed(subID, text string) {
-	s.conn.SendControl(wsframe.Build(len(subID)+len(text)+16, func(b []byte) []byte {
-		return wire.AppendClosed(b, subID, text)
+// sendClosed reports err in a CLOSED. It sends nothing for a cancellation.
+func (s *Session) sendClosed(subID string, err error) {
+	text := fault.Frame(err)
+	if text == "" {
+		return
+	}
+	code := s.conn.ErrorCode(err)
+	s.conn.SendControl(wsframe.Build(len(subID)+len(text)+len(code)+20, func(b []byte) []byte {
+		return wire.WithCode(wire.AppendClosed(b, subID, text), code)
 	}))
 }
 
 // respond sends the OK for an EVENT or AUTH and records its latency.
-func (s *Session) respond(id nostr.ID, reason fault.Reason, msg string, start time.Time) {
-	s.sendOK(id, reason, msg)
-	s.srv.Metrics.OK(s.ctx, reason, time.Since(start).Seconds())
+func (s *Session) respond(id nostr.ID, v submit.Verdict, start time.Time) {
+	s.sendOK(id, v)
+	s.srv.Metrics.OK(s.ctx, v.Reason, time.Since(start).Seconds())
 }
 
-func (s *Session) sendOK(id nostr.ID, reason fault.Reason, msg string) {
-	if reason == fault.RateLimited {
+func (s *Session) sendOK(id nostr.ID, v submit.Verdict) {
+	if v.Reason == fault.RateLimited {
 		s.recordRateLimit()
 	}
-	text := fault.FrameText(reason, msg)
-	s.conn.SendControl(wsframe.Build(len(text)+88, func(b []byte) []byte {
-		return wire.AppendOK(b, id, fault.Succeeded(reason), text)
+	text := fault.FrameText(v.Reason, v.Message)
+	var code string
+	if s.conn.WantsCodes() { // Err allocates
+		code = s.conn.ErrorCode(v.Err())
+	}
+	s.conn.SendControl(wsframe.Build(len(text)+len(code)+88, func(b []byte) []byte {
+		return wire.WithCode(wire.AppendOK(b, id, fault.Succeeded(v.Reason), text), code)
 	}))
 }

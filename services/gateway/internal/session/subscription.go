@@ -3,9 +3,11 @@ package session
 import (
 	"sync"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/cursor"
 	"github.com/apiary-relay/apiary/services/gateway/internal/hub"
 	"github.com/apiary-relay/apiary/services/gateway/internal/live"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -13,8 +15,8 @@ import (
 	"github.com/apiary-relay/apiary/services/gateway/internal/wsframe"
 )
 
-// laggedMessage is the CLOSED message for a subscription that missed an event.
-var laggedMessage = fault.FrameText(fault.Overloaded, "lagged, resubscribe")
+// errLagged closes a subscription that missed an event.
+var errLagged = fault.New(fault.Overloaded, "lagged, resubscribe")
 
 // subscription is one REQ. It implements live.Target.
 type subscription struct {
@@ -130,27 +132,27 @@ func (sub *subscription) Lost(reason fault.Reason) {
 	sub.mu.Lock()
 	open := sub.sentEOSE
 	sub.mu.Unlock()
-	text := laggedMessage
+	var err error = errLagged
 	switch {
 	case reason == fault.Invalid:
-		text = fault.FrameText(fault.Invalid, "this subscription cannot be served")
+		err = fault.New(fault.Invalid, "this subscription cannot be served")
 	case reason == fault.Blocked:
-		text = fault.FrameText(fault.Restricted, "channel access revoked")
+		err = fault.New(fault.Restricted, "channel access revoked").WithCode(errcode.ChannelAccessRevoked)
 	case reason == fault.Restricted:
-		text = fault.Frame(sub.s.community.AccessError())
+		err = sub.s.community.AccessError()
 	case reason == fault.NotFound && sub.resume != nil:
-		text = wire.CursorExpired
+		err = cursor.ErrExpired
 		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
 	case !open:
-		text = fault.FrameText(fault.Overloaded, "")
+		err = fault.New(fault.Overloaded, "")
 	default:
 		sub.s.srv.Metrics.Lagged(sub.s.ctx, metrics.OutcomePositionLost)
 	}
-	sub.fail(text)
+	sub.fail(err)
 }
 
 // fail ends the subscription with CLOSED, unless it has ended already.
-func (sub *subscription) fail(text string) {
+func (sub *subscription) fail(err error) {
 	if !sub.end() {
 		return
 	}
@@ -159,9 +161,7 @@ func (sub *subscription) fail(text string) {
 	defer s.mu.Unlock()
 	if s.subs[sub.id] == sub {
 		delete(s.subs, sub.id)
-		if text != "" {
-			s.sendClosed(sub.id, text)
-		}
+		s.sendClosed(sub.id, err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -231,7 +232,7 @@ func (s *Submitter) receive(st *stream) error {
 		}
 		for _, v := range resp.GetVerdicts() {
 			if j, ok := st.complete(v.GetRef()); ok {
-				j.Done(Verdict{Reason: v.GetReason(), Message: v.GetMessage()})
+				j.Done(Verdict{Reason: v.GetReason(), Message: v.GetMessage(), Code: errcode.Code(v.GetCode())})
 			}
 		}
 		st.refill()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/placement"
 	"github.com/apiary-relay/apiary/pkg/rpc"
@@ -46,6 +47,22 @@ type Verdict struct {
 	Reason fault.Reason
 	// Message is the text for the client, without the NIP-01 prefix.
 	Message string
+	// Code refines the Reason of a rejection. It may be empty.
+	Code errcode.Code
+}
+
+// Rejection returns the verdict that reports err.
+func Rejection(err error) Verdict {
+	e := fault.From(err)
+	return Verdict{Reason: e.Reason, Message: e.Message, Code: e.Code}
+}
+
+// Err returns nil if the verdict is a success, and the rejection otherwise.
+func (v Verdict) Err() error {
+	if fault.Succeeded(v.Reason) {
+		return nil
+	}
+	return &fault.Error{Reason: v.Reason, Message: v.Message, Code: v.Code}
 }
 
 const maxAttempts = 2

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
@@ -111,8 +112,8 @@ type Channel struct {
 }
 
 var (
-	notInChannel    = policy.Invalid("actor is not an active member")
-	notAuthorized   = policy.Invalid("actor not authorized")
+	notInChannel    = policy.Invalid("actor is not an active member").WithCode(errcode.ChannelMembershipRequired)
+	notAuthorized   = policy.Invalid("actor not authorized").WithCode(errcode.ChannelAdminRequired)
 	fixedMembership = policy.Invalid("DM participants cannot be changed")
 )
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -22,7 +23,8 @@ var (
 	// in, without revealing which it is.
 	NotParticipant = policy.Restricted("not a member of this DM")
 	// TooManyParticipants rejects a conversation of more than nine users.
-	TooManyParticipants = policy.Invalid("pubkeys must contain at most 8 other participants (9 total)")
+	TooManyParticipants = policy.Invalid("pubkeys must contain at most 8 other participants (9 total)").
+				WithCode(errcode.TooManyParticipants)
 
 	notDirect = policy.Invalid("channel is not a DM")
 )

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/api"
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -181,7 +181,7 @@ func TestOpenConversation_ChecksParticipants(t *testing.T) {
 		return f.Submit(f.newCommand(by, nostr.KindOpenConversation, pTags(with...)...))
 	}
 	require.Equal(t, policy.NotMember, try("outsider", "alice"))
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "target is not a relay member"},
+	require.Equal(t, policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember),
 		try("alice", "bob", "outsider"))
 	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.channels`))
 	require.True(t, parseOpenResponse(t, try("alice", "bob")).Created)

@@ -3,6 +3,7 @@ package channel
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -36,7 +37,7 @@ func (*Delete) Authorize(ch *Channel) policy.Verdict {
 		return v
 	}
 	if ch.ActingRole() != RoleOwner && !ch.OwnsOwner {
-		return policy.Invalid("only owner can delete group")
+		return policy.Invalid("only owner can delete group").WithCode(errcode.ChannelOwnerRequired)
 	}
 	return policy.Verdict{}
 }

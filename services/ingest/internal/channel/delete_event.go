@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -105,7 +106,7 @@ type TargetEvent struct {
 }
 
 // notDeletable covers both missing and forbidden targets, so it does not reveal which events exist.
-var notDeletable = policy.Invalid("target event not found or not yours to delete")
+var notDeletable = policy.Invalid("target event not found or not yours to delete").WithCode(errcode.TargetEventNotFound)
 
 // Authorize checks that actor may delete target, which is nil if the channel has no such event.
 // Authors may delete their own events. An agent's owner and the channel's managers may delete only

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -266,7 +267,7 @@ func (e *Edit) Authorize(ch *Channel) policy.Verdict {
 	case ch.Archived && !isFalse(e.Archived) && !e.onlyRestricts():
 		return policy.ChannelArchived
 	case ch.ActingRole() == "" && !ch.OwnsOwner:
-		return policy.Invalid("not a member")
+		return policy.Invalid("not a member").WithCode(errcode.ChannelMembershipRequired)
 	case e.needsManager() && !ch.CanManage():
 		return notAuthorized
 	case ch.Type == Direct && isFalse(e.Private):

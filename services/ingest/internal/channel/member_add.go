@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -52,7 +53,7 @@ const MaxMembers = 10_000
 
 var (
 	// JoinDenied rejects a request to join a private or missing channel without revealing which it is.
-	JoinDenied = policy.Restricted("channel not found or invite code required")
+	JoinDenied = policy.Restricted("channel not found or invite code required").WithCode(errcode.ChannelInviteRequired)
 	// AlreadyMember rejects a join request from a member.
 	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
 
@@ -163,7 +164,7 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 	case !actor.Manages():
 		return policy.Invalid("only owners/admins may change an active member's role")
 	case ch.targetIsLastOwner():
-		return policy.Invalid("cannot demote the last owner — transfer ownership first")
+		return policy.Invalid("cannot demote the last owner — transfer ownership first").WithCode(errcode.LastOwner)
 	}
 	return p.authorizeRole(ch)
 }
@@ -271,16 +272,18 @@ func AuthorizeInvitee(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy
 	}
 	switch {
 	case !hasAccess:
-		return policy.Invalid("target is not a relay member"), nil
+		return policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember), nil
 	case tx.Actor == key:
 		return policy.Verdict{}, nil
 	case addPolicy == policy.AddNobody:
-		return policy.Invalid("policy:nobody — this agent has disabled external channel additions"), nil
+		return policy.Invalid("policy:nobody — this agent has disabled external channel additions").
+			WithCode(errcode.AgentNotAddable), nil
 	case addPolicy == policy.AddOwnerOnly && owner == nil:
-		return policy.Invalid("policy:owner_only — this agent has no owner set"), nil
+		return policy.Invalid("policy:owner_only — this agent has no owner set").WithCode(errcode.AgentOwnerRequired), nil
 	case addPolicy == policy.AddOwnerOnly && nostr.PubKey(owner) != tx.Actor:
 		return policy.Invalid(
-			"policy:owner_only — only the agent owner (" + hex.EncodeToString(owner) + ") can add this agent"), nil
+			"policy:owner_only — only the agent owner (" + hex.EncodeToString(owner) + ") can add this agent").
+			WithCode(errcode.AgentOwnerRequired), nil
 	}
 	return policy.Verdict{}, nil
 }

@@ -3,6 +3,7 @@ package channel
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -45,11 +46,11 @@ func (*RemoveUser) Authorize(ch *Channel, self bool) policy.Verdict {
 	case !ch.ActingRole().Manages() && !owns:
 		return notAuthorized
 	case ch.TargetRole == "":
-		return policy.Invalid("target is not an active member")
+		return policy.Invalid("target is not an active member").WithCode(errcode.TargetNotInChannel)
 	case ch.Type == Direct:
 		return fixedMembership
 	case ch.targetIsLastOwner():
-		return policy.Invalid("cannot remove the last owner")
+		return policy.Invalid("cannot remove the last owner").WithCode(errcode.LastOwner)
 	case ch.TargetRole == RoleOwner && ch.ActingRole() != RoleOwner && !owns:
 		return policy.Invalid("only owners may grant or revoke ownership")
 	}
@@ -93,7 +94,7 @@ func authorizeLeave(ch *Channel) policy.Verdict {
 	case ch.Type == Direct:
 		return fixedMembership
 	case ch.targetIsLastOwner():
-		return policy.Invalid("cannot remove the last owner")
+		return policy.Invalid("cannot remove the last owner").WithCode(errcode.LastOwner)
 	}
 	return policy.Verdict{}
 }

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
-	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -199,7 +199,7 @@ func TestCommit_ReturnsVerdictPerCandidate(t *testing.T) {
 
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now() WHERE h = 'open'`)
 	require.NoError(t, err)
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"},
+	require.Equal(t, policy.Invalid("channel is archived").WithCode(errcode.ChannelArchived),
 		f.Submit(f.Candidate("alice", nostrtest.Kind(9), nostrtest.Channel("open"), nostrtest.Content("2"))))
 }
 

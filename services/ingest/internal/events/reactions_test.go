@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -205,7 +206,7 @@ func TestReaction_ReadsInheritedChannelUnderLock(t *testing.T) {
 	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.channels SET archived_at = now()`)
 	require.NoError(t, err)
 	release()
-	require.Equal(t, policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"}, <-verdict)
+	require.Equal(t, policy.Invalid("channel is archived").WithCode(errcode.ChannelArchived), <-verdict)
 }
 
 func TestReaction_IgnoresTargetInDeletedChannel(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -32,7 +33,8 @@ func TestReference_RequiresTargetInChannel(t *testing.T) {
 	missing := nostrtest.Tag("e", strings.Repeat("ab", 32))
 	rejected := func(msg string) policy.Verdict { return policy.Verdict{Reason: fault.Invalid, Message: msg} }
 	notEditable := rejected("edit target not found or not editable by you")
-	noVote, noTarget := rejected("vote target event not found"), rejected("target event not found")
+	noVote := rejected("vote target event not found")
+	noTarget := rejected("target event not found").WithCode(errcode.TargetEventNotFound)
 	for _, c := range []struct {
 		name   string
 		kind   nostr.Kind

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -22,7 +23,7 @@ import (
 )
 
 var (
-	noParent  = policy.Verdict{Reason: fault.Invalid, Message: "reply parent not found"}
+	noParent  = policy.Invalid("reply parent not found").WithCode(errcode.ParentNotFound)
 	wrongRoot = policy.Verdict{Reason: fault.Invalid, Message: "root tag does not match thread ancestry"}
 )
 

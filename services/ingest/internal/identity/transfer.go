@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
@@ -37,7 +38,8 @@ var (
 	// SuccessorBarred rejects a transfer to a key that could not use it.
 	SuccessorBarred = policy.Invalid("the new key is banned or retired")
 	// SuccessorRequired rejects a transfer that names no new key, if the relay cannot keep one.
-	SuccessorRequired = policy.Invalid("name the new key: this person cannot get one through company sign-in")
+	SuccessorRequired = policy.Invalid("name the new key: this person cannot get one through company sign-in").
+				WithCode(errcode.SuccessorRequired)
 	// ClaimantNotMember rejects giving an imported author to a key without access.
 	ClaimantNotMember = policy.Invalid("only a member can claim an imported author")
 )

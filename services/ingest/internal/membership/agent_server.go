@@ -58,9 +58,9 @@ func (s *AgentServer) Attest(ctx context.Context, req *ingestv1.AttestRequest) (
 func (s *AgentServer) rpcError(err error) error {
 	switch {
 	case errors.Is(err, ErrBanned):
-		return fault.Wrap(fault.Blocked, policy.Banned.Message, err)
+		return policy.Banned.Fault(err)
 	case errors.Is(err, txn.ErrNoCommunity), errors.Is(err, ErrNotMember):
-		return fault.Wrap(fault.Restricted, policy.NotMember.Message, err)
+		return policy.NotMember.Fault(err)
 	case errors.Is(err, ErrGuestOwner):
 		return fault.Wrap(fault.Restricted, "a guest cannot own agents", err)
 	case errors.Is(err, ErrOtherOwner):

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -13,12 +14,12 @@ import (
 
 var (
 	// TargetBanned rejects adding or promoting a banned user.
-	TargetBanned = policy.Invalid("target is banned: lift the ban first")
+	TargetBanned = policy.Invalid("target is banned: lift the ban first").WithCode(errcode.TargetBanned)
 	// Left is the OK response to a leave request.
 	Left = policy.Verdict{Message: "info: you have left this relay"}
 
-	notOwner   = policy.Invalid("actor not authorized: must be owner")
-	notAMember = policy.Invalid("target is not a relay member")
+	notOwner   = policy.Invalid("actor not authorized: must be owner").WithCode(errcode.OwnerRequired)
+	notAMember = policy.Invalid("target is not a relay member").WithCode(errcode.TargetNotMember)
 )
 
 // parseRole parses the role tag, which is required if fallback is empty.
@@ -99,7 +100,7 @@ func (a *AddMember) authorize(actor policy.Role) policy.Verdict {
 	case !actor.Moderates():
 		return NotModerator
 	case a.Role == policy.RoleAdmin && actor != policy.RoleOwner:
-		return policy.Invalid("actor not authorized: only an owner can grant the admin role")
+		return policy.Invalid("actor not authorized: only an owner can grant the admin role").WithCode(errcode.OwnerRequired)
 	}
 	return policy.Verdict{}
 }
@@ -117,7 +118,8 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 	case err != nil:
 		return policy.Verdict{}, err
 	case target != "" && target != a.Role && tx.Event.Tags.Count("role") > 0:
-		return policy.Invalid("already a member with another role; use kind 9032 to change it"), nil
+		return policy.Invalid("already a member with another role; use kind 9032 to change it").
+			WithCode(errcode.AlreadyMember), nil
 	case target != "":
 		entry.Subject = string(target)
 		return policy.Verdict{}, modlog.Append(ctx, tx, entry)
@@ -154,13 +156,13 @@ func (r *RemoveMember) authorize(author nostr.PubKey, actor, target policy.Role)
 	case !actor.Moderates():
 		return NotModerator
 	case author == r.Target:
-		return policy.Invalid("actor not authorized: cannot remove yourself")
+		return policy.Invalid("actor not authorized: cannot remove yourself").WithCode(errcode.TargetProtected)
 	case target == "":
 		return notAMember
 	case target == policy.RoleOwner:
-		return policy.Invalid("actor not authorized: cannot remove an owner")
+		return policy.Invalid("actor not authorized: cannot remove an owner").WithCode(errcode.TargetProtected)
 	case target == policy.RoleAdmin && actor != policy.RoleOwner:
-		return policy.Invalid("actor not authorized: only an owner can remove an admin")
+		return policy.Invalid("actor not authorized: only an owner can remove an admin").WithCode(errcode.OwnerRequired)
 	}
 	return policy.Verdict{}
 }
@@ -211,11 +213,11 @@ func (r *ChangeRole) authorize(author nostr.PubKey, actor, target policy.Role) p
 	case !actor.Moderates(), actor != policy.RoleOwner && !ordinary:
 		return notOwner
 	case author == r.Target:
-		return policy.Invalid("actor not authorized: cannot change your own role")
+		return policy.Invalid("actor not authorized: cannot change your own role").WithCode(errcode.TargetProtected)
 	case target == "":
 		return notAMember
 	case target == policy.RoleOwner:
-		return policy.Invalid("actor not authorized: cannot change the role of an owner")
+		return policy.Invalid("actor not authorized: cannot change the role of an owner").WithCode(errcode.TargetProtected)
 	}
 	return policy.Verdict{}
 }
@@ -280,4 +282,4 @@ func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 }
 
 // NotModerator rejects a command that needs an owner or admin. Buzz defines its text.
-var NotModerator = policy.Invalid("actor not authorized: must be admin or owner")
+var NotModerator = policy.Invalid("actor not authorized: must be admin or owner").WithCode(errcode.ModeratorRequired)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -80,7 +81,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 	ok := policy.Verdict{}
 	role := func(r string) nostrtest.Option { return nostrtest.Tag("role", r) }
 	replies := func(value string) nostrtest.Option { return nostrtest.Tag("thread_replies_in_channel", value) }
-	NotModerator := invalid("actor not authorized: must be admin or owner")
+	NotModerator := invalid("actor not authorized: must be admin or owner").WithCode(errcode.ModeratorRequired)
 	for _, c := range []struct {
 		name, by string
 		kind     nostr.Kind
@@ -92,7 +93,7 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{
 			"admin adds an admin", "admin", 9030,
 			[]nostrtest.Option{storetest.P("x"), role("admin")},
-			invalid("actor not authorized: only an owner can grant the admin role"),
+			invalid("actor not authorized: only an owner can grant the admin role").WithCode(errcode.OwnerRequired),
 		},
 		{"admin adds a member", "admin", 9030, []nostrtest.Option{storetest.P("one")}, ok},
 		{"owner adds an admin", "owner", 9030, []nostrtest.Option{storetest.P("two"), role("admin")}, ok},
@@ -101,61 +102,61 @@ func TestCommands_EnforceRoles(t *testing.T) {
 		{
 			"admin removes an admin", "admin", 9031,
 			[]nostrtest.Option{storetest.P("admin2")},
-			invalid("actor not authorized: only an owner can remove an admin"),
+			invalid("actor not authorized: only an owner can remove an admin").WithCode(errcode.OwnerRequired),
 		},
 		{
 			"admin removes an owner", "admin", 9031,
 			[]nostrtest.Option{storetest.P("owner")},
-			invalid("actor not authorized: cannot remove an owner"),
+			invalid("actor not authorized: cannot remove an owner").WithCode(errcode.TargetProtected),
 		},
 		{
 			"owner removes an owner", "owner", 9031,
 			[]nostrtest.Option{storetest.P("other")},
-			invalid("actor not authorized: cannot remove an owner"),
+			invalid("actor not authorized: cannot remove an owner").WithCode(errcode.TargetProtected),
 		},
 		{
 			"admin removes self", "admin", 9031,
 			[]nostrtest.Option{storetest.P("admin")},
-			invalid("actor not authorized: cannot remove yourself"),
+			invalid("actor not authorized: cannot remove yourself").WithCode(errcode.TargetProtected),
 		},
 		{
 			"admin removes a non-member", "admin", 9031,
 			[]nostrtest.Option{storetest.P("outsider")},
-			invalid("target is not a relay member"),
+			invalid("target is not a relay member").WithCode(errcode.TargetNotMember),
 		},
 		{"owner removes an admin", "owner", 9031, []nostrtest.Option{storetest.P("admin2")}, ok},
 		{
 			"admin changes a role", "admin", 9032,
 			[]nostrtest.Option{storetest.P("member"), role("admin")},
-			invalid("actor not authorized: must be owner"),
+			invalid("actor not authorized: must be owner").WithCode(errcode.OwnerRequired),
 		},
 		{"admin makes a member a guest", "admin", 9032, []nostrtest.Option{storetest.P("one"), role("guest")}, ok},
 		{
 			"guest promotes self", "one", 9032,
 			[]nostrtest.Option{storetest.P("one"), role("member")},
-			invalid("actor not authorized: must be owner"),
+			invalid("actor not authorized: must be owner").WithCode(errcode.OwnerRequired),
 		},
 		{"admin makes a guest a member", "admin", 9032, []nostrtest.Option{storetest.P("one"), role("member")}, ok},
 		{
 			"admin makes an admin a guest", "admin", 9032,
 			[]nostrtest.Option{storetest.P("two"), role("guest")},
-			invalid("actor not authorized: must be owner"),
+			invalid("actor not authorized: must be owner").WithCode(errcode.OwnerRequired),
 		},
 		{"owner changes a role", "owner", 9032, []nostrtest.Option{storetest.P("member"), role("admin")}, ok},
 		{
 			"owner changes own role", "owner", 9032,
 			[]nostrtest.Option{storetest.P("owner"), role("member")},
-			invalid("actor not authorized: cannot change your own role"),
+			invalid("actor not authorized: cannot change your own role").WithCode(errcode.TargetProtected),
 		},
 		{
 			"owner changes another owner's role", "owner", 9032,
 			[]nostrtest.Option{storetest.P("other"), role("member")},
-			invalid("actor not authorized: cannot change the role of an owner"),
+			invalid("actor not authorized: cannot change the role of an owner").WithCode(errcode.TargetProtected),
 		},
 		{
 			"owner changes a non-member's role", "owner", 9032,
 			[]nostrtest.Option{storetest.P("outsider"), role("member")},
-			invalid("target is not a relay member"),
+			invalid("target is not a relay member").WithCode(errcode.TargetNotMember),
 		},
 		{"admin sets the icon", "admin", 9033, []nostrtest.Option{nostrtest.Tag("icon", "https://example.com/i.png")}, ok},
 		{"admin sets thread display", "admin", 9033, []nostrtest.Option{replies("off")}, ok},

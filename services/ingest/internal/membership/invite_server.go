@@ -96,7 +96,7 @@ func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim)
 	case errors.Is(err, ErrPolicyRequired):
 		return out, buzzError(fault.Restricted, errcode.JoinPolicyRequired)
 	case errors.Is(err, ErrBanned):
-		return out, fault.Wrap(fault.Blocked, policy.Banned.Message, err)
+		return out, policy.Banned.Fault(err)
 	}
 	return out, err
 }

@@ -66,7 +66,7 @@ var ErrTooManyNetworks = fault.New(fault.Restricted, fmt.Sprintf("at most %d net
 	WithCode(errcode.LimitReached)
 
 // OwnerBanned rejects allowing an agent that would remain banned through its owner.
-var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first")
+var OwnerBanned = policy.Invalid("target's owner is banned: lift that ban first").WithCode(errcode.TargetOwnerBanned)
 
 // Request identifies the caller of a NIP-86 method.
 type Request struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -237,7 +238,7 @@ func TestAllowKind_ExcludesOtherKinds(t *testing.T) {
 	f.Moderate(moderation.AllowKind(1))
 	f.Moderate(moderation.AllowKind(1))
 	f.MustAccept(f.Candidate("bob"), reaction(second, "+"))
-	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "kind 7 is not accepted here"},
+	require.Equal(t, policy.Restricted("kind 7 is not accepted here").WithCode(errcode.KindNotAccepted),
 		f.Submit(reaction(f.Community, "+")))
 	f.Moderate(moderation.AllowKind(7))
 	f.MustAccept(reaction(f.Community, "+"))

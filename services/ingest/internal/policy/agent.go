@@ -25,13 +25,13 @@ type AgentLink struct {
 const FrameWindow = 5 * time.Minute
 
 var (
-	frameNotAuthorized  = Verdict{fault.Restricted, "observer frame is not authorized for this agent owner"}
-	metricNotAuthorized = Verdict{fault.Restricted, "agent-turn-metric is not for the owner of this agent"}
+	frameNotAuthorized  = Restricted("observer frame is not authorized for this agent owner")
+	metricNotAuthorized = Restricted("agent-turn-metric is not for the owner of this agent")
 )
 
 // TooManyFrames rejects a frame that exceeds its agent's rate limit.
 func TooManyFrames(perSecond int) Verdict {
-	return Verdict{fault.RateLimited, fmt.Sprintf("observer frame rate exceeded (%d/sec per agent)", perSecond)}
+	return reject(fault.RateLimited, fmt.Sprintf("observer frame rate exceeded (%d/sec per agent)", perSecond))
 }
 
 // IsDropped reports whether the event is accepted without being delivered.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -234,7 +235,7 @@ func authorizeKind(c *Candidate, st *State, community Community) Verdict {
 	case community.RegistryOnly && !kind.Of(c.Event.Kind).Known:
 		return UnknownKind
 	case st.DisallowedKinds[KindKey{c.Community, c.Event.Kind}]:
-		return Verdict{fault.Restricted, fmt.Sprintf("kind %d is not accepted here", c.Event.Kind)}
+		return Restricted(fmt.Sprintf("kind %d is not accepted here", c.Event.Kind)).WithCode(errcode.KindNotAccepted)
 	case c.RelaySigned:
 		return Verdict{}
 	}
@@ -285,10 +286,10 @@ func checkProofOfWork(ev *nostr.Event, required int) Verdict {
 		return Verdict{}
 	}
 	if found := ev.ID.LeadingZeroBits(); found < required {
-		return Verdict{fault.Pow, fmt.Sprintf("difficulty %d is less than %d", found, required)}
+		return reject(fault.Pow, fmt.Sprintf("difficulty %d is less than %d", found, required))
 	}
 	if target, ok := ev.CommittedDifficulty(); ok && target < required {
-		return Verdict{fault.Pow, fmt.Sprintf("committed difficulty %d is less than %d", target, required)}
+		return reject(fault.Pow, fmt.Sprintf("committed difficulty %d is less than %d", target, required))
 	}
 	return Verdict{}
 }

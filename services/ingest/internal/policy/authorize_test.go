@@ -5,11 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
+
+var notAccepted = policy.Restricted("kind 1 is not accepted here").WithCode(errcode.KindNotAccepted)
 
 func TestAuthorize_Verdicts(t *testing.T) {
 	const (
@@ -72,7 +75,7 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		{name: "own private channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("mine")}},
 		{
 			name: "archived channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("archived")},
-			want: policy.Verdict{Reason: fault.Invalid, Message: "channel is archived"},
+			want: policy.Invalid("channel is archived").WithCode(errcode.ChannelArchived),
 		},
 		{
 			name: "archived and hidden channel", by: in(open), opts: []nostrtest.Option{chat, nostrtest.Channel("gone")},
@@ -90,9 +93,7 @@ func TestAuthorize_Verdicts(t *testing.T) {
 		{name: "banned elsewhere", by: in(open), change: func(_ *policy.Candidate, s *policy.State) {
 			s.Banned = map[policy.MemberKey]bool{{Community: closed, PubKey: alice}: true}
 		}},
-		{name: "disallowed kind", by: in(open), want: policy.Verdict{
-			Reason: fault.Restricted, Message: "kind 1 is not accepted here",
-		}, change: func(_ *policy.Candidate, s *policy.State) {
+		{name: "disallowed kind", by: in(open), want: notAccepted, change: func(_ *policy.Candidate, s *policy.State) {
 			s.DisallowedKinds = map[policy.KindKey]bool{{Community: open, Kind: 1}: true}
 		}},
 		{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -62,11 +63,11 @@ func Check(s Submission, ev *nostr.Event, lim Limits, now time.Time) (*Candidate
 func (c *Candidate) checkAge(skew time.Duration, now time.Time) Verdict {
 	switch {
 	case c.Event.CreatedAt < 0:
-		return Invalid(timestampTooFar + " (before 1970)")
+		return Invalid(timestampTooFar + " (before 1970)").WithCode(errcode.TimestampOutOfRange)
 	case skew > 0 && c.Event.CreatedAt > now.Add(skew).Unix():
 		return badTimestamp(skew, "ahead")
 	case c.Event.CreatedAt > eventlog.MaxCreatedAt:
-		return Invalid(timestampTooFar + " (after 2242)")
+		return Invalid(timestampTooFar + " (after 2242)").WithCode(errcode.TimestampOutOfRange)
 	case skew <= 0:
 		return Verdict{}
 	}
@@ -82,7 +83,8 @@ const timestampTooFar = "event timestamp too far from server time"
 
 // badTimestamp rejects an event whose created_at is off by more than limit in the given direction.
 func badTimestamp(limit time.Duration, direction string) Verdict {
-	return Invalid(fmt.Sprintf("%s (maximum %d seconds %s)", timestampTooFar, int64(limit.Seconds()), direction))
+	return Invalid(fmt.Sprintf("%s (maximum %d seconds %s)", timestampTooFar, int64(limit.Seconds()), direction)).
+		WithCode(errcode.TimestampOutOfRange)
 }
 
 // checkTime requires createdAt to be within window of now.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
@@ -48,25 +49,30 @@ func TestCheck_Verdicts(t *testing.T) {
 		opts   []nostrtest.Option
 		reason fault.Reason
 		msg    string
+		code   errcode.Code
 	}{
 		{name: "note"},
 		{name: "earliest allowed time", opts: []nostrtest.Option{at(nostrtest.Epoch - 900)}},
 		{name: "latest allowed time", opts: []nostrtest.Option{at(nostrtest.Epoch + 900)}},
 		{
 			name: "too early", opts: []nostrtest.Option{at(nostrtest.Epoch - 901)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time (maximum 900 seconds behind)",
+			msg:  "event timestamp too far from server time (maximum 900 seconds behind)",
+			code: errcode.TimestampOutOfRange,
 		},
 		{
 			name: "too late", opts: []nostrtest.Option{at(nostrtest.Epoch + 901)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time (maximum 900 seconds ahead)",
+			msg:  "event timestamp too far from server time (maximum 900 seconds ahead)",
+			code: errcode.TimestampOutOfRange,
 		},
 		{
 			name: "minimum int64 time", opts: []nostrtest.Option{at(-1 << 63)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time (before 1970)",
+			msg:  "event timestamp too far from server time (before 1970)",
+			code: errcode.TimestampOutOfRange,
 		},
 		{
 			name: "maximum int64 time", opts: []nostrtest.Option{at(1<<63 - 1)}, reason: fault.Invalid,
-			msg: "event timestamp too far from server time (maximum 900 seconds ahead)",
+			msg:  "event timestamp too far from server time (maximum 900 seconds ahead)",
+			code: errcode.TimestampOutOfRange,
 		},
 		{name: "maximum content size", opts: []nostrtest.Option{nostrtest.Content(strings.Repeat("x", 262144))}},
 		{
@@ -88,6 +94,7 @@ func TestCheck_Verdicts(t *testing.T) {
 			name:   "time is checked before size",
 			opts:   []nostrtest.Option{at(-1), nostrtest.Content(strings.Repeat("x", 262145))},
 			reason: fault.Invalid, msg: "event timestamp too far from server time (before 1970)",
+			code: errcode.TimestampOutOfRange,
 		},
 		{
 			name: "size is checked before author", by: submission("bob"), opts: []nostrtest.Option{
@@ -288,7 +295,7 @@ func TestCheck_Verdicts(t *testing.T) {
 		{
 			name: "reply with malformed parent", opts: []nostrtest.Option{
 				kind(9), tag("h", "x"), tag("e", "nonsense", "", "reply"),
-			}, reason: fault.Invalid, msg: "reply parent not found",
+			}, reason: fault.Invalid, msg: "reply parent not found", code: errcode.ParentNotFound,
 		},
 		{
 			name: "reply with malformed root", opts: []nostrtest.Option{
@@ -402,7 +409,7 @@ func TestCheck_Verdicts(t *testing.T) {
 			if got != nil {
 				v = got.CheckStrict(false)
 			}
-			require.Equal(t, policy.Verdict{Reason: c.reason, Message: c.msg}, v)
+			require.Equal(t, policy.Verdict{Reason: c.reason, Message: c.msg, Code: c.code}, v)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -67,7 +68,7 @@ func checkSupported(ev *nostr.Event, commands CommandParser) Verdict {
 	if !kind.IsCommand(ev) || commands != nil && commands.Supports(ev.Kind) {
 		return Verdict{}
 	}
-	return Verdict{fault.Unsupported, fmt.Sprintf("kind %d is not supported", ev.Kind)}
+	return reject(fault.Unsupported, fmt.Sprintf("kind %d is not supported", ev.Kind))
 }
 
 // singleTags are the tags of which commands read only one. A second one would be ignored.
@@ -129,11 +130,12 @@ func authorizeCommand(c *Candidate, st *State, community Community) Verdict {
 }
 
 // Processed is the response to a command that was already executed.
-var Processed = Verdict{fault.Duplicate, "already processed"}
+var Processed = reject(fault.Duplicate, "already processed")
 
 // StaleCommand rejects an addressable command that loses to a stored version. Superseded would be
 // sent as OK true, which implies that the command was executed.
-var StaleCommand = Invalid("conflict: a newer version is stored; retry with a later created_at")
+var StaleCommand = Invalid("conflict: a newer version is stored; retry with a later created_at").
+	WithCode(errcode.StaleVersion)
 
 // NoKey rejects a command that needs a relay key when none is configured.
-var NoKey = Verdict{fault.Restricted, "this command requires a relay signing key, which is not configured"}
+var NoKey = Restricted("this command requires a relay signing key, which is not configured")

@@ -31,7 +31,7 @@ type Import struct {
 
 var (
 	// Withheld is the result of an imported deletion that was applied but not stored.
-	Withheld = Verdict{fault.Duplicate, "deletion was applied but not stored"}
+	Withheld = reject(fault.Duplicate, "deletion was applied but not stored")
 
 	channelNotImported = Restricted("the channel was not imported from this source; see --source-key and --merge")
 	orphanedReaction   = Restricted("the reaction's target is missing and may have been private")
@@ -90,7 +90,7 @@ func authorizeImport(c *Candidate, st *State, community Community) Verdict {
 	case st.Stored[c.Key()] && (allowed || c.Event.Kind != nostr.KindDeleteEvent): // duplicate removals are reapplied
 		return Duplicate
 	case st.Banned[author] && !st.Lapsed[author] && !st.Retired[author] && !c.Import.Complete:
-		return Verdict{fault.Blocked, "the author is banned from this community"}
+		return reject(fault.Blocked, "the author is banned from this community")
 	case !allowed && c.Import.Complete:
 		return Restricted("the channel was deleted here, or did not come from the source")
 	case !allowed:

@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 )
@@ -18,7 +18,7 @@ func CheckKind(k nostr.Kind) Verdict {
 		if k == nostr.KindMemberAdded || k == nostr.KindMemberRemoved {
 			return Invalid("membership notifications are relay-signed only")
 		}
-		return Verdict{fault.Restricted, "relay-only kind"}
+		return Restricted("relay-only kind")
 	case kind.Reserved:
 		return UnknownKind
 	default:
@@ -27,4 +27,4 @@ func CheckKind(k nostr.Kind) Verdict {
 }
 
 // UnknownKind rejects reserved kinds, and unlisted kinds in a registry-only community.
-var UnknownKind = Verdict{fault.Restricted, "unknown event kind"}
+var UnknownKind = Restricted("unknown event kind").WithCode(errcode.KindNotAccepted)

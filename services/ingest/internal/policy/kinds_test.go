@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
@@ -23,7 +24,7 @@ func TestCheckKind_FollowsRegistry(t *testing.T) {
 			require.True(t, v.Accepted(), "kind %d", k)
 		}
 	}
-	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "unknown event kind"},
+	require.Equal(t, policy.Restricted("unknown event kind").WithCode(errcode.KindNotAccepted),
 		policy.CheckKind(nostr.KindAuditEntry))
 	require.Equal(t, policy.Verdict{Reason: fault.Restricted, Message: "relay-only kind"},
 		policy.CheckKind(nostr.KindApprovalGranted))

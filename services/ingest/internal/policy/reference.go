@@ -3,6 +3,7 @@ package policy
 import (
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -21,7 +22,7 @@ type referenceRule struct {
 var (
 	// notEditable covers missing targets, other users' messages and hidden channels.
 	notEditable = Invalid("edit target not found or not editable by you")
-	noTarget    = Invalid("target event not found")
+	noTarget    = Invalid("target event not found").WithCode(errcode.TargetEventNotFound)
 )
 
 var references = map[nostr.Kind]referenceRule{

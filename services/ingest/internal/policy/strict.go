@@ -7,7 +7,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-var notAuthenticated = Verdict{fault.AuthRequired, "not authenticated"}
+var notAuthenticated = reject(fault.AuthRequired, "not authenticated")
 
 // CheckStrict applies the rules that a public community waives: the sender is the author, the event
 // is recent unless it is already stored, and a profile is JSON.

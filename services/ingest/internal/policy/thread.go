@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -40,7 +41,7 @@ func (d *Deletion) Summaries() int { return min(len(d.IDs), maxSummaries) }
 
 var (
 	// noParent rejects a reply whose parent is not stored in the same channel.
-	noParent      = Invalid("reply parent not found")
+	noParent      = Invalid("reply parent not found").WithCode(errcode.ParentNotFound)
 	wrongRoot     = Invalid("root tag does not match thread ancestry")
 	threadTooDeep = Invalid(fmt.Sprintf("thread depth limit exceeded (maximum %d)", MaxDepth))
 )

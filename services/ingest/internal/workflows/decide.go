@@ -10,6 +10,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -92,7 +93,7 @@ func decide(ctx context.Context, tx *txn.Tx, d *decision) (policy.Verdict, error
 	case err != nil:
 		return policy.Verdict{}, fmt.Errorf("read approval: %w", err)
 	case !approver.Allows(tx.Actor, role), approver.Group() != "" && !inGroup:
-		return policy.Restricted("not the designated approver for this request"), nil
+		return policy.Restricted("not the designated approver for this request").WithCode(errcode.ApproverRequired), nil
 	case status != api.StatusPending:
 		return policy.Invalid("approval already " + string(status)), nil
 	case excluded && d.outcome == api.StatusGranted: // denying it withdraws the request

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/workflow"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
@@ -132,7 +133,7 @@ func saveWorkflow(ctx context.Context, tx *txn.Tx, s save) (policy.Verdict, erro
 	case foreign:
 		return policy.Restricted("workflow belongs to a different owner or channel"), nil
 	case conditional && expected != version:
-		return policy.Invalid("conflict: workflow changed since it was loaded"), nil
+		return policy.Invalid("conflict: workflow changed since it was loaded").WithCode(errcode.StaleVersion), nil
 	case others >= maxPerChannel:
 		return policy.Restricted(fmt.Sprintf("a channel can have at most %d workflows", maxPerChannel)), nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 )
@@ -72,7 +73,7 @@ func (c *Catalog) IsPublic(ctx context.Context, community tenant.ID) (public boo
 func (a Access) CheckRead() error {
 	switch {
 	case a.banned:
-		return fault.New(fault.Blocked, "you are banned from this community")
+		return fault.New(fault.Blocked, "you are banned from this community").WithCode(errcode.Banned)
 	case !a.Member:
 		return fault.New(fault.Restricted, "not a relay member")
 	}

@@ -9,12 +9,14 @@
 package ingestv1
 
 import (
-	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+
+	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
 const (
@@ -225,7 +227,9 @@ type Verdict struct {
 	// reason is UNSPECIFIED when the event was accepted.
 	Reason v1.Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=apiary.common.v1.Reason" json:"reason,omitempty"`
 	// message is optional client-facing text, without the NIP-01 prefix.
-	Message       string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// code refines the reason of a rejection; see pkg/api/errcode. It may be empty.
+	Code          string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +285,13 @@ func (x *Verdict) GetMessage() string {
 	return ""
 }
 
+func (x *Verdict) GetCode() string {
+	if x != nil {
+		return x.Code
+	}
+	return ""
+}
+
 var File_apiary_ingest_v1_ingest_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
@@ -300,11 +311,12 @@ const file_apiary_ingest_v1_ingest_proto_rawDesc = "" +
 	"connection\x18\x06 \x01(\x04R\n" +
 	"connection\"H\n" +
 	"\x0fPublishResponse\x125\n" +
-	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"g\n" +
+	"\bverdicts\x18\x01 \x03(\v2\x19.apiary.ingest.v1.VerdictR\bverdicts\"{\n" +
 	"\aVerdict\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\x04R\x03ref\x120\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x18.apiary.common.v1.ReasonR\x06reason\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage2c\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code2c\n" +
 	"\rIngestService\x12R\n" +
 	"\aPublish\x12 .apiary.ingest.v1.PublishRequest\x1a!.apiary.ingest.v1.PublishResponse(\x010\x01BDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 

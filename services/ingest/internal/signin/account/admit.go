@@ -91,7 +91,7 @@ var (
 		"your account already has another key; use that key, or ask an admin to replace it")
 	ErrExemptKey = fault.New(fault.Restricted, "the emergency key cannot be linked to an account")
 
-	errBanned          = fault.New(fault.Blocked, policy.Banned.Message)
+	errBanned          = policy.Banned.Fault(nil)
 	errProviderChanged = fault.New(fault.Invalid, "the community's provider has changed; sign in again")
 )
 
