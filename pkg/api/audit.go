@@ -1,8 +1,9 @@
 package api
 
 import (
-	"encoding/json"
 	"time"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // Operations on the audit log. On the operator hosts, they read the relay-wide log.
@@ -50,9 +51,31 @@ type AuditQuery struct {
 // AuditPage is a page of entries.
 type AuditPage struct {
 	// Entries holds the exact line of each entry.
-	Entries []json.RawMessage `json:"entries"`
+	Entries []AuditLine `json:"entries"`
 	// Next is null on the last page. A filtered page can be empty without being the last.
 	Next *int64 `json:"next"`
+}
+
+// AuditLine is an entry in the exact form that its hash covers.
+type AuditLine = Verbatim[AuditEntry]
+
+// AuditEntry documents the form of an entry. See audit.md.
+type AuditEntry struct {
+	Log string `json:"log"`
+	// Seq is the zero-based position in the log.
+	Seq int64 `json:"seq"`
+	// Prev is the previous entry's Hash.
+	Prev       []byte            `json:"prev"`
+	Time       time.Time         `json:"time"`
+	Action     string            `json:"action"`
+	Actor      *nostr.PubKey     `json:"actor,omitempty"`
+	ObjectType string            `json:"object_type,omitempty"`
+	ObjectID   string            `json:"object_id,omitempty"`
+	Channel    string            `json:"channel,omitempty"`
+	EventID    *nostr.ID         `json:"event_id,omitempty"`
+	Details    map[string]string `json:"details,omitempty"`
+	Nonce      string            `json:"nonce"`
+	Hash       []byte            `json:"hash"`
 }
 
 // AuditCheckpoint is the signed state of a log.

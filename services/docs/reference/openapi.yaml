@@ -2027,10 +2027,33 @@ components:
       type: object
       required: [checkpoint, key, first]
       description: AuditCheckpoint is the signed state of a log.
+    AuditEntry:
+      properties:
+        log: {type: string}
+        seq:
+          type: integer
+          description: seq is the zero-based position in the log.
+        prev:
+          type: string
+          contentEncoding: base64
+          description: prev is the previous entry's hash.
+        time: {type: string, format: date-time}
+        action: {type: string}
+        actor: {type: string, pattern: '^[0-9a-f]{64}$'}
+        object_type: {type: string}
+        object_id: {type: string}
+        channel: {type: string}
+        event_id: {type: string, pattern: '^[0-9a-f]{64}$'}
+        details: {additionalProperties: {type: string}, type: object}
+        nonce: {type: string}
+        hash: {type: string, contentEncoding: base64}
+      type: object
+      required: [log, seq, prev, time, action, nonce, hash]
+      description: AuditEntry documents the form of an entry. See audit.md.
     AuditPage:
       properties:
         entries:
-          items: true
+          items: {$ref: '#/components/schemas/AuditEntry'}
           type: array
           description: entries holds the exact line of each entry.
         next:
@@ -2100,6 +2123,7 @@ components:
         - unavailable
         - timeout
         - unknown_parameter
+        - unknown_route
         - method_not_allowed
         - upload_too_slow
         - length_required
@@ -2128,6 +2152,33 @@ components:
         - deletion_conflict
         - no_members
         - sign_in_enforced
+        - clock_skew
+        - banned
+        - sign_in_required
+        - user_timed_out
+        - channel_access_revoked
+        - timestamp_out_of_range
+        - kind_not_accepted
+        - stale_version
+        - channel_membership_required
+        - channel_owner_required
+        - channel_invite_required
+        - channel_archived
+        - last_owner
+        - too_many_participants
+        - already_member
+        - target_not_member
+        - target_not_in_channel
+        - target_protected
+        - target_banned
+        - target_owner_banned
+        - target_event_not_found
+        - parent_not_found
+        - reaction_exists
+        - agent_not_addable
+        - agent_owner_required
+        - approver_required
+        - successor_required
       description: |-
         Code identifies a kind of error. A released code keeps its meaning and its HTTP status.
 
@@ -2145,6 +2196,7 @@ components:
         - `unavailable` (503) means that the relay is overloaded or lacks a dependency. Try again.
         - `timeout` (504) means that a deadline expired. A write may have taken effect.
         - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
+        - `unknown_route` (404) means that no community has the hostname, or that no operation has the path.
         - `method_not_allowed` (405) means that the path does not support the method.
         - `upload_too_slow` (408) means that the body stopped arriving.
         - `length_required` (411) means that the request must state its length.
@@ -2173,6 +2225,33 @@ components:
         - `deletion_conflict` (409) means that the request ID does not match the community's deletion.
         - `no_members` (409) means that closing the community would lock everyone out.
         - `sign_in_enforced` (409) means that the community must stay closed while it requires company sign-in.
+        - `clock_skew` (401) means that the authentication event is too old or from the future.
+        - `banned` (403) means that the user is banned from the community, or that their key was replaced.
+        - `sign_in_required` (403) means that the user must sign in with their company account again.
+        - `user_timed_out` (403) means that a moderator timed the user out. The message ends with the time at which the timeout expires, in Unix seconds.
+        - `channel_access_revoked` closes a subscription whose reader lost access to one of its channels.
+        - `timestamp_out_of_range` means that the event's created_at is too far from the relay's time.
+        - `kind_not_accepted` means that the community does not accept the event's kind.
+        - `stale_version` means that the command is based on a version that was replaced.
+        - `channel_membership_required` means that the user is not in the channel, or that it does not exist.
+        - `channel_owner_required` means that only the channel's owners may do this.
+        - `channel_invite_required` means that joining needs an invite code, or that the channel does not exist.
+        - `channel_archived` means that the channel is read-only.
+        - `last_owner` means that the change would leave the channel without an owner.
+        - `too_many_participants` means that a conversation would have more than nine participants.
+        - `already_member` means that the target is already a member of the community, with another role.
+        - `target_not_member` means that the target is not a member of the community.
+        - `target_not_in_channel` means that the target is not a member of the channel.
+        - `target_protected` means that the command cannot apply to its author or to an owner.
+        - `target_banned` means that the target's ban must be lifted first.
+        - `target_owner_banned` means that the target is an agent whose owner's ban must be lifted first.
+        - `target_event_not_found` means that the target event is missing, hidden or not the author's to delete.
+        - `parent_not_found` means that the event replies to one that is missing or hidden.
+        - `reaction_exists` means that the author has already added this reaction.
+        - `agent_not_addable` means that the agent lets nobody add it to channels.
+        - `agent_owner_required` means that the agent lets only its owner add it to channels.
+        - `approver_required` means that the author is not one of the request's approvers.
+        - `successor_required` means that the transfer must name the new key.
     Community:
       properties:
         community_id: {type: string}

@@ -4,7 +4,6 @@ package routes
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math"
@@ -81,7 +80,7 @@ func (s *server) entries(ctx context.Context, c httpapi.Caller, in api.AuditQuer
 	}
 	page, err = log.List(ctx, q)
 	if page.Entries == nil {
-		page.Entries = []json.RawMessage{}
+		page.Entries = []api.AuditLine{}
 	}
 	return page, err
 }

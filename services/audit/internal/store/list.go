@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -133,7 +132,7 @@ func (l *Log) boundActions(ctx context.Context, q *Query) error {
 
 // scan returns the encodings of up to q.Limit matching entries, and narrows q to the entries that it
 // has not examined.
-func (l *Log) scan(ctx context.Context, q *Query) (lines []json.RawMessage, err error) {
+func (l *Log) scan(ctx context.Context, q *Query) (lines []api.AuditLine, err error) {
 	examined := 0
 	// Without a filter, the first read fills the page.
 	for wanted := q.Limit; q.From < q.To && examined < maxScan; wanted = api.MaxAuditPage {
