@@ -42,6 +42,7 @@ FAST_TOOLS := -toolexec 'env GOGC=400'
 
 NPM         := npm --silent --prefix services/web
 WEB_MODULES := services/web/node_modules/.package-lock.json
+API_MODULES := tools/dev/openapi/node_modules/.package-lock.json
 WEB_BUNDLE  := services/gateway/internal/webapp/dist/app/index.html
 
 .PHONY: help
@@ -140,8 +141,9 @@ gen: $(TOOLS_STAMP) ## Regenerate protobuf code, API files and reference pages
 	@cd proto && rm -rf gen && buf generate
 	@$(MAKE) gen-api doc
 
-gen-api: ## Regenerate the OpenAPI file and the web app's API types from pkg/api
+gen-api: $(API_MODULES) ## Regenerate the OpenAPI file and the web app's API types from pkg/api
 	@go run ./tools/genapi
+	@npm --silent --prefix tools/dev/openapi run generate
 
 doc: build ## Regenerate the reference pages and the chart's README and schema
 	@go run ./tools/gendoc --bin bin
@@ -199,9 +201,9 @@ $(WEB_BUNDLE): $(WEB_MODULES) $(shell find services/web/src services/web/public)
 	@echo "building the web app"
 	@$(NPM) run build
 
-$(WEB_MODULES): services/web/package-lock.json | node
-	@echo "installing the web app's packages"
-	@$(NPM) ci --include=dev --no-audit --no-fund --loglevel=error
+$(WEB_MODULES) $(API_MODULES): %/node_modules/.package-lock.json: %/package-lock.json | node
+	@echo "installing the packages of $*"
+	@npm --silent --prefix $* ci --include=dev --no-audit --no-fund --loglevel=error
 
 bin/%: FORCE
 	@mkdir -p bin

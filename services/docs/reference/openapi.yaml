@@ -1478,14 +1478,29 @@ paths:
     get:
       operationId: GetStatus
       tags: [operator]
-      summary: Returns the state of all replicas, in the form of status.proto
-      description: 'Caller: operator.'
+      summary: Returns the state of all replicas that are connected to NATS
+      description: 'It takes 0.5 to 8 seconds. Caller: operator.'
       security: [{nip98: []}]
       parameters:
         - name: diagnose
           in: query
           description: diagnose adds the findings of "apiary doctor".
           schema: {type: boolean}
+      responses:
+        "200":
+          content: {application/json: {schema: {type: object}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/test-email:
+    post:
+      operationId: SendTestEmail
+      tags: [operator]
+      summary: Makes each workflow replica send an email
+      description: 'It returns the status with its findings. Caller: operator. Maximum body: 128 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/TestEmail'}}}
+        required: true
       responses:
         "200":
           content: {application/json: {schema: {type: object}}}
@@ -3490,6 +3505,11 @@ components:
       description: StepResult is the trace entry of one step. Times are in Unix seconds.
     Tag: {items: {type: string}, type: array}
     Tags: {items: {$ref: '#/components/schemas/Tag'}, type: array}
+    TestEmail:
+      properties: {address: {type: string}}
+      type: object
+      required: [address]
+      description: TestEmail names a recipient.
     Token:
       properties:
         id: {type: string}

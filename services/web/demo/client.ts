@@ -29,7 +29,6 @@ export class Client {
     const headers = {
       Host: host,
       ...(token && { Authorization: `Nostr ${btoa(JSON.stringify(token))}` }),
-      ...(path === "/" && { "Content-Type": "application/nostr+json+rpc" }),
     };
     const [response] = await once(
       request({ host: "127.0.0.1", port, method, path, headers, agent: false }).end(body),
@@ -50,14 +49,22 @@ export class Client {
   }
 
   post<T>(path: string, data: unknown): Promise<T> {
+    return this.sendJson("POST", path, data);
+  }
+
+  patch<T>(path: string, data: unknown): Promise<T> {
+    return this.sendJson("PATCH", path, data);
+  }
+
+  private sendJson<T>(method: string, path: string, data: unknown): Promise<T> {
     const body = JSON.stringify(data);
     const tags = [
       ["u", this.origin + path],
-      ["method", "POST"],
+      ["method", method],
       ["payload", sha256(body)],
       ["nonce", randomUUID()],
     ];
-    return this.send("POST", path, body, this.sign(Kind.HttpAuth, tags));
+    return this.send(method, path, body, this.sign(Kind.HttpAuth, tags));
   }
 
   /** Posts to an incoming webhook of this community. */
@@ -99,8 +106,7 @@ export class Client {
   }
 
   async describeCommunity(name: string, description: string) {
-    await this.post("/", { method: "changerelayname", params: [name] });
-    await this.post("/", { method: "changerelaydescription", params: [description] });
+    await this.patch("/api/settings", { name, description });
   }
 
   /** Creates a user with a profile and adds it to the community. */

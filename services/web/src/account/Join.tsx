@@ -1,41 +1,31 @@
 import { Anchor, Checkbox, ScrollArea } from "@mantine/core";
 import useSWRImmutable from "swr/immutable";
 import { Link } from "wouter";
-import { api, getPublic, relayUrl, request } from "../relay/http";
+import { api, relayUrl } from "../relay/http";
+import type { JoinPolicy } from "../relay/schema";
 import { useCommunityName } from "../state/community";
 import { Form } from "../ui/actions";
 import { Heading, Welcome } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
 import { Async } from "../ui/states";
 
-interface Policy {
-  terms_markdown: string;
-  privacy_markdown: string;
-  age_attestation_required: boolean;
-  version: string;
+async function acceptPolicy(code: string, policy: JoinPolicy): Promise<string> {
+  const { receipt } = await api("POST /api/invites/accept-policy", {
+    body: { code, policy_version: policy.version, age_confirmed: policy.age_attestation_required },
+    signer: null,
+  });
+  return receipt;
 }
 
-async function acceptPolicy(code: string, policy: Policy): Promise<string> {
-  const body = JSON.stringify({
-    code,
-    policy_version: policy.version,
-    age_confirmed: policy.age_attestation_required,
-  });
-  const response = await request("api/invites/accept-policy", { method: "POST", body });
-  return (await response.json()).receipt;
-}
-
-async function join(code: string, policy?: Policy) {
-  await api("POST", "api/invites/claim", {
-    code,
-    policy_receipt: policy && (await acceptPolicy(code, policy)),
-  });
+async function join(code: string, policy?: JoinPolicy) {
+  const receipt = policy && (await acceptPolicy(code, policy));
+  await api("POST /api/invites/claim", { body: { code, policy_receipt: receipt } });
   location.replace(relayUrl()); // also discards any connection that was made as a non-member
 }
 
 /** Shows the join policy and claims an invite. */
 export function Join({ code }: { code: string }) {
-  const result = useSWRImmutable("api/join-policy", getPublic<{ policy?: Policy }>);
+  const result = useSWRImmutable("join policy", () => api("GET /api/join-policy", { signer: null }));
   return (
     <Welcome title={`Join ${useCommunityName()}`} subtitle="Accept the invite to start chatting.">
       <Async result={result}>

@@ -1,23 +1,13 @@
 import { base64 } from "@scure/base";
 import { finalizeEvent, generateSecretKey } from "nostr-tools/pure";
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
-import useSWR from "swr";
 import { Kind, now, parseObject } from "../relay/events";
-import { api, getPublic, query, relayUrl } from "../relay/http";
+import { api, query, relayUrl, useApi } from "../relay/http";
 import { upload } from "../relay/media";
 import { me, sign, useSession } from "../relay/session";
 import { saveProfile } from "../state/people";
 
-/** How people sign in to this community. */
-export interface SignInInfo {
-  enabled: boolean;
-  required: boolean;
-  escrow: boolean;
-}
-
-export const signInPath = "api/sign-in";
-
-export const useSignInInfo = () => useSWR(signInPath, getPublic<SignInInfo>);
+export const useSignInInfo = () => useApi("GET /api/sign-in", { signer: null });
 
 /**
  * A sign-in that this browser has started. It is in localStorage, because Chromium can lose a tab's
@@ -31,28 +21,20 @@ interface Pending {
   returnTo: string;
 }
 
-interface Finished {
-  pubkey: string;
-  key?: string;
-  escrowed: boolean;
-  name?: string;
-  picture?: string;
-}
-
 const pendingItem = "company-sign-in";
 const answerPrefix = "#/sign-in?";
 
-/** Sends a request that is signed with the one-time key, or else with the user's. */
-function post<T>(step: string, body: object, secret?: string) {
-  const signOnce: typeof sign = async (kind, tags) =>
-    finalizeEvent({ kind, tags, content: "", created_at: now() }, hexToBytes(secret ?? ""));
-  return api<T>("POST", `${signInPath}/${step}`, body, undefined, secret ? signOnce : sign);
+/** Signs with the one-time key, or else with the user's. */
+function signerOf(secret?: string): typeof sign {
+  if (!secret) return sign;
+  return async (kind, tags) =>
+    finalizeEvent({ kind, tags, content: "", created_at: now() }, hexToBytes(secret));
 }
 
 /** Leaves for the provider. link makes the current key the account's, instead of getting one from escrow. */
 export async function startSignIn(link: boolean) {
   const secret = link ? undefined : bytesToHex(generateSecretKey());
-  const { url, state } = await post<{ url: string; state: string }>("start", { link }, secret);
+  const { url, state } = await api("POST /api/sign-in/start", { body: { link }, signer: signerOf(secret) });
   if (!/^https?:\/\//i.test(url)) throw new Error("The provider's address is not valid.");
   const returnTo = location.hash.startsWith("#/invite/") ? "" : location.hash;
   localStorage.setItem(pendingItem, JSON.stringify({ state, secret, returnTo } satisfies Pending));
@@ -75,7 +57,10 @@ async function finish(answer: URLSearchParams, { state, secret }: Partial<Pendin
     throw new Error("This sign-in was not started in this browser.");
   const code = answer.get("code");
   if (!code) throw new Error(`Your company's provider refused the sign-in (${answer.get("error")}).`);
-  const { pubkey, key, escrowed, name, picture } = await post<Finished>("finish", { code, state }, secret);
+  const { pubkey, key, escrowed, name, picture } = await api("POST /api/sign-in/finish", {
+    body: { code, state },
+    signer: signerOf(secret),
+  });
   let { credentials } = useSession.getState();
   if (secret && key) {
     const { decrypt, getConversationKey } = await import("nostr-tools/nip44");

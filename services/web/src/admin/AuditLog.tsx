@@ -1,10 +1,10 @@
 import { Button, Code, Group, NativeSelect, SimpleGrid, Text, TextInput } from "@mantine/core";
 import { Braces, ScrollText } from "lucide-react";
 import { type ChangeEvent, useState } from "react";
-import useSWR from "swr";
 import useSWRImmutable from "swr/immutable";
 import { ChannelLabel } from "../chat/ChannelLabel";
-import { get } from "../relay/http";
+import { useApi } from "../relay/http";
+import type { AuditEntry as Entry } from "../relay/schema";
 import { useAllChannels } from "../state/channels";
 import { useDirectory } from "../state/people";
 import { IconButton, openDialog } from "../ui/actions";
@@ -13,7 +13,7 @@ import { DataTable, Page } from "../ui/layout";
 import { Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { actionLabel, commonActions, objectLabel, routineActions } from "./auditLabels";
-import { type Entry, verifyEntries } from "./verifyAudit";
+import { verifyEntries } from "./verifyAudit";
 
 /** The value of the action filter that also shows routineActions. */
 const everything = "*";
@@ -22,27 +22,29 @@ const everything = "*";
 const noFilters = { action: "", actor: "", channel: "", since: "", until: "" };
 type Filters = typeof noFilters;
 
-function entriesPath(filters: Filters, cursor?: number): string {
-  const params = {
-    ...filters,
-    action: filters.action === everything ? "" : filters.action,
-    exclude: filters.action ? "" : routineActions.join(),
-    since: filters.since && new Date(`${filters.since}T00:00`).toJSON(),
-    until: filters.until && new Date(`${filters.until}T24:00`).toJSON(),
-    cursor: String(cursor ?? ""),
-  };
-  const query = [["order", "desc"], ["limit", "25"], ...Object.entries(params).filter(([, value]) => value)];
-  return `audit/entries?${new URLSearchParams(query)}`;
-}
+const useEntries = (filters: Filters, cursor?: number) =>
+  useApi(
+    "GET /audit/entries",
+    {
+      query: {
+        order: "desc",
+        limit: 25,
+        cursor,
+        action: filters.action === everything ? "" : filters.action,
+        exclude: filters.action ? "" : routineActions.join(),
+        actor: filters.actor,
+        channel: filters.channel,
+        since: filters.since && new Date(`${filters.since}T00:00`).toJSON(),
+        until: filters.until && new Date(`${filters.until}T24:00`).toJSON(),
+      },
+    },
+    { refreshInterval: 5000 },
+  );
 
 export function AuditLog() {
   const [filters, setFilters] = useState(noFilters);
   const [cursors, setCursors] = useState<number[]>([]);
-  const result = useSWR(
-    entriesPath(filters, cursors.at(-1)),
-    get<{ entries: Entry[]; next: number | null }>,
-    { refreshInterval: 5000 },
-  );
+  const result = useEntries(filters, cursors.at(-1));
   const next = result.data?.next;
   const applyFilters = (changed: Filters) => {
     setFilters(changed);

@@ -1,8 +1,9 @@
 import { Button, Divider, Group, Menu, Stack, Text, TextInput, UnstyledButton } from "@mantine/core";
 import { Ellipsis, Plus, UsersRound, X } from "lucide-react";
 import { useState } from "react";
-import useSWR, { mutate } from "swr";
-import { api, get } from "../relay/http";
+import useSWR from "swr";
+import { api, reload, useApi } from "../relay/http";
+import type { GroupUpdate } from "../relay/schema";
 import { loadGroups, type UserGroup } from "../state/groups";
 import { tellApart } from "../state/namesakes";
 import { byName, useMyRole, useProfiles } from "../state/people";
@@ -15,16 +16,19 @@ import { PeopleField, Person, peopleTags } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { openProvisioning } from "./Provisioning";
 
-const path = "api/groups";
 const maxRows = 50;
 
 const sources = { manual: "Admins", claim: "Sign-in provider", scim: "SCIM" };
 
-const change = (method: string, suffix: string, body?: object) =>
-  api(method, path + suffix, body).finally(() => Promise.all([mutate(path), mutate(path + suffix)]));
+const refresh = () => reload("GET /api/groups");
+
+const updateGroup = (handle: string, body: GroupUpdate) =>
+  api("POST /api/groups/{handle}", { path: { handle }, body }).finally(() =>
+    reload("GET /api/groups", "GET /api/groups/{handle}"),
+  );
 
 export function Groups() {
-  const result = useSWR(path, loadGroups);
+  const result = useSWR(["GET /api/groups"], loadGroups);
   const isOwner = useMyRole() === "owner";
   const actions = (
     <>
@@ -119,7 +123,9 @@ function openCreate(isOwner: boolean) {
     submit: "Create group",
     onSubmit: (field) => {
       const handle = field("handle").replace(/^@/, "").toLowerCase();
-      return change("POST", "", { handle, name: field("name"), claim: field("claim") });
+      return api("POST /api/groups", {
+        body: { handle, name: field("name"), claim: field("claim") },
+      }).finally(refresh);
     },
   });
 }
@@ -129,7 +135,7 @@ function openRename({ handle, name }: UserGroup) {
     title: `Rename @${handle}`,
     body: <TextInput name="name" label="Name" defaultValue={name} required data-autofocus />,
     submit: "Rename",
-    onSubmit: (field) => change("POST", `/${handle}`, { name: field("name") }),
+    onSubmit: (field) => updateGroup(handle, { name: field("name") }),
   });
 }
 
@@ -139,7 +145,7 @@ function confirmDelete({ handle }: UserGroup) {
     body: "Its members will leave the channels that they are in only through this group.",
     submit: "Delete group",
     destructive: true,
-    onSubmit: () => api("DELETE", `${path}/${handle}`).finally(() => mutate(path)),
+    onSubmit: () => api("DELETE /api/groups/{handle}", { path: { handle } }).finally(refresh),
   });
 }
 
@@ -147,14 +153,14 @@ const openMembers = (group: UserGroup) =>
   openDialog(`Members of @${group.handle}`, <Members group={group} />);
 
 function Members({ group }: { group: UserGroup }) {
-  const result = useSWR(`${path}/${group.handle}`, get<{ members: string[] }>);
+  const result = useApi("GET /api/groups/{handle}", { path: { handle: group.handle } });
   return <Async result={result}>{({ members }) => <MemberList group={group} members={members} />}</Async>;
 }
 
 function MemberList({ group, members }: { group: UserGroup; members: string[] }) {
   const [filter, setFilter] = useState("");
   const people = matchNames(tellApart(useProfiles(members)).sort(byName), filter);
-  const update = (body: object) => change("POST", `/${group.handle}`, body);
+  const update = (body: GroupUpdate) => updateGroup(group.handle, body);
   const editable = group.source === "manual";
   return (
     <Stack gap="sm">
@@ -162,7 +168,7 @@ function MemberList({ group, members }: { group: UserGroup; members: string[] })
         <Form
           key={members.length}
           submit="Add to group"
-          onSubmit={(field) => update({ add: peopleTags(field("people")).map(([, key]) => key) })}
+          onSubmit={(field) => update({ add: peopleTags(field("people")).map(([, key = ""]) => key) })}
         >
           <PeopleField exclude={members} />
           <Text size="xs" c="dimmed">

@@ -1,7 +1,7 @@
 import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
 import { MailOpen } from "lucide-react";
-import useSWR, { mutate } from "swr";
-import { api, get } from "../relay/http";
+import { api, reload, useApi } from "../relay/http";
+import type { Invite } from "../relay/schema";
 import { CopyField, openDialog, openForm } from "../ui/actions";
 import { formatDateTime, formatNumber, humanize } from "../ui/format";
 import { DataTable } from "../ui/layout";
@@ -9,16 +9,7 @@ import { Person } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { durations } from "./durations";
 
-const path = "api/invites";
-
-interface Invite {
-  id: string;
-  role: string;
-  created_by: string;
-  expires_at: number;
-  uses: number;
-  max_uses?: number;
-}
+const refresh = () => reload("GET /api/invites");
 
 const inviteRoles = [
   { value: "member", label: "Member" },
@@ -27,7 +18,7 @@ const inviteRoles = [
 
 /** The invite links that still work. */
 export function Invites() {
-  const result = useSWR(path, get<{ invites: Invite[] }>);
+  const result = useApi("GET /api/invites");
   if (result.data?.invites.length === 0) {
     return (
       <Empty icon={MailOpen} title="No open invites">
@@ -65,7 +56,7 @@ function confirmRevoke({ id }: Invite) {
     body: "The link will stop working. People who have already joined with it remain members.",
     submit: "Revoke invite",
     destructive: true,
-    onSubmit: () => api("DELETE", `${path}/${id}`).finally(() => mutate(path)),
+    onSubmit: () => api("DELETE /api/invites/{id}", { path: { id } }).finally(refresh),
   });
 }
 
@@ -81,13 +72,14 @@ export function openInvite() {
     ),
     submit: "Create link",
     onSubmit: async (field) => {
-      const options = {
-        role: field("role"),
-        ttl_secs: Number(field("seconds")),
-        max_uses: Number(field("uses")) || undefined,
-      };
-      const invite = await api<{ url: string; expires_at: number }>("POST", path, options);
-      void mutate(path);
+      const invite = await api("POST /api/invites", {
+        body: {
+          role: field("role"),
+          ttl_secs: Number(field("seconds")),
+          max_uses: Number(field("uses")) || undefined,
+        },
+      });
+      void refresh();
       openDialog(
         "Share this link",
         <>

@@ -5,7 +5,8 @@ import useSWR from "swr";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { MessageBody } from "../chat/Message";
 import { type Event, isHex32, Kind, oldestFirst, tagValue } from "../relay/events";
-import { get, query } from "../relay/http";
+import { api, query, useApi } from "../relay/http";
+import type { Report, Restriction } from "../relay/schema";
 import { publish } from "../relay/socket";
 import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize } from "../ui/format";
@@ -13,20 +14,6 @@ import { DataTable, Page } from "../ui/layout";
 import { Author, Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { refreshOpenReports } from "./openReports";
-
-interface Report {
-  id: string;
-  reporter_pubkey: string;
-  target_kind: "event" | "pubkey" | "blob";
-  target: string;
-  channel_id: string | null;
-  report_type: string;
-  note: string | null;
-  status: string;
-  action?: string;
-  resolved_by: string | null;
-  created_at: string;
-}
 
 /** A report with the reported message and its latest edit, if the moderator can read them. */
 interface Case extends Report {
@@ -60,8 +47,8 @@ export function Moderation() {
   );
 }
 
-async function fetchCases(path: string): Promise<Case[]> {
-  const reports = await get<Report[]>(path);
+async function fetchCases([, status]: [string, string]): Promise<Case[]> {
+  const reports = await api("GET /moderation/reports", { query: { status } });
   const ids = reports.map(({ target }) => target).filter(isHex32);
   const events =
     ids.length > 0 ? (await query({ ids }, { kinds: [Kind.Edit], "#e": ids })).sort(oldestFirst) : [];
@@ -73,7 +60,7 @@ async function fetchCases(path: string): Promise<Case[]> {
 }
 
 function Reports({ status }: { status: string }) {
-  const result = useSWR(`moderation/reports?status=${status}`, fetchCases, {
+  const result = useSWR(["cases", status], fetchCases, {
     refreshInterval: 15_000,
     onSuccess: refreshOpenReports,
   });
@@ -163,17 +150,8 @@ function Target({ target, target_kind, message, edit }: Case) {
   );
 }
 
-interface Restriction {
-  pubkey: string;
-  banned: boolean;
-  ban_reason: string | null;
-  ban_expires_at: string | null;
-  mute_reason: string | null;
-  muted_until: string | null;
-}
-
 function Restrictions() {
-  const result = useSWR("moderation/restricted?limit=500", get<Restriction[]>);
+  const result = useApi("GET /moderation/restricted", { query: { limit: 500 } });
   const lift = async ({ banned, pubkey }: Restriction) => {
     await publish(banned ? Kind.Unban : Kind.LiftTimeout, [["p", pubkey]]);
     await result.mutate();

@@ -1,37 +1,19 @@
 import { Divider, Group, Stack, Text } from "@mantine/core";
 import { useState } from "react";
-import useSWR from "swr";
-import { api, get } from "../relay/http";
+import { api, useApi } from "../relay/http";
+import type { Token } from "../relay/schema";
 import { ActionButton, CopyField, openDialog } from "../ui/actions";
 import { formatDateTime, formatNumber, plural } from "../ui/format";
 import { Async } from "../ui/states";
 
-const tokensPath = "api/tokens";
 /** The longest lifetime that the relay allows. */
 const tokenSeconds = 365 * 24 * 3600;
-
-interface Status {
-  url: string;
-  users: number;
-  groups: number;
-  matched: number;
-  unmatched: number;
-}
-
-interface Token {
-  id: string;
-  scopes: string[];
-  expires_at: number;
-  last_used_at?: number;
-  /** The relay returns the secret only once. */
-  token?: string;
-}
 
 /** Opens the dialog in which an owner connects an identity provider's SCIM client. */
 export const openProvisioning = () => openDialog("Provisioning with SCIM", <Provisioning />);
 
 function Provisioning() {
-  const status = useSWR("api/scim", get<Status>);
+  const status = useApi("GET /api/scim");
   return (
     <Async result={status}>
       {({ url, users, groups, matched, unmatched }) => (
@@ -60,17 +42,17 @@ function Provisioning() {
 }
 
 function Tokens() {
-  const list = useSWR(tokensPath, get<{ tokens: Token[] }>);
+  const list = useApi("GET /api/tokens");
   const [created, setCreated] = useState<Token>();
   const tokens = list.data?.tokens.filter(({ scopes }) => scopes.includes("scim")) ?? [];
   const create = async () => {
     setCreated(
-      await api<Token>("POST", tokensPath, { name: "SCIM", scopes: ["scim"], ttl_secs: tokenSeconds }),
+      await api("POST /api/tokens", { body: { name: "SCIM", scopes: ["scim"], ttl_secs: tokenSeconds } }),
     );
     await list.mutate();
   };
   const revoke = async (id: string) => {
-    await api("DELETE", `${tokensPath}/${id}`);
+    await api("DELETE /api/tokens/{id}", { path: { id } });
     if (id === created?.id) setCreated(undefined);
     await list.mutate();
   };

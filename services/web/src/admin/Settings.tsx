@@ -1,157 +1,250 @@
-import { NativeSelect, Stack, Textarea, TextInput } from "@mantine/core";
-import useSWR from "swr";
-import { Kind } from "../relay/events";
-import { api, get, manage } from "../relay/http";
-import { publish } from "../relay/socket";
+import { NativeSelect, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import type { PropsWithChildren } from "react";
+import { api, useApi } from "../relay/http";
+import type { Access, Settings as Change, SettingsView } from "../relay/schema";
 import { useCommunity } from "../state/community";
-import { callAccount, loadAccount, useAccount } from "../state/notifications";
-import { type Fields, Form, showSuccess } from "../ui/actions";
+import { loadAccount } from "../state/notifications";
+import { type Fields, Form, openForm, showSuccess } from "../ui/actions";
+import { plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { Async } from "../ui/states";
+import { confirmationOf, effectiveChange } from "./settingsChange";
 
-const downloadOptions = [
-  { value: "auto", label: "Members only if access is closed" },
-  { value: "members", label: "Members only" },
-  { value: "public", label: "Anyone with the link, except for private channels" },
-];
+type Name = keyof Change;
 
-const attachmentOptions = [
-  { value: "local", label: "Only files uploaded to this community" },
-  { value: "any", label: "Files on any server" },
-];
+const accessLabels: Record<Access, string> = {
+  closed: "Closed: members only",
+  open: "Open: anyone can sign in",
+  public: "Public: readable without signing in",
+};
 
-const webhookOptions = [
-  { value: "false", label: "Off" },
-  { value: "true", label: "On" },
-];
+const agentLabels = { admit: "Admitted with their owner", refuse: "Must be added as members" };
 
-const textOptions = [
-  { value: "false", label: "Shown" },
-  { value: "true", label: "Hidden" },
-];
+const downloadLabels = {
+  auto: "Members only if access is closed",
+  members: "Members only",
+  public: "Anyone with the link, except for private channels",
+};
+
+const attachmentLabels = { local: "Only files uploaded to this community", any: "Files on any server" };
+
+/** The relay's maximum, which applies if the operator has set none. */
+const maxRetentionDays = 36_500;
+
+const optionsOf = (labels: Record<string, string>) =>
+  Object.entries(labels).map(([value, label]) => ({ value, label }));
 
 export function Settings() {
+  const result = useApi("GET /api/settings");
+  const community = useCommunity();
+  const store = async (body: Change) => {
+    const saved = await api("PATCH /api/settings", { body });
+    await result.mutate(saved, { revalidate: false });
+    const { name, description, access } = saved;
+    const limitation = { restricted_writes: access === "closed" };
+    // Gateways cache the old values briefly.
+    await community.mutate((info) => ({ ...info, name, description, limitation }), { revalidate: false });
+    if ("hide_notification_text" in body) await loadAccount();
+    showSuccess("Settings saved.");
+  };
   return (
     <Page title="Settings">
-      <Stack className="card">
-        <Heading>Community</Heading>
-        <CommunityForm />
-      </Stack>
-      <Stack className="card">
-        <Heading>Files</Heading>
-        <MediaForm />
-      </Stack>
-      <Stack className="card">
-        <Heading>Workflows</Heading>
-        <WorkflowForm />
-      </Stack>
-      <Stack className="card">
-        <Heading>Notifications</Heading>
-        <NotificationForm />
-      </Stack>
+      <Async result={result}>{(settings) => <Sections settings={settings} store={store} />}</Async>
     </Page>
   );
 }
 
-function CommunityForm() {
-  const { data, mutate } = useCommunity();
-  const save = async (field: Fields) => {
-    const changes = { name: field("name"), description: field("description") };
-    await manage("changerelayname", changes.name);
-    await manage("changerelaydescription", changes.description);
-    await mutate({ ...data, ...changes }, { revalidate: false }); // gateways cache the old values briefly
-    showSuccess("Settings saved.");
-  };
+interface Props {
+  settings: SettingsView;
+  store(change: Change): Promise<void>;
+}
+
+function Sections(props: Props) {
+  const { settings } = props;
+  // The field shows a value that was changed elsewhere, so that saving does not restore the old one.
+  const key = (name: Name) => `${name}=${settings[name]}`;
+  const bind = (name: Name) => ({
+    name,
+    defaultValue: String(settings[name] ?? ""),
+    disabled: !settings.editable.includes(name),
+    maw: 480,
+  });
+  const isAllowed = (access: string) =>
+    access === settings.access || settings.allowed_access?.some((allowed) => allowed === access);
+  const accessOptions = optionsOf(accessLabels).map((option) => ({
+    ...option,
+    disabled: !isAllowed(option.value),
+  }));
+  const refused = accessOptions.filter(({ disabled }) => disabled).map(({ value }) => value);
   return (
-    <Form submit="Save details" button={{ mr: "auto" }} onSubmit={save}>
-      <TextInput name="name" label="Name" defaultValue={data?.name} maw={480} required />
-      <Textarea
-        name="description"
-        label="Description"
-        description="Visible to anyone on the sign-in page."
-        defaultValue={data?.description}
-        maw={480}
-      />
-    </Form>
+    <>
+      <Section
+        {...props}
+        title="Community"
+        submit="Save details"
+        read={(field) => ({ name: field("name"), description: field("description"), icon: field("icon") })}
+      >
+        <TextInput key={key("name")} {...bind("name")} label="Name" required />
+        <Textarea
+          key={key("description")}
+          {...bind("description")}
+          label="Description"
+          description="Visible to anyone on the sign-in page."
+        />
+        <TextInput
+          key={key("icon")}
+          {...bind("icon")}
+          type="url"
+          label="Icon URL"
+          description="Shown by other Nostr apps."
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Access"
+        submit="Save access"
+        read={(field) => ({ access: field("access") as Access, agents: field("agents") })}
+      >
+        <NativeSelect
+          key={key("access")}
+          {...bind("access")}
+          label="Who can use the community"
+          description={
+            refused.length > 0
+              ? `Only the relay's operator can make it ${refused.join(" or ")}.`
+              : "Closing it disconnects everyone who is not a member."
+          }
+          data={accessOptions}
+        />
+        <NativeSelect
+          key={key("agents")}
+          {...bind("agents")}
+          label="Members' agents"
+          description="This applies while the community is closed."
+          data={optionsOf(agentLabels)}
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Retention"
+        submit="Save retention"
+        read={(field) => ({ retention_days: Number(field("retention_days")) })}
+      >
+        <TextInput
+          key={key("retention_days")}
+          {...bind("retention_days")}
+          type="number"
+          label="Days to keep messages and files"
+          description={describeRetentionLimits(settings)}
+          defaultValue={settings.retention_days || ""}
+          placeholder="Forever"
+          min={settings.min_retention_days || 1}
+          max={settings.max_retention_days || maxRetentionDays}
+          required={Boolean(settings.max_retention_days)}
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Files"
+        submit="Save file settings"
+        read={(field) => ({ downloads: field("downloads"), attachments: field("attachments") })}
+      >
+        <NativeSelect
+          key={key("downloads")}
+          {...bind("downloads")}
+          label="Downloads"
+          data={optionsOf(downloadLabels)}
+        />
+        <NativeSelect
+          key={key("attachments")}
+          {...bind("attachments")}
+          label="Attachments"
+          data={optionsOf(attachmentLabels)}
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Workflows"
+        submit="Save workflow settings"
+        read={(field) => ({ outgoing_webhooks: field("outgoing_webhooks") === "true" })}
+      >
+        <NativeSelect
+          key={key("outgoing_webhooks")}
+          {...bind("outgoing_webhooks")}
+          label="Outgoing webhooks"
+          description="Anyone who can create a channel can then make the relay send HTTP requests."
+          data={optionsOf({ false: "Off", true: "On" })}
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Notifications"
+        submit="Save notification settings"
+        read={(field) => ({ hide_notification_text: field("hide_notification_text") === "true" })}
+      >
+        <NativeSelect
+          key={key("hide_notification_text")}
+          {...bind("hide_notification_text")}
+          label="Message text"
+          description="Notifications appear on lock screens and in email. They always name the author and channel."
+          data={optionsOf({ false: "Shown", true: "Hidden" })}
+        />
+      </Section>
+      <Section
+        {...props}
+        title="Spam"
+        submit="Save spam settings"
+        read={(field) => ({ min_pow: Number(field("min_pow")) })}
+      >
+        <TextInput
+          key={key("min_pow")}
+          {...bind("min_pow")}
+          type="number"
+          label="Proof of work, in bits"
+          description="Above 0, only apps that support NIP-13 can post. This web app does not."
+          min={0}
+          max={64}
+          required
+        />
+      </Section>
+    </>
   );
 }
 
-function MediaForm() {
-  const path = "api/media/settings";
-  const result = useSWR(path, get<{ downloads: string; attachments: string }>);
-  const save = async (field: Fields) => {
-    await api("PUT", path, { downloads: field("downloads"), attachments: field("attachments") });
-    await result.mutate();
-    showSuccess("Settings saved.");
-  };
-  return (
-    <Async result={result}>
-      {({ downloads, attachments }) => (
-        <Form submit="Save file settings" button={{ mr: "auto" }} onSubmit={save}>
-          <NativeSelect
-            name="downloads"
-            label="Downloads"
-            data={downloadOptions}
-            defaultValue={downloads}
-            maw={480}
-          />
-          <NativeSelect
-            name="attachments"
-            label="Attachments"
-            data={attachmentOptions}
-            defaultValue={attachments}
-            maw={480}
-          />
-        </Form>
-      )}
-    </Async>
-  );
+function describeRetentionLimits({ min_retention_days: min = 0, max_retention_days: max = 0 }: SettingsView) {
+  const forever = "Leave it empty to keep everything.";
+  if (max > 0) return `The relay's operator allows ${min || 1} to ${plural(max, "day")}.`;
+  return min > 1 ? `The relay's operator requires at least ${plural(min, "day")}. ${forever}` : forever;
 }
 
-function NotificationForm() {
-  const save = async (field: Fields) => {
-    await callAccount("PUT", "/settings", { hide_text: field("hide") === "true" });
-    showSuccess("Settings saved.");
-  };
-  return (
-    <Async result={{ ...useAccount(), mutate: loadAccount }}>
-      {({ hide_text }) => (
-        <Form submit="Save notification settings" button={{ mr: "auto" }} onSubmit={save}>
-          <NativeSelect
-            name="hide"
-            label="Message text"
-            description="Notifications appear on lock screens and in email. They always name the author and channel."
-            data={textOptions}
-            defaultValue={String(hide_text)}
-            maw={480}
-          />
-        </Form>
-      )}
-    </Async>
-  );
+interface SectionProps extends Props, PropsWithChildren {
+  title: string;
+  submit: string;
+  /** Returns the settings in the section's fields. */
+  read(field: Fields): Change;
 }
 
-function WorkflowForm() {
-  const result = useSWR("workflows/settings", get<{ outgoing_webhooks: boolean }>);
-  const save = async (field: Fields) => {
-    await publish(Kind.EditCommunity, [["outgoing_webhooks", field("webhooks")]]);
-    await result.mutate();
-    showSuccess("Settings saved.");
+function Section({ settings, store, title, submit, read, children }: SectionProps) {
+  const isEditable = Object.keys(read(() => "")).some((name) => settings.editable.includes(name));
+  const save = (field: Fields) => {
+    const change = effectiveChange(settings, read(field));
+    const confirmation = confirmationOf(settings, change);
+    if (!confirmation) return store(change);
+    openForm({ ...confirmation, destructive: true, onSubmit: () => store(change) });
   };
   return (
-    <Async result={result}>
-      {({ outgoing_webhooks }) => (
-        <Form submit="Save workflow settings" button={{ mr: "auto" }} onSubmit={save}>
-          <NativeSelect
-            name="webhooks"
-            label="Outgoing webhooks"
-            description="Anyone who can create a channel can then make the relay send HTTP requests."
-            data={webhookOptions}
-            defaultValue={String(outgoing_webhooks)}
-            maw={480}
-          />
+    <Stack component="section" aria-label={title} className="card">
+      <Heading>{title}</Heading>
+      {isEditable ? (
+        <Form submit={submit} button={{ mr: "auto" }} onSubmit={save}>
+          {children}
         </Form>
+      ) : (
+        <>
+          {children}
+          <Text c="dimmed">Only an owner can change this.</Text>
+        </>
       )}
-    </Async>
+    </Stack>
   );
 }

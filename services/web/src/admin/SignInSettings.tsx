@@ -1,9 +1,9 @@
 import { Button, Checkbox, Fieldset, Group, Stack, TagsInput, Text, TextInput } from "@mantine/core";
 import { npubEncode } from "nostr-tools/nip19";
 import { useState } from "react";
-import useSWR, { mutate } from "swr";
-import { signInPath } from "../account/company";
-import { api, get, HttpError, relayUrl } from "../relay/http";
+import useSWR from "swr";
+import { api, apiUrl, HttpError, reload, useApi } from "../relay/http";
+import type { Person as Account, Provider } from "../relay/schema";
 import { me } from "../relay/session";
 import { useMyRole } from "../state/people";
 import { CopyField, type Fields, Form, openForm, showSuccess } from "../ui/actions";
@@ -12,44 +12,18 @@ import { DataTable, Heading, Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Status } from "../ui/states";
 
-const providerPath = `${signInPath}/provider`;
-
-interface Provider {
-  issuer: string;
-  client_id: string;
-  scopes: string[];
-  prompt_consent: boolean;
-  groups_claim: string;
-  external_id_claim: string;
-  admin_groups: string[];
-  member_groups: string[];
-  guest_groups: string[];
-  required: boolean;
-  forbid_escrow: boolean;
-  exempt_key: string;
-}
-
-interface Account {
-  id: string;
-  pubkey: string;
-  email: string;
-  escrowed: boolean;
-  active: boolean;
-  /** In Unix seconds. 0 if access has ended. */
-  access_until: number;
-  renews: boolean;
-}
+const providerRoute = "GET /api/sign-in/provider";
 
 /** Returns null if the community has no provider. */
-const loadProvider = (path: string) =>
-  get<Provider>(path).catch((error) =>
+const loadProvider = () =>
+  api(providerRoute).catch((error) =>
     error instanceof HttpError && error.status === 404 ? null : Promise.reject(error),
   );
 
-const reload = () => Promise.all([mutate(providerPath), mutate(signInPath)]);
+const refresh = () => reload(providerRoute, "GET /api/sign-in");
 
 export function SignInSettings() {
-  const result = useSWR(providerPath, loadProvider);
+  const result = useSWR([providerRoute], loadProvider);
   return (
     <Page title="Company sign-in">
       <Async result={result}>
@@ -62,8 +36,8 @@ export function SignInSettings() {
                 their company account, and lose access when it is disabled.
               </Text>
               <Stack maw={560}>
-                <CopyField label="Redirect URI" value={relayUrl(`${signInPath}/callback`)} />
-                <CopyField label="Back-channel logout URI" value={relayUrl(`${signInPath}/logout`)} />
+                <CopyField label="Redirect URI" value={apiUrl("/api/sign-in/callback")} />
+                <CopyField label="Back-channel logout URI" value={apiUrl("/api/sign-in/logout")} />
                 <ProviderForm key={provider?.issuer} provider={provider} />
               </Stack>
             </Stack>
@@ -84,7 +58,8 @@ const groupFields = [
 function ProviderForm({ provider }: { provider: Provider | null }) {
   const isOwner = useMyRole() === "owner";
   const save = async (field: Fields) => {
-    const settings = {
+    const groups = (name: string) => field(name).split("\n").filter(Boolean);
+    const settings: Provider = {
       issuer: field("issuer"),
       client_id: field("client_id"),
       client_secret: field("client_secret"),
@@ -92,14 +67,16 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
       prompt_consent: Boolean(field("prompt_consent")),
       groups_claim: field("groups_claim"),
       external_id_claim: field("external_id_claim"),
-      ...Object.fromEntries(groupFields.map(([name]) => [name, field(name).split("\n").filter(Boolean)])),
+      admin_groups: groups("admin_groups"),
+      member_groups: groups("member_groups"),
+      guest_groups: groups("guest_groups"),
       required: Boolean(field("required")),
       forbid_escrow: !field("escrow"),
       exempt_key: field("exempt") ? me() : undefined,
     };
     const store = async () => {
-      await api("PUT", providerPath, settings);
-      await reload();
+      await api("PUT /api/sign-in/provider", { body: settings });
+      await refresh();
       showSuccess("Settings saved.");
     };
     if (!provider || provider.issuer === settings.issuer) return store();
@@ -203,13 +180,13 @@ function confirmDisconnect() {
     body: "People keep their access on the devices that they use now, and nothing ends it when they leave. Those whose access has already ended are banned.",
     submit: "Disconnect",
     destructive: true,
-    onSubmit: () => api("DELETE", providerPath).finally(reload),
+    onSubmit: () => api("DELETE /api/sign-in/provider").finally(refresh),
   });
 }
 
 function Accounts() {
   const [after, setAfter] = useState("");
-  const result = useSWR(`${signInPath}/people?after=${after}`, get<{ people: Account[]; next?: string }>);
+  const result = useApi("GET /api/sign-in/people", { query: { after } });
   if (!after && result.data?.people.length === 0) return null;
   return (
     <Async result={result}>

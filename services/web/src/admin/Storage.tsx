@@ -1,22 +1,14 @@
 import { Progress, SimpleGrid, Text } from "@mantine/core";
 import { HardDrive } from "lucide-react";
-import useSWR from "swr";
-import { get } from "../relay/http";
+import { useApi } from "../relay/http";
+import type { Usage } from "../relay/schema";
 import { formatBytes, formatNumber } from "../ui/format";
 import { DataTable, Heading, Page, Stat } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 
-interface Usage {
-  blobs: number;
-  bytes: number;
-  /** In bytes. 0 is unlimited. */
-  quota: number;
-  keys?: { pubkey: string; blobs: number; bytes: number }[];
-}
-
 export function Storage() {
-  const result = useSWR("api/media/usage", get<Usage>);
+  const result = useApi("GET /api/media/usage");
   return (
     <Page title="Storage">
       <Async result={result}>{(usage) => <Report {...usage} />}</Async>
@@ -41,9 +33,9 @@ function Report({ blobs, bytes, quota, keys }: Usage) {
           <Heading>Largest users</Heading>
           <DataTable
             rows={keys}
-            rowKey={({ pubkey }) => pubkey}
+            rowKey={({ pubkey = "" }) => pubkey}
             columns={{
-              Name: (user) => <Person pubkey={user.pubkey} />,
+              Name: ({ pubkey = "" }) => <Person pubkey={pubkey} />,
               Files: (user) => formatNumber(user.blobs),
               Size: (user) => formatBytes(user.bytes),
             }}

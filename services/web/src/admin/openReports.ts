@@ -1,13 +1,12 @@
 import { useEffect } from "react";
-import useSWR, { mutate } from "swr";
 import { Kind } from "../relay/events";
-import { get } from "../relay/http";
+import { reload, useApi } from "../relay/http";
 import { subscribe } from "../relay/socket";
 
-const path = "moderation/reports?status=open&limit=100";
+const route = "GET /moderation/reports";
 
 /** Reloads the count, for example after a report was resolved. */
-export const refreshOpenReports = () => mutate(path);
+export const refreshOpenReports = () => reload(route);
 
 /** Returns the number of open reports, up to 100. It requires a community admin. */
 export function useOpenReportCount(): number {
@@ -19,5 +18,7 @@ export function useOpenReportCount(): number {
     });
     return () => void close();
   }, []);
-  return useSWR(path, get<unknown[]>, { revalidateOnMount: false }).data?.length ?? 0;
+  return (
+    useApi(route, { query: { status: "open", limit: 100 } }, { revalidateOnMount: false }).data?.length ?? 0
+  );
 }

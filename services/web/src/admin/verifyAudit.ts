@@ -4,28 +4,11 @@ import { ed25519 } from "@noble/curves/ed25519.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64 } from "@scure/base";
-import { get } from "../relay/http";
-
-export interface Entry {
-  seq: number;
-  prev: string;
-  hash: string;
-  time: string;
-  action: string;
-  actor?: string;
-  object_type?: string;
-  object_id?: string;
-  channel?: string;
-  details?: Record<string, string>;
-}
-
-interface SignedCheckpoint {
-  checkpoint: string;
-  key: string;
-}
+import { api } from "../relay/http";
+import type { AuditCheckpoint, AuditEntry as Entry } from "../relay/schema";
 
 /** Returns the tree that a checkpoint describes, or undefined if its signature is wrong. */
-function openCheckpoint({ checkpoint, key }: SignedCheckpoint) {
+function openCheckpoint({ checkpoint, key }: AuditCheckpoint) {
   const [text = "", signatureLine = ""] = checkpoint.split("\n\n");
   const [, size, root] = text.split("\n");
   // The key starts with an algorithm byte, and the signature with a four-byte key ID.
@@ -71,11 +54,11 @@ export interface Verdict {
 
 /** Checks that entries, newest first, belong to the relay's current signed checkpoint. */
 export async function verifyEntries(entries: Entry[]): Promise<Verdict> {
-  const tree = openCheckpoint(await get("audit/checkpoint"));
+  const tree = openCheckpoint(await api("GET /audit/checkpoint"));
   if (!tree) return { valid: false, summary: "The checkpoint's signature is not valid." };
   const isIncluded = async ({ seq, hash }: Entry) => {
     if (seq >= tree.size) throw new Error("The newest entries are not in a checkpoint yet.");
-    const { hashes } = await get<{ hashes: string[] }>(`audit/proof?seq=${seq}&size=${tree.size}`);
+    const { hashes } = await api("GET /audit/proof", { query: { seq, size: tree.size } });
     return base64.encode(rootHash(base64.decode(hash), seq, tree.size, hashes)) === tree.root;
   };
   for (const [i, entry] of entries.entries()) {

@@ -2,6 +2,7 @@ import { Anchor, Group, Stack, Text } from "@mantine/core";
 import { Check, X } from "lucide-react";
 import { Link } from "wouter";
 import { type Event, isHex32, Kind, parseObject, tagValue } from "../relay/events";
+import type { Approval as ApprovalRecord } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useChannel } from "../state/channels";
@@ -55,14 +56,7 @@ function Outcome({ event }: { event: Event }) {
   );
 }
 
-export interface Approval {
-  approval_ref: string;
-  /** A public key, "any", "role:" and a channel role, or "group:" and a handle. */
-  approver_spec: string;
-  expires_at: number;
-  /** The users who caused the run and so cannot approve it. */
-  excluded?: string[];
-}
+type Approval = Pick<ApprovalRecord, "approval_ref" | "approver_spec" | "expires_at" | "excluded">;
 
 function describeApprovers(spec: string): string {
   const [type, name = "member"] = spec.split(":");

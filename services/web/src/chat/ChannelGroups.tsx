@@ -1,8 +1,8 @@
 import { Divider, Group, NativeSelect, Stack, Text } from "@mantine/core";
 import useSWR from "swr";
-import { api, get } from "../relay/http";
+import { api, useApi } from "../relay/http";
 import type { Channel } from "../state/channels";
-import { loadGroups, type UserGroup } from "../state/groups";
+import { loadGroups } from "../state/groups";
 import { ActionButton, Form, openDialog } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Async } from "../ui/states";
@@ -12,10 +12,12 @@ export const openChannelGroups = (channel: Channel) =>
   openDialog("Linked groups", <ChannelGroups channel={channel} />);
 
 function ChannelGroups({ channel }: { channel: Channel }) {
-  const linked = useSWR(`api/groups?channel=${channel.id}`, get<{ groups: UserGroup[] }>);
-  const all = useSWR("api/groups", loadGroups).data;
-  const change = (method: string, handle: string) =>
-    api(method, `api/groups/${handle}/channels/${channel.id}`).finally(() => linked.mutate());
+  const linked = useApi("GET /api/groups", { query: { channel: channel.id } });
+  const all = useSWR(["GET /api/groups"], loadGroups).data;
+  const change = (method: "PUT" | "DELETE", handle: string) =>
+    api(`${method} /api/groups/{handle}/channels/{channel}`, {
+      path: { handle, channel: channel.id },
+    }).finally(() => linked.mutate());
   const options = (all ?? [])
     .filter(({ handle }) => !linked.data?.groups.some((group) => group.handle === handle))
     .map(({ handle, member_count }) => ({

@@ -4,24 +4,15 @@ import { SearchIcon, SearchX } from "lucide-react";
 import useSWRInfinite from "swr/infinite";
 import { Link } from "wouter";
 import { create } from "zustand";
-import { type Event, messageKinds, tagValue } from "../relay/events";
+import { messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
+import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { contextPath } from "../state/links";
 import { formatDateTime } from "../ui/format";
 import { Page } from "../ui/layout";
 import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { ChannelLabel } from "./ChannelLabel";
-
-interface Hit {
-  event: Event;
-  snippet: { text: string; match?: boolean }[];
-}
-
-interface ResultPage {
-  hits: Hit[];
-  next_cursor?: string;
-}
 
 /** Outlives the screen, so that going back from a result restores the search. */
 const useSearchText = create(() => "");
@@ -55,13 +46,13 @@ export function Search() {
 
 function Results({ query }: { query: string }) {
   const result = useSWRInfinite(
-    (_, previous: ResultPage | null) => ({
+    (_, previous: SearchPage | null): SearchRequest => ({
       query,
       prefix: true,
       kinds: messageKinds,
       cursor: previous?.next_cursor,
     }),
-    (request) => api<ResultPage>("POST", "search", request),
+    (body) => api("POST /search", { body }),
   );
   const hits = result.data?.flatMap((page) => page.hits) ?? [];
   const empty = (
@@ -90,7 +81,7 @@ function Results({ query }: { query: string }) {
 /** Snippets are fragments of Markdown source, which cannot be parsed on their own. */
 const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~/g, "");
 
-function Result({ event, snippet }: Hit) {
+function Result({ event, snippet }: SearchHit) {
   const channel = tagValue(event, "h");
   const parts = snippet.map(({ text, match }, i) =>
     match ? <mark key={i}>{text}</mark> : stripMarkers(text),

@@ -1,41 +1,26 @@
 import { Button, Divider, Group, Stack, Text, TextInput } from "@mantine/core";
 import { useState } from "react";
-import useSWR from "swr";
-import { api, get } from "../relay/http";
+import { api, useApi } from "../relay/http";
+import type { Webhook } from "../relay/schema";
 import type { Channel } from "../state/channels";
 import { ActionButton, CopyField, type Fields, Form, openDialog } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { Name } from "../ui/people";
 import { Async, Status } from "../ui/states";
 
-interface Webhook {
-  id: string;
-  name: string;
-  creator: string;
-  /** In Unix seconds, or 0 if the webhook has never posted. */
-  last_posted_at: number;
-  paused: boolean;
-}
-
-/** The relay returns the URL and the secret only once. */
-interface NewWebhook extends Webhook {
-  url: string;
-  secret: string;
-}
-
 /** Opens the dialog in which a channel's admins list, create and revoke its incoming webhooks. */
 export const openWebhooks = (channel: Channel) =>
   openDialog("Incoming webhooks", <Webhooks channel={channel} />);
 
 function Webhooks({ channel }: { channel: Channel }) {
-  const result = useSWR(`api/webhooks?channel=${channel.id}`, get<{ webhooks: Webhook[] }>);
-  const [created, setCreated] = useState<NewWebhook>();
+  const result = useApi("GET /api/webhooks", { query: { channel: channel.id } });
+  const [created, setCreated] = useState<Webhook>();
   const create = async (field: Fields) => {
-    setCreated(await api<NewWebhook>("POST", "api/webhooks", { channel: channel.id, name: field("name") }));
+    setCreated(await api("POST /api/webhooks", { body: { channel: channel.id, name: field("name") } }));
     await result.mutate();
   };
   const revoke = async (id: string) => {
-    await api("DELETE", `api/webhooks/${id}`);
+    await api("DELETE /api/webhooks/{id}", { path: { id } });
     await result.mutate();
   };
   if (created) return <Credentials webhook={created} onDone={() => setCreated(undefined)} />;
@@ -103,16 +88,17 @@ function WebhookRow({ webhook, onRevoke }: { webhook: Webhook; onRevoke(): Promi
   );
 }
 
-function Credentials({ webhook, onDone }: { webhook: NewWebhook; onDone(): void }) {
+function Credentials({ webhook, onDone }: { webhook: Webhook; onDone(): void }) {
+  const { url = "", secret = "" } = webhook;
   return (
     <Stack>
       <Text>
         Copy the URL now, because it is not shown again. Anyone who has it can post as {webhook.name}.
       </Text>
-      <CopyField label="Webhook URL" value={webhook.url} />
+      <CopyField label="Webhook URL" value={url} />
       <Divider label="For GitHub" />
-      <CopyField label="Payload URL" value={webhook.url.replace(`/${webhook.secret}`, "")} />
-      <CopyField label="Secret" value={webhook.secret} />
+      <CopyField label="Payload URL" value={url.replace(`/${secret}`, "")} />
+      <CopyField label="Secret" value={secret} />
       <Button autoFocus onClick={onDone}>
         Done
       </Button>

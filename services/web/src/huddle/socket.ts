@@ -1,7 +1,8 @@
 // The audio WebSocket, in version 3 of the protocol. See services/docs/reference/huddles.md.
 
+import { codesProtocol } from "../relay/errors";
 import { Kind, parseObject } from "../relay/events";
-import { relayUrl } from "../relay/http";
+import { apiUrl, relayUrl } from "../relay/http";
 import { sign } from "../relay/session";
 
 /** The pauses between attempts to reconnect. They add up to about the relay's lease and grace period. */
@@ -29,7 +30,7 @@ const refusals: Record<string, string> = {
   room_ended: "The huddle has ended.",
   removed: "You are no longer in this huddle.",
   huddle_audio_unavailable: "Huddles are turned off on this relay.",
-  "not a member": "This huddle has ended, or you cannot join it.",
+  not_member: "This huddle has ended, or you cannot join it.",
 };
 
 interface SocketEvents {
@@ -40,7 +41,7 @@ interface SocketEvents {
   onFailure(error: Error): void;
 }
 
-const websocketUrl = (path = "") => relayUrl(path).replace(/^http/, "ws");
+const websocketUrl = (url = relayUrl()) => url.replace(/^http/, "ws");
 
 /** Joins a huddle, and reconnects until close is called. */
 export function openSocket(channel: string, id: string, events: SocketEvents) {
@@ -67,7 +68,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
   }
 
   function connect() {
-    socket = new WebSocket(websocketUrl(`huddle/${encodeURIComponent(id)}/audio`));
+    socket = new WebSocket(websocketUrl(apiUrl("/huddle/{channel}/audio", { channel: id })), codesProtocol);
     socket.binaryType = "arraybuffer";
     socket.onclose = reconnect;
     socket.onmessage = ({ data }) =>
@@ -99,7 +100,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
     }
   }
 
-  function receive({ type, challenge = "", code, message = "", ...roster }: Partial<Message>) {
+  function receive({ type, challenge = "", code = "", message = "", ...roster }: Partial<Message>) {
     switch (type) {
       case "challenge":
         void authenticate(challenge);
@@ -115,7 +116,7 @@ export function openSocket(channel: string, id: string, events: SocketEvents) {
         break;
       case "error":
         if (code === "join_rejected") reconnect();
-        else fail(new Error(refusals[code ?? message] ?? message));
+        else fail(new Error(refusals[code] ?? message));
     }
   }
 

@@ -2,8 +2,8 @@ import { Group, Text, TextInput } from "@mantine/core";
 import { type Account, callAccount } from "../state/notifications";
 import { ActionButton, Form } from "../ui/actions";
 
-const setAddress = (address: string) => callAccount("PUT", "/email", { address });
-const removeAddress = () => callAccount("DELETE", "/email");
+const setAddress = (address: string) => callAccount("PUT /api/notifications/email", { body: { address } });
+const removeAddress = () => callAccount("DELETE /api/notifications/email");
 
 export function Email({ email: { address, subscribed, pending, suggested } }: Pick<Account, "email">) {
   if (pending) {
@@ -11,7 +11,9 @@ export function Email({ email: { address, subscribed, pending, suggested } }: Pi
       <Form
         submit="Verify address"
         button={{ mr: "auto" }}
-        onSubmit={(field) => callAccount("POST", "/email/verify", { code: field("code") })}
+        onSubmit={(field) =>
+          callAccount("POST /api/notifications/email/verify", { body: { code: field("code") } })
+        }
       >
         <Group justify="space-between" wrap="nowrap">
           A code is on its way to {pending}.

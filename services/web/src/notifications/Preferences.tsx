@@ -139,7 +139,7 @@ function Rules({ account }: { account: Account }) {
       keywords: field("keywords")
         .split(",")
         .filter((keyword) => keyword.trim()),
-      quiet_hours: hours.start || hours.end ? hours : {},
+      quiet_hours: hours.start || hours.end ? hours : { ...hours, time_zone: "" },
     });
     showSuccess("Preferences saved.");
   };

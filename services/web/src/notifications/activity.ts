@@ -24,7 +24,7 @@ function check() {
   if (active && !reported) closeNotifications().catch(console.warn); // the app shows what is unread
   reported = active;
   reportedAt = Date.now();
-  api("POST", "api/notifications/activity", { active }).catch(console.warn);
+  api("POST /api/notifications/activity", { body: { active } }).catch(console.warn);
 }
 
 export function reportActivity() {

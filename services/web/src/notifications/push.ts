@@ -57,9 +57,11 @@ async function register({ push_key }: Account) {
   const created = await Promise.race([subscribe(push_key), timeout(subscribeTimeoutMs)]).catch((cause) => {
     throw new Error("The browser's push service cannot be reached, or is turned off.", { cause });
   });
-  const { endpoint, keys } = created.toJSON();
+  const { p256dh = "", auth = "" } = created.toJSON().keys ?? {};
   localStorage.setItem(storageKey, idOf(created));
-  await callAccount("POST", "/devices", { name: deviceName(), endpoint, keys }).catch((error) => {
+  await callAccount("POST /api/notifications/devices", {
+    body: { name: deviceName(), endpoint: created.endpoint, keys: { p256dh, auth } },
+  }).catch((error) => {
     localStorage.removeItem(storageKey);
     throw error;
   });
@@ -75,7 +77,7 @@ export async function removeDevice(id: string) {
     localStorage.removeItem(storageKey);
     await (await subscription())?.unsubscribe().catch(console.warn);
   }
-  await callAccount("DELETE", `/devices/${id}`).catch((error) => {
+  await callAccount("DELETE /api/notifications/devices/{id}", { path: { id } }).catch((error) => {
     if (!(error instanceof HttpError && error.status === 404)) throw error;
   });
 }

@@ -2,14 +2,14 @@
 
 import { navigate } from "wouter/use-hash-location";
 import { isHex32 } from "../relay/events";
-import { relayUrl } from "../relay/http";
+import { apiUrl } from "../relay/http";
 import { messagePath } from "../state/links";
 
 /** Plain HTTP and some private windows have no service workers. */
 export const registration = async () => navigator.serviceWorker?.getRegistration();
 
 export function startWorker() {
-  navigator.serviceWorker?.register(relayUrl("sw.js")).catch(console.warn);
+  navigator.serviceWorker?.register(apiUrl("/sw.js")).catch(console.warn);
   navigator.serviceWorker?.addEventListener("message", ({ data }) => {
     if (isHex32(data?.open ?? "")) navigate(messagePath(data.open));
   });

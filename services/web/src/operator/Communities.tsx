@@ -1,28 +1,13 @@
 import { Button, NativeSelect, Text, TextInput } from "@mantine/core";
 import { Building2, Plus } from "lucide-react";
 import useSWRInfinite from "swr/infinite";
-import { api, get } from "../relay/http";
+import { api } from "../relay/http";
+import type { Access, Community, CommunityPage } from "../relay/schema";
 import { openForm } from "../ui/actions";
 import { formatDateTime, formatNumber, humanize } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { Async, Empty, Status } from "../ui/states";
 import { CommunityMenu } from "./CommunityMenu";
-
-interface Community {
-  community_id: string;
-  hosts?: string[];
-  name: string;
-  access: string;
-  members: number;
-  created_at: number;
-  archived_at: number | null;
-  deleting: boolean;
-}
-
-interface CommunityPage {
-  communities: Community[];
-  next: string;
-}
 
 const accessOptions = [
   { value: "closed", label: "Closed: members only" },
@@ -43,12 +28,14 @@ function openCreate(onCreated: () => unknown) {
     ),
     submit: "Create community",
     onSubmit: async (field) => {
-      await api("POST", "operator/communities", {
-        name: field("name"),
-        host: field("host").toLowerCase(),
-        access: field("access"),
-        initial_owner_pubkey: field("owner"),
-        create_only: true,
+      await api("POST /operator/communities", {
+        body: {
+          name: field("name"),
+          host: field("host").toLowerCase(),
+          access: field("access") as Access,
+          initial_owner_pubkey: field("owner"),
+          create_only: true,
+        },
       });
       await onCreated();
     },
@@ -57,8 +44,8 @@ function openCreate(onCreated: () => unknown) {
 
 export function Communities() {
   const result = useSWRInfinite(
-    (_, previous: CommunityPage | null) => `operator/communities/all?cursor=${previous?.next ?? ""}`,
-    get<CommunityPage>,
+    (_, previous: CommunityPage | null) => ["communities", previous?.next] as const,
+    ([, cursor]) => api("GET /operator/communities/all", { query: { cursor } }),
   );
   const create = (
     <Button size="xs" leftSection={<Plus />} onClick={() => openCreate(result.mutate)}>

@@ -23,10 +23,6 @@ const ownerField = (
 
 /** What an operator can do with one community. */
 export function CommunityMenu({ id, name, archived, onChange }: CommunityMenuProps) {
-  const call = async (action: string, parameters: object) => {
-    await api("POST", `operator/communities/${action}`, { community_id: id, ...parameters });
-    await onChange();
-  };
   const verb = archived ? "Unarchive" : "Archive";
   const confirmArchive = () =>
     openForm({
@@ -39,7 +35,12 @@ export function CommunityMenu({ id, name, archived, onChange }: CommunityMenuPro
       ),
       submit: `${verb} community`,
       destructive: !archived,
-      onSubmit: (field) => call(verb.toLowerCase(), { owner_pubkey: field("owner") }),
+      onSubmit: async (field) => {
+        await api(`POST /operator/communities/${archived ? "unarchive" : "archive"}`, {
+          body: { community_id: id, owner_pubkey: field("owner") },
+        });
+        await onChange();
+      },
     });
   const openTransfer = () =>
     openForm({
@@ -52,10 +53,14 @@ export function CommunityMenu({ id, name, archived, onChange }: CommunityMenuPro
       ),
       submit: "Transfer community",
       onSubmit: async (field) => {
-        await call("transfer", {
-          expected_owner_pubkey: field("owner"),
-          new_owner_pubkey: field("successor"),
+        await api("POST /operator/communities/transfer", {
+          body: {
+            community_id: id,
+            expected_owner_pubkey: field("owner"),
+            new_owner_pubkey: field("successor"),
+          },
         });
+        await onChange();
         showSuccess(`${name} has a new owner.`);
       },
     });

@@ -1,6 +1,6 @@
 import { useRef } from "react";
 import useSWR from "swr";
-import { get } from "../relay/http";
+import { api } from "../relay/http";
 
 const pollMs = 2000;
 const maxSamples = 150;
@@ -42,13 +42,14 @@ function withRate(replica: Replica, previous?: Sample): Replica {
 /** Polls the cluster's status and returns the recent samples, oldest first. */
 export function useStatusHistory() {
   const samples = useRef<Sample[]>([]);
-  const poll = async (path: string) => {
-    const status = await get<Omit<Sample, "time">>(path);
+  const poll = async () => {
+    // The API leaves the form of this response to status.proto.
+    const status = (await api("GET /operator/status")) as Omit<Sample, "time">;
     const replicas = status.replicas.map((replica) => withRate(replica, samples.current.at(-1)));
     samples.current = [...samples.current, { ...status, replicas, time: Date.now() / 1000 }].slice(
       -maxSamples,
     );
     return samples.current;
   };
-  return useSWR("operator/status", poll, { refreshInterval: pollMs });
+  return useSWR("status history", poll, { refreshInterval: pollMs });
 }

@@ -1,5 +1,7 @@
 // The relay refuses signatures whose time is off by over a minute, so the app keeps the relay's time.
 
+import { codeOf } from "./errors";
+
 /** Differences below this are left alone, because the Date header has a resolution of one second. */
 const toleranceMs = 2000;
 
@@ -21,4 +23,4 @@ export function observeDate(header: string | null, sentAt: number, receivedAt: n
 
 /** Reports whether the relay refused a signature or an event because of its time. */
 export const isClockError = (error: unknown) =>
-  /too old or from the future|too far from server time/.test(String(error));
+  codeOf(error) === "clock_skew" || codeOf(error) === "timestamp_out_of_range";

@@ -1,19 +1,24 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, randomBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64 } from "@scure/base";
+import useSWR, { mutate, type SWRConfiguration } from "swr";
 import { isClockError, observeDate } from "./clock";
+import { RelayError } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
+import type { Arguments, Options, Output, Route, Wildcards } from "./routes";
+import type { Code, Error as ErrorBody, paths } from "./schema";
 import { sign } from "./session";
 
 const requestTimeoutMs = 30_000;
 
 /** An error response from the relay. */
-export class HttpError extends Error {
+export class HttpError extends RelayError {
   constructor(
     readonly status: number,
     message: string,
+    code?: Code,
   ) {
-    super(message);
+    super(message, code);
   }
 }
 
@@ -30,50 +35,76 @@ export const authorization = (token: Event) => `Nostr ${base64.encode(utf8ToByte
 export const nonceTag = () => ["nonce", bytesToHex(randomBytes(8))];
 
 /** Like fetch, but throws an HttpError unless the status is 2xx. */
-export async function request(path: string, init?: RequestInit): Promise<Response> {
+export async function request(url: string, init?: RequestInit): Promise<Response> {
   const sentAt = Date.now();
-  const response = await fetch(relayUrl(path), init).catch((cause) => {
+  const response = await fetch(url, init).catch((cause) => {
     throw new Error("The relay cannot be reached.", { cause });
   });
   // A cached response has an old date.
   if (init?.cache === "no-store" || !response.ok)
     observeDate(response.headers.get("Date"), sentAt, Date.now());
   if (response.ok) return response;
-  const { message, error } = parseObject<{ message: string; error: string }>(await response.text());
-  throw new HttpError(response.status, message ?? error ?? `The request failed (${response.status}).`);
+  const { message, error, code } = parseObject<ErrorBody>(await response.text());
+  throw new HttpError(response.status, message ?? error ?? `The request failed (${response.status}).`, code);
 }
 
-/** Sends a request signed with NIP-98. A string is sent as is, and other data as JSON. */
-export async function api<T>(
-  method: string,
-  path: string,
-  data?: unknown,
-  type = "application/json",
-  signer = sign,
-): Promise<T> {
+/** Returns the URL of one of the API's paths. */
+export function apiUrl<P extends keyof paths>(template: P, ...[path]: Wildcards<P>): string {
+  return buildUrl(template, { path });
+}
+
+/** Empty query parameters are left out. */
+function buildUrl(template: string, { path, query }: AnyInput): string {
+  const filled = template.slice(1).replace(/{(\w+)}/g, (_, name) => encodeURIComponent(path?.[name] ?? ""));
+  const url = new URL(relayUrl(`./${filled}`));
+  for (const [name, values] of Object.entries(query ?? {})) {
+    for (const value of [values ?? []].flat()) if (value !== "") url.searchParams.append(name, String(value));
+  }
+  return url.href;
+}
+
+interface AnyInput extends Options {
+  path?: Record<string, string>;
+  query?: Record<string, unknown>;
+  body?: unknown;
+}
+
+async function call(route: string, { body: data, signer = sign, ...parameters }: AnyInput = {}) {
+  const [method = "", template = ""] = route.split(" ");
+  const url = buildUrl(template, parameters);
   const body = typeof data === "string" ? data : JSON.stringify(data);
   const send = async () => {
-    const tags = [["u", relayUrl(path)], ["method", method], nonceTag()];
+    const headers = new Headers({
+      "Content-Type": `application/${typeof data === "string" ? "yaml" : "json"}`,
+    });
+    const tags = [["u", url], ["method", method], nonceTag()];
     if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
-    const headers = { Authorization: authorization(await signer(Kind.HttpAuth, tags)), "Content-Type": type };
+    if (signer) headers.set("Authorization", authorization(await signer(Kind.HttpAuth, tags)));
     const signal = AbortSignal.timeout(requestTimeoutMs);
-    return request(path, { method, headers, body, signal, cache: "no-store" });
+    return request(url, { method, headers, body, signal, cache: "no-store" });
   };
   // The refusal's Date header has corrected the clock.
   const response = await send().catch((error) => (isClockError(error) ? send() : Promise.reject(error)));
   return response.json();
 }
 
-export const get = <T>(path: string) => api<T>("GET", path);
+/** Calls an operation with a NIP-98 signature. A body is sent as JSON, or as YAML if it is a string. */
+export const api = <R extends Route>(route: R, ...[input]: Arguments<R>): Promise<Output<R>> =>
+  call(route, input as AnyInput);
 
-export const getPublic = async <T>(path: string): Promise<T> =>
-  (await request(path, { cache: "no-store" })).json();
+/** Like api, but caches the response with SWR. */
+export function useApi<R extends Route>(route: R, ...[input, config]: [...Arguments<R>, SWRConfiguration?]) {
+  return useSWR<Output<R>>([route, input], () => call(route, input as AnyInput), config as SWRConfiguration);
+}
+
+/** Loads the responses that useApi has cached for the routes again. */
+export const reload = (...routes: Route[]) => mutate((key) => Array.isArray(key) && routes.includes(key[0]));
+
+/** Returns the relay's NIP-11 document. */
+export const fetchInfo = () => api("GET /info", { signer: null });
 
 /** Measures the error of the device's clock again. */
-export const syncClock = () => getPublic("info").catch(console.warn);
+export const syncClock = () => fetchInfo().catch(console.warn);
 
-export const query = (...filters: object[]) => api<Event[]>("POST", "query", filters);
-
-/** Calls a method of the relay management API (NIP-86). */
-export const manage = (method: string, ...params: string[]) =>
-  api("POST", "", { method, params }, "application/nostr+json+rpc");
+export const query = (...filters: object[]) =>
+  api("POST /query", { body: filters.map((filter) => ({ ...filter })) });

@@ -2,7 +2,8 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import useSWRImmutable from "swr/immutable";
 import { type Event, isHex32, Kind, now, tagsNamed } from "./events";
-import { authorization, request } from "./http";
+import { apiUrl, authorization, request } from "./http";
+import type { Output } from "./routes";
 import { sign } from "./session";
 
 const tokenLifetimeSeconds = 600;
@@ -48,9 +49,9 @@ export async function upload(file: File, warn?: (text: string) => void): Promise
   const hash = sha256.create();
   await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }));
   const headers = { Authorization: await token("media", ["x", bytesToHex(hash.digest())]) };
-  const path = warn ? "media?fallback=original" : "media";
-  const response = await request(path, { method: "PUT", headers, body: file });
-  const { nip94, url, sha256: x, warning } = await response.json();
+  const target = apiUrl("/media") + (warn ? "?fallback=original" : "");
+  const response = await request(target, { method: "PUT", headers, body: file });
+  const { nip94 = [], url, sha256: x, warning }: Output<"PUT /media"> = await response.json();
   if (warning) warn?.(`${file.name}: ${warning}.`);
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
@@ -65,7 +66,8 @@ export async function download(name: string): Promise<string> {
       downloadToken.renewAt = 0;
     });
   }
-  const blob = await (await request(name, { headers: { Authorization: await downloadToken.header } })).blob();
+  const headers = { Authorization: await downloadToken.header };
+  const blob = await (await request(apiUrl("/{blob}", { blob: name }), { headers })).blob();
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
   const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
   return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));

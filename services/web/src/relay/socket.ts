@@ -3,8 +3,10 @@
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
 import { clockOffsetMs, isClockError } from "./clock";
+import { codesProtocol, RelayError } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
 import { nonceTag, query, relayUrl, syncClock } from "./http";
+import type { Code } from "./schema";
 import { sign } from "./session";
 
 const acknowledgeTimeoutMs = 20_000;
@@ -14,7 +16,7 @@ const idleTimeoutMs = 75_000;
 interface Connection {
   status: "connecting" | "online" | "offline" | "denied";
   /** Why access was denied. */
-  reason?: string;
+  reason?: Rejection;
 }
 
 export const useConnection = create<Connection>(() => ({ status: "connecting" }));
@@ -25,7 +27,7 @@ export const isOnline = () => useConnection.getState().status === "online";
 export const onOnline = (listener: () => void) => useConnection.subscribe(() => isOnline() && listener());
 
 /** A refusal that resending the same event will not change. */
-export class Rejection extends Error {}
+export class Rejection extends RelayError {}
 
 interface Subscription {
   filters: Filter[];
@@ -45,13 +47,14 @@ interface Subscription {
 
 type Frame =
   | ["AUTH", challenge: string]
-  | ["OK", eventId: string, accepted: boolean, message: string]
+  | ["OK", eventId: string, accepted: boolean, message: string, code?: Code]
   | ["EVENT", subscription: string, event: Event]
-  | ["CURSOR" | "CLOSED", subscription: string, text: string];
+  | ["CURSOR", subscription: string, cursor: string]
+  | ["CLOSED", subscription: string, message: string, code?: Code];
 
 const socketUrl = () => relayUrl().replace(/^http/, "ws");
 const subscriptions = new Map<string, Subscription & { cursor: string; caughtUp?: boolean }>();
-const awaitingOk = new Map<string, (accepted: boolean, message: string) => void>();
+const awaitingOk = new Map<string, (accepted: boolean, message: string, code?: Code) => void>();
 let socket: WebSocket | undefined;
 let timer: number | undefined; // the idle timeout while connected, and the backoff otherwise
 let failures = 0;
@@ -77,7 +80,7 @@ export function connect() {
 
 function open() {
   if (socket) return;
-  socket = new WebSocket(socketUrl());
+  socket = new WebSocket(socketUrl(), codesProtocol);
   socket.onclose = reconnect;
   socket.onmessage = ({ data }) => {
     schedule(reconnect, idleTimeoutMs);
@@ -116,7 +119,7 @@ async function authenticate(challenge: string) {
   } catch (error) {
     if (isClockError(error)) await syncClock();
     const isFinal = error instanceof Rejection && offsetMs === clockOffsetMs();
-    if (isFinal) disconnect({ status: "denied", reason: error.message });
+    if (isFinal) disconnect({ status: "denied", reason: error });
     else if (socket === challenged) reconnect();
   }
 }
@@ -128,7 +131,7 @@ function receive(frame: Frame) {
       void authenticate(frame[1]);
       break;
     case "OK":
-      awaitingOk.get(frame[1])?.(frame[2], frame[3]);
+      awaitingOk.get(frame[1])?.(frame[2], frame[3], frame[4]);
       break;
     case "EVENT":
       subscription?.onEvent(frame[2]);
@@ -137,7 +140,7 @@ function receive(frame: Frame) {
       handleCursor(frame[1], frame[2]);
       break;
     case "CLOSED":
-      handleClosed(frame[1], frame[2]);
+      handleClosed(frame[1], frame[2], frame[3]);
   }
 }
 
@@ -150,12 +153,12 @@ function handleCursor(id: string, cursor: string) {
   subscription.caughtUp = true;
 }
 
-function handleClosed(id: string, reason: string) {
+function handleClosed(id: string, reason: string, code?: Code) {
   const subscription = subscriptions.get(id);
   if (!subscription) return;
   if (isRetryable(reason)) {
     setTimeout(() => sendRequest(id), 1000 + Math.random() * 2000);
-  } else if (subscription.outlivesChannels && reason === "restricted: channel access revoked") {
+  } else if (subscription.outlivesChannels && code === "channel_access_revoked") {
     sendRequest(id);
   } else if (subscription.cursor && reason.startsWith("invalid:")) {
     subscription.cursor = "";
@@ -203,12 +206,13 @@ export function queryStored(...filters: Filter[]): Promise<Event[]> {
 function exchange(label: "AUTH" | "EVENT", event: Event): Promise<string> {
   return new Promise((resolve, reject) => {
     const timeout = setTimeout(reconnect, acknowledgeTimeoutMs);
-    awaitingOk.set(event.id, (accepted, message) => {
+    awaitingOk.set(event.id, (accepted, message, code) => {
       clearTimeout(timeout);
       awaitingOk.delete(event.id);
-      if (label === "EVENT" && isClockError(message)) void syncClock(); // so that a retry succeeds
-      if (accepted) resolve(message);
-      else reject(isRetryable(message) ? new Error(message) : new Rejection(message));
+      if (accepted) return resolve(message);
+      const error = isRetryable(message) ? new RelayError(message, code) : new Rejection(message, code);
+      if (label === "EVENT" && isClockError(error)) void syncClock(); // so that a retry succeeds
+      reject(error);
     });
     send(label, event);
   });

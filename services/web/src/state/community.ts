@@ -1,5 +1,5 @@
 import useSWR from "swr";
-import { getPublic, HttpError } from "../relay/http";
+import { fetchInfo, HttpError } from "../relay/http";
 
 /** Part of the NIP-11 document. self is the relay's public key. */
 export interface Community {
@@ -11,9 +11,9 @@ export interface Community {
   limitation?: { restricted_writes?: boolean };
 }
 
-async function fetchCommunity(path: string) {
+async function fetchCommunity() {
   try {
-    return await getPublic<Community>(path);
+    return (await fetchInfo()) as Community;
   } catch (error) {
     if (error instanceof HttpError && error.status === 404) return null;
     throw error;

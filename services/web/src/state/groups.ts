@@ -2,7 +2,8 @@
 
 import { create } from "zustand";
 import { type Event, tagValues } from "../relay/events";
-import { get } from "../relay/http";
+import { api } from "../relay/http";
+import type { Group as UserGroup } from "../relay/schema";
 import { onOnline } from "../relay/socket";
 
 /** The name of the tag with which a message mentions a group. */
@@ -14,15 +15,7 @@ const maxAgeMs = 60_000;
 const maxMentioned = 10;
 const maxJoined = 100;
 
-export interface UserGroup {
-  handle: string;
-  name: string;
-  source: "manual" | "claim" | "scim";
-  claim?: string;
-  /** It is 0 for guests. */
-  member_count: number;
-  joined: boolean;
-}
+export type { UserGroup };
 
 /** The community's groups, or a guest's own. */
 export const useGroups = create<{ groups: UserGroup[] }>(() => ({ groups: [] }));
@@ -31,7 +24,7 @@ let requestedAt = Number.NEGATIVE_INFINITY;
 
 export async function loadGroups(): Promise<UserGroup[]> {
   requestedAt = performance.now();
-  const { groups } = await get<{ groups: UserGroup[] }>("api/groups");
+  const { groups } = await api("GET /api/groups");
   useGroups.setState({ groups });
   return groups;
 }

@@ -3,28 +3,15 @@
 
 import { create } from "zustand";
 import { api } from "../relay/http";
+import type { Arguments, Output, Route } from "../relay/routes";
+import type {
+  NotificationAccount as Account,
+  NotificationLevel as Level,
+  Preferences,
+  PreferencesChange,
+} from "../relay/schema";
 
-export type Level = "default" | "all" | "mentions" | "none";
-
-export interface Preferences {
-  channels: Record<string, Level>;
-  /** In lowercase. */
-  keywords: string[];
-  /** Times have the form 22:00. */
-  quiet_hours?: { start: string; end: string; time_zone: string };
-  /** The end of "do not disturb", and the last change of channels, in Unix seconds. */
-  paused_until: number;
-  updated_at: number;
-}
-
-/** The response of GET /api/notifications, and of the routes that change it. */
-export interface Account {
-  preferences: Preferences;
-  devices: { id: string; name: string; created_at: number; failing: boolean }[];
-  email: { available: boolean; address: string; subscribed: boolean; pending: string; suggested: string };
-  push_key: string;
-  hide_text: boolean;
-}
+export type { Account, Level, Preferences };
 
 export const useAccount = create<{ data?: Account; error?: unknown }>(() => ({}));
 
@@ -34,10 +21,13 @@ export const preferences = () => useAccount.getState().data?.preferences ?? defa
 
 let lastRequest: Promise<unknown> | undefined;
 
-/** Calls a route below /api/notifications. Calls run in turn, so that the latest response is kept. */
-export function callAccount(method: string, path: string, data?: unknown): Promise<Account> {
+/** The routes that respond with the account. */
+type AccountRoute = { [R in Route]: Output<R> extends Account ? R : never }[Route];
+
+/** Like api, and stores the response. Calls run in turn, so that the latest response is kept. */
+export function callAccount<R extends AccountRoute>(route: R, ...input: Arguments<R>): Promise<Account> {
   const request = Promise.allSettled([lastRequest]).then(async () => {
-    const account = await api<Account>(method, `api/notifications${path}`, data);
+    const account = (await api(route, ...input)) as Account;
     useAccount.setState({ data: account }, true);
     return account;
   });
@@ -45,10 +35,11 @@ export function callAccount(method: string, path: string, data?: unknown): Promi
   return request;
 }
 
-export const loadAccount = () => callAccount("GET", "").catch((error) => void useAccount.setState({ error }));
+export const loadAccount = () =>
+  callAccount("GET /api/notifications").catch((error) => void useAccount.setState({ error }));
 
-export const savePreferences = (change: Partial<Record<keyof Preferences, unknown>>) =>
-  callAccount("POST", "/preferences", change);
+export const savePreferences = (body: PreferencesChange) =>
+  callAccount("POST /api/notifications/preferences", { body });
 
 /** Reports whether a time is within "do not disturb" or the quiet hours. */
 export function isSilent({ paused_until, quiet_hours }: Preferences, seconds: number): boolean {

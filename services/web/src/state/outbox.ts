@@ -15,7 +15,7 @@ const maxLeadSeconds = 60;
 interface Outbox {
   events: Event[];
   /** The reasons why events were rejected, by event ID. */
-  errors: Record<string, string>;
+  errors: Record<string, Rejection>;
 }
 
 function storedEvents(): Event[] {
@@ -44,7 +44,7 @@ async function sendNext() {
     acknowledge(event);
     discard(event);
   } catch (error) {
-    if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error.message } });
+    if (error instanceof Rejection) useOutbox.setState({ errors: { ...errors, [event.id]: error } });
     else await new Promise((resolve) => setTimeout(resolve, retryDelayMs));
   }
   sending = false;

@@ -15,14 +15,6 @@ const retryDelayMs = 2000;
 /** The relay accepts 128 filters in a query. */
 const maxDeletedRoots = 100;
 
-/** The response of POST /api/history. */
-interface HistoryResponse {
-  messages: Event[];
-  related: Event[];
-  has_older: boolean;
-  has_newer: boolean;
-}
-
 /** Returns the events that end approval requests: decisions, and the ends of their runs. */
 export async function fetchOutcomes(requests: Event[]): Promise<Event[]> {
   if (requests.length === 0) return [];
@@ -54,12 +46,9 @@ async function findOrphanedThreads(channel: string, deleted: string[]) {
  */
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
   const kinds = thread ? rowKinds : [...rowKinds, Kind.Deletion, Kind.RemoveMessage];
-  const request = { channel, thread, kinds, limit: pageSize, ...anchor };
-  const { messages, related, has_older, has_newer } = await api<HistoryResponse>(
-    "POST",
-    "api/history",
-    request,
-  );
+  const { messages, related, has_older, has_newer } = await api("POST /api/history", {
+    body: { channel, thread, kinds, limit: pageSize, ...anchor },
+  });
   const [outcomes, orphaned] = await Promise.all([
     fetchOutcomes(messages.filter(({ kind }) => kind === Kind.ApprovalRequested)),
     findOrphanedThreads(channel, messages.flatMap(deletedBy)),

@@ -4,6 +4,7 @@
 import { createStore } from "zustand";
 import { type Event, tagValue, tagValues, threadRoot } from "../relay/events";
 import { isTransient } from "../relay/http";
+import type { UnreadSummary as Answer, Mark } from "../relay/schema";
 import { namesMyGroup } from "./groups";
 import { deletedBy, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
 
@@ -26,26 +27,7 @@ export interface Unread extends Scope {
   mentionIds: string[];
 }
 
-/** Moves a read position to just after message or, with unread, to just before it. */
-export interface Mark extends Scope {
-  message?: string;
-  unread?: boolean;
-}
-
-interface Counts extends Scope {
-  unread: number;
-  mentions: number;
-  first_unread: string;
-  last_unread: string;
-  mention_ids: string[];
-}
-
-/** The response of GET /api/unread and POST /api/read. */
-export interface Answer {
-  channels: Counts[];
-  threads: Counts[];
-  following: string[];
-}
+export type { Answer, Mark };
 
 export interface Environment {
   me(): string;

@@ -3,7 +3,7 @@
 import { useStore } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { type Event, Kind, parseObject } from "../relay/events";
-import { api, get, nonceTag } from "../relay/http";
+import { api, nonceTag } from "../relay/http";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import type { Channel } from "./channels";
@@ -23,9 +23,8 @@ let joined = new Set<string>();
 const readState = new ReadState({
   me,
   hasJoined: (channel) => joined.has(channel),
-  fetch: (channels) =>
-    get(channels ? `api/unread?${new URLSearchParams(channels.map((id) => ["channel", id]))}` : "api/unread"),
-  save: (marks) => api("POST", "api/read", { marks, client }),
+  fetch: (channel) => api("GET /api/unread", { query: { channel } }),
+  save: (marks) => api("POST /api/read", { body: { marks, client } }),
   pause: (failures) =>
     new Promise((resolve) => setTimeout(resolve, Math.min(requestIntervalMs * 2 ** failures, maxBackoffMs))),
 });

@@ -1,3 +1,4 @@
+import { codeOf } from "../relay/errors";
 import { now } from "../relay/events";
 import { explanations } from "./explanations";
 
@@ -45,10 +46,10 @@ export const humanize = (identifier: string) => capitalize(identifier.replace(/[
 /** Returns an error's message for display, without its NIP-01 prefix or other protocol text. */
 export function describeError(error: unknown): string {
   const message = (error instanceof Error ? error.message : String(error)).replace(/^[a-z-]+: /, "");
-  const timeout = message.match(/^you are timed out until (\d{1,11})$/)?.[1];
-  if (timeout) return `An admin has timed you out until ${formatDateTime(Number(timeout))}.`;
-  const explanation = explanations.find(([pattern]) => pattern.test(message))?.[1];
-  return explanation ?? capitalize(message.replace(/^actor not authorized: /, "not allowed: "));
+  const code = codeOf(error);
+  const until = code === "user_timed_out" && message.match(/\b\d{1,11}$/)?.[0];
+  if (until) return `An admin has timed you out until ${formatDateTime(Number(until))}.`;
+  return (code && explanations[code]) ?? capitalize(message);
 }
 
 /** Formats the number on a badge. */

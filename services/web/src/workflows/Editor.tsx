@@ -6,6 +6,7 @@ import useSWRImmutable from "swr/immutable";
 import { v4 as uuid } from "uuid";
 import { Kind, now } from "../relay/events";
 import { api } from "../relay/http";
+import type { Problem } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { ensureJoined, useAllChannels, useChannel, useManages } from "../state/channels";
@@ -18,7 +19,7 @@ import { Status } from "../ui/states";
 import { leave, useUnsavedGuard } from "../ui/useUnsavedGuard";
 import type { Workflow } from "./model";
 import { Secrets } from "./Secrets";
-import { type Problem, YamlInput } from "./YamlInput";
+import { YamlInput } from "./YamlInput";
 
 const template = `name: Deploy approval
 trigger:
@@ -38,8 +39,7 @@ steps:
 `;
 
 async function validate({ source }: { source: string }) {
-  return (await api<{ problems: Problem[] }>("POST", "workflows/validate", source, "application/yaml"))
-    .problems;
+  return (await api("POST /workflows/validate", { body: source })).problems;
 }
 
 export default function Editor({ workflow }: { workflow?: Workflow }) {

@@ -12,17 +12,18 @@ import {
 } from "lucide-react";
 import { Fragment, type PropsWithChildren } from "react";
 import useSWR from "swr";
-import { type Approval, Decision } from "../chat/Approval";
+import { Decision } from "../chat/Approval";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { Kind, now, parseObject } from "../relay/events";
-import { api, get, query } from "../relay/http";
+import { api, query, useApi } from "../relay/http";
+import type { Run, StepResult } from "../relay/schema";
 import { openForm } from "../ui/actions";
 import { formatDateTime, formatDuration, humanize } from "../ui/format";
 import { Heading } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
 import { Name } from "../ui/people";
 import { Async, Status, type Tone } from "../ui/states";
-import { type Run, runPollMs, type StepResult, type Workflow } from "./model";
+import { runPollMs, type Workflow } from "./model";
 
 const statuses: Record<string, { label: string; tone: Tone; icon: LucideIcon }> = {
   running: { label: "Running", tone: "info", icon: Play },
@@ -42,13 +43,16 @@ export function RunStatus({ status }: { status?: string }) {
   return <Status tone={tone}>{label}</Status>;
 }
 
-function confirmCancel(runPath: string) {
+/** The IDs of a workflow and of one of its runs. */
+type RunPath = { id: string; run: string };
+
+function confirmCancel(path: RunPath) {
   openForm({
     title: "Cancel this run?",
     body: "A step that is in progress may still take effect.",
     submit: "Cancel run",
     destructive: true,
-    onSubmit: () => api("POST", `${runPath}/cancel`),
+    onSubmit: () => api("POST /workflows/{id}/runs/{run}/cancel", { path }),
   });
 }
 
@@ -65,8 +69,8 @@ function stepsOf(workflow: Workflow, run: Run): StepProps[] {
 }
 
 export function RunView({ workflow, id }: { workflow: Workflow; id: string }) {
-  const path = `workflows/${workflow.id}/runs/${encodeURIComponent(id)}`;
-  const result = useSWR(path, get<Run>, { refreshInterval: runPollMs });
+  const path = { id: workflow.id, run: id };
+  const result = useApi("GET /workflows/{id}/runs/{run}", { path }, { refreshInterval: runPollMs });
   return (
     <Async result={result}>
       {(run) => (
@@ -149,12 +153,12 @@ function Step({ id, name, action, result, children }: StepProps) {
 
 interface ApprovalKey {
   channel: string;
-  runPath: string;
+  runPath: RunPath;
   step: string;
 }
 
 async function fetchApproval({ channel, runPath, step }: ApprovalKey) {
-  const { approvals } = await get<{ approvals: (Approval & { step_id: string })[] }>(`${runPath}/approvals`);
+  const { approvals } = await api("GET /workflows/{id}/runs/{run}/approvals", { path: runPath });
   const approval = approvals.find(({ step_id }) => step_id === step);
   const [request] = approval
     ? await query({ kinds: [Kind.ApprovalRequested], "#h": [channel], "#d": [approval.approval_ref] })

@@ -4,7 +4,8 @@ import useSWRInfinite from "swr/infinite";
 import { Link } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
-import { api, get } from "../relay/http";
+import { api } from "../relay/http";
+import type { RunList } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { useChannel, useManages } from "../state/channels";
@@ -12,14 +13,8 @@ import { ActionButton, openForm } from "../ui/actions";
 import { formatDateTime, humanize, plural } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
 import { Async, Empty, Status } from "../ui/states";
-import { type Run, runPollMs, useWorkflowState, type Workflow } from "./model";
+import { runPollMs, useWorkflowState, type Workflow } from "./model";
 import { RunStatus, RunView } from "./RunView";
-
-interface RunPage {
-  runs: Run[];
-  next: Record<string, string> | null;
-  skipped: { reason: string; count: number }[] | null;
-}
 
 function openTrigger(workflow: Workflow) {
   openForm({
@@ -48,7 +43,7 @@ function Suspension({ workflow }: { workflow: Workflow }) {
   const isAdmin = useManages(useChannel(workflow.channel));
   if (!data) return null;
   const toggle = async () => {
-    await api("POST", `workflows/${workflow.id}/${data.suspended ? "enable" : "disable"}`);
+    await api(`POST /workflows/{id}/${data.suspended ? "enable" : "disable"}`, { path: { id: workflow.id } });
     await mutate();
   };
   return (
@@ -61,10 +56,9 @@ function Suspension({ workflow }: { workflow: Workflow }) {
 
 /** A workflow's history beside the selected run, which defaults to the latest. */
 export function Runs({ workflow, selected }: { workflow: Workflow; selected?: string }) {
-  const path = `workflows/${workflow.id}/runs`;
   const result = useSWRInfinite(
-    (_, previous: RunPage | null) => `${path}?${new URLSearchParams({ limit: "10", ...previous?.next })}`,
-    get<RunPage>,
+    (_, previous: RunList | null) => ["runs", workflow.id, previous?.next] as const,
+    ([, id, next]) => api("GET /workflows/{id}/runs", { path: { id }, query: { limit: 10, ...next } }),
     { refreshInterval: runPollMs, revalidateAll: true },
   );
   const runs = result.data?.flatMap((page) => page.runs) ?? [];
@@ -87,7 +81,12 @@ export function Runs({ workflow, selected }: { workflow: Workflow; selected?: st
     <Stack gap="xs">
       <Heading>History</Heading>
       {runs.map((run) => (
-        <Link key={run.id} className="card" to={`/${path}/${run.id}`} aria-current={run.id === current}>
+        <Link
+          key={run.id}
+          className="card"
+          to={`/workflows/${workflow.id}/runs/${run.id}`}
+          aria-current={run.id === current}
+        >
           <Group justify="space-between" gap={4}>
             <Text fw={550}>{run.id.slice(-8)}</Text>
             <RunStatus status={run.status} />

@@ -1,5 +1,6 @@
 import { Button, Group, Stack, Text, TextInput } from "@mantine/core";
 import { api } from "../relay/http";
+import type { SecretValue } from "../relay/schema";
 import { ActionButton, openForm } from "../ui/actions";
 import { Heading } from "../ui/layout";
 import { useWorkflowState } from "./model";
@@ -21,8 +22,12 @@ const fields = (
 /** Lists and changes the secrets of one of the user's workflows. */
 export function Secrets({ id }: { id: string }) {
   const { data, mutate } = useWorkflowState(id);
-  const change = async (method: string, name: string, secret?: object) => {
-    await api(method, `workflows/${id}/secrets/${name}`, secret);
+  const set = async (name: string, body: SecretValue) => {
+    await api("PUT /workflows/{id}/secrets/{name}", { path: { id, name }, body });
+    await mutate();
+  };
+  const remove = async (name: string) => {
+    await api("DELETE /workflows/{id}/secrets/{name}", { path: { id, name } });
     await mutate();
   };
   const openSet = () =>
@@ -30,7 +35,7 @@ export function Secrets({ id }: { id: string }) {
       title: "Set a secret",
       body: fields,
       submit: "Save secret",
-      onSubmit: (field) => change("PUT", field("name"), { origin: field("origin"), value: field("value") }),
+      onSubmit: (field) => set(field("name"), { origin: field("origin"), value: field("value") }),
     });
   return (
     <Stack className="card" gap="xs">
@@ -41,7 +46,7 @@ export function Secrets({ id }: { id: string }) {
           <Text>
             {name} · {origin}
           </Text>
-          <ActionButton action={() => change("DELETE", name)}>Remove {name}</ActionButton>
+          <ActionButton action={() => remove(name)}>Remove {name}</ActionButton>
         </Group>
       ))}
       <Button size="xs" variant="default" mr="auto" onClick={openSet}>

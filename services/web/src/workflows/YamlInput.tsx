@@ -6,14 +6,8 @@ import { EditorState, type Text } from "@codemirror/state";
 import { EditorView, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useEffect, useRef } from "react";
+import type { Problem } from "../relay/schema";
 import { styleNonce } from "../ui/theme";
-
-/** Lines and columns start at 1. The column is 0 if it is unknown. */
-export interface Problem {
-  line: number;
-  column: number;
-  message: string;
-}
 
 const extensions = [
   yaml(),

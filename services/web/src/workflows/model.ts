@@ -1,7 +1,7 @@
 import useSWR from "swr";
 import { parse } from "yaml";
 import { type Event, Kind, tagValue } from "../relay/events";
-import { get, query } from "../relay/http";
+import { query, useApi } from "../relay/http";
 
 export const runPollMs = 2000;
 
@@ -18,28 +18,6 @@ export interface Workflow extends Definition {
   id: string;
   channel: string;
   event: Event;
-}
-
-export interface StepResult {
-  step_id: string;
-  status: string;
-  output?: Record<string, unknown>;
-  error?: string;
-  attempts?: number;
-  started_at?: number;
-  completed_at?: number;
-}
-
-export interface Run {
-  id: string;
-  /** The ID of the definition's event. */
-  version: string;
-  trigger: string;
-  status: string;
-  execution_trace: StepResult[] | null;
-  error_message?: string;
-  created_at: number;
-  completed_at: number | null;
 }
 
 function parseDefinition(source: string): Definition {
@@ -63,10 +41,5 @@ async function fetchWorkflows(): Promise<Workflow[]> {
 
 export const useWorkflows = () => useSWR("workflows", fetchWorkflows);
 
-/** What a workflow's definition does not show. Only its owner sees the secrets. */
-export interface WorkflowState {
-  suspended: boolean;
-  secrets: { name: string; origin: string }[];
-}
-
-export const useWorkflowState = (id: string) => useSWR(`workflows/${id}`, get<WorkflowState>);
+/** Loads what a workflow's definition does not show. Only its owner sees the secrets. */
+export const useWorkflowState = (id: string) => useApi("GET /workflows/{id}", { path: { id } });

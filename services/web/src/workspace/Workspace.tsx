@@ -12,6 +12,7 @@ import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
 import { isClockError } from "../relay/clock";
+import { codeOf } from "../relay/errors";
 import { HttpError } from "../relay/http";
 import { useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
@@ -104,7 +105,7 @@ function Screens({ channels }: { channels: Channel[] }) {
 function NoAccess({ reason }: { reason: unknown }) {
   const company = useSignInInfo().data;
   const escrowed = useSession((session) => session.escrowed);
-  const lapsed = describeError(reason).includes("company account");
+  const lapsed = codeOf(reason) === "sign_in_required";
   if (isClockError(reason)) {
     return (
       <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">

@@ -2,11 +2,11 @@
 
 import { Button } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
-import { request } from "../relay/http";
+import { relayUrl, request } from "../relay/http";
 import { onOnline } from "../relay/socket";
 
 async function check() {
-  const response = await request("", { headers: { Accept: "text/html" } });
+  const response = await request(relayUrl(), { headers: { Accept: "text/html" } });
   // The entry's file name has the hash of all of the app's code.
   const entry = document.querySelector("script[type=module]")?.getAttribute("src") ?? "";
   if ((await response.text()).includes(entry)) return;

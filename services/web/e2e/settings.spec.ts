@@ -1,0 +1,65 @@
+import { expect } from "@playwright/test";
+import { Client } from "../demo/client";
+import { button, link, openAs, submitDialog, test } from "./fixtures";
+
+test("an owner closes the community and sets retention within the operator's limits", async ({
+  operator,
+  owner,
+  newPage,
+}) => {
+  await operator.patch(`/operator/communities/settings?host=${new URL(owner.origin).hostname}`, {
+    access: "open",
+    allowed_access: ["closed", "open"],
+    min_retention_days: 30,
+    max_retention_days: 365,
+  });
+  const stored = () => owner.get("/api/settings");
+  const page = await openAs(await newPage(), owner);
+  await link(page, "Settings").click();
+  const access = page.getByLabel("Who can use the community");
+  const days = page.getByLabel("Days to keep messages and files");
+
+  await test.step("closing needs no confirmation, and locks strangers out", async () => {
+    const stranger = await openAs(await newPage(), new Client(owner.origin));
+    await expect(stranger.getByTitle("Account")).toBeVisible();
+    await expect(page.getByText("Only the relay's operator can make it public.")).toBeVisible();
+    await expect(access.getByRole("option", { name: "Public" })).toBeDisabled();
+    await access.selectOption("closed");
+    await page.getByLabel("Members' agents").selectOption("refuse");
+    await button(page, "Save access").click();
+    await expect.poll(stored).toMatchObject({ access: "closed", agents: "refuse" });
+    await stranger.reload();
+    await expect(stranger.getByText("You are not a member of this community.")).toBeVisible();
+  });
+
+  await test.step("shortening retention is confirmed first", async () => {
+    await expect(page.getByText("The relay's operator allows 30 to 365 days.")).toBeVisible();
+    await days.fill("7");
+    await expect(days).toHaveJSProperty("validity.rangeUnderflow", true);
+    await days.fill("90");
+    await button(page, "Save retention").click();
+    await expect(page.getByRole("dialog")).toContainText("older than 90 days will be deleted permanently");
+    expect(await stored()).toMatchObject({ retention_days: 0 });
+    await submitDialog(page, "Shorten retention");
+    expect(await stored()).toMatchObject({ retention_days: 90 });
+  });
+
+  await test.step("an admin sees the owner's settings, and changes only the others", async () => {
+    const admin = await openAs(await newPage(), await owner.addMember("Ada", "", "admin"));
+    await link(admin, "Settings").click();
+    await expect(admin.getByLabel("Days to keep messages and files")).toHaveValue("90");
+    await expect(admin.getByRole("main").locator(":is(input, select):disabled")).toHaveCount(3);
+    await admin.getByLabel("Message text").selectOption("Hidden");
+    await button(admin, "Save notification settings").click();
+    await expect.poll(stored).toMatchObject({ hide_notification_text: true });
+  });
+
+  await test.step("opening is confirmed first", async () => {
+    await access.selectOption("open");
+    await button(page, "Save access").click();
+    await expect(page.getByRole("dialog")).toContainText("sign in without an invite");
+    expect(await stored()).toMatchObject({ access: "closed" });
+    await submitDialog(page, "Open community");
+    expect(await stored()).toMatchObject({ access: "open" });
+  });
+});

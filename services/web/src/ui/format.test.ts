@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { RelayError } from "../relay/errors";
+import { describeError, formatDateTime } from "./format";
+
+test("describeError goes by the code, whatever the text", () => {
+  assert.match(describeError(new RelayError("invalid: reworded", "last_owner")), /needs an owner/);
+  assert.equal(
+    describeError(new RelayError("invalid: channel is archived", "invalid")),
+    "Channel is archived",
+  );
+  assert.equal(describeError(new Error("no code")), "No code");
+  assert.equal(
+    describeError(new RelayError("restricted: reworded 1900000000", "user_timed_out")),
+    `An admin has timed you out until ${formatDateTime(1_900_000_000)}.`,
+  );
+});
