@@ -88,7 +88,9 @@ type AppliedWorkflow struct {
 }
 
 // ApplyWorkflow creates or updates a workflow from its YAML source. The relay validates it.
-func (c *Client) ApplyWorkflow(ctx context.Context, channel, source string, opts ApplyOptions) (AppliedWorkflow, error) {
+func (c *Client) ApplyWorkflow(
+	ctx context.Context, channel, source string, opts ApplyOptions,
+) (AppliedWorkflow, error) {
 	definition, err := parseOutline(source)
 	if err != nil {
 		return AppliedWorkflow{}, err

@@ -76,7 +76,7 @@ func testClaimInvalidCode(t *testing.T, c *e2e.Cluster) {
 	host := c.CreateCommunity(t, "garbage.example", user(t, "owner"))
 	status, response := claimInvite(t, c.Gateway(0), host, user(t, "bob"), "garbage.code")
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, map[string]any{"error": "invite_invalid"}, response)
+	require.Equal(t, map[string]any{"code": "invite_invalid", "error": "invite_invalid"}, response)
 }
 
 func testInviteRequiresAdmin(t *testing.T, c *e2e.Cluster) {
@@ -100,7 +100,8 @@ func testInviteIsPerCommunity(t *testing.T, c *e2e.Cluster) {
 	code := createInvite(t, c.Gateway(0), host, user(t, "owner"), `{}`)
 	status, response := claimInvite(t, c.Gateway(1), other, user(t, "bob"), code)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, map[string]any{"error": "invite_invalid"}, response, "the code must look unknown")
+	require.Equal(t, map[string]any{"code": "invite_invalid", "error": "invite_invalid"}, response,
+		"the code must look unknown")
 	status, response = claimInvite(t, c.Gateway(1), host, user(t, "bob"), code)
 	require.Equal(t, http.StatusOK, status, response)
 }

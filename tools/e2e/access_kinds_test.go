@@ -355,7 +355,8 @@ func (mx *accessMatrix) query(reader, filter string) (found []string) {
 	status, response := e2e.Post(mx.T, mx.c.Gateway(1), mx.host, user(mx.T, reader), "/query", "["+filter+"]")
 	if reader == "nonmember" {
 		require.Equal(mx, http.StatusForbidden, status)
-		require.JSONEq(mx, `{"error":"relay_membership_required","message":"not a relay member"}`, response)
+		require.JSONEq(mx,
+			`{"code":"relay_membership_required","error":"relay_membership_required","message":"not a relay member"}`, response)
 		return nil
 	}
 	require.Equal(mx, http.StatusOK, status, response)
@@ -396,7 +397,7 @@ func (mx *accessMatrix) checkStored() {
 			status, response := e2e.Post(mx.T, mx.c.Gateway(0), mx.host, user(mx.T, "other"), path,
 				"["+string(f.AppendJSON(nil))+"]")
 			require.Equal(mx, http.StatusForbidden, status)
-			require.JSONEq(mx, `{"error":"restricted: `+reason+`"}`, response)
+			require.JSONEq(mx, `{"code":"forbidden","error":"restricted: `+reason+`"}`, response)
 		}
 	}
 }

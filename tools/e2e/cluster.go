@@ -20,6 +20,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/rpc"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	"github.com/apiary-relay/apiary/pkg/testkit/bustest"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
@@ -199,8 +200,10 @@ func (c *Cluster) start(tb testing.TB) {
 // CreateCommunity creates a closed community and returns host. owner names a nostrtest key.
 func (c *Cluster) CreateCommunity(tb testing.TB, host, owner string) string {
 	tb.Helper()
+	normalized, err := tenant.NormalizeHost(host)
+	require.NoError(tb, err)
 	operate(tb, c, api.CreateCommunity, api.CommunityRequest{
-		Host: host, Name: host, Access: api.AccessClosed, Owner: nostrtest.PubKey(owner).String(), CreateOnly: true,
+		Host: normalized, Name: host, Access: api.AccessClosed, Owner: nostrtest.PubKey(owner).String(), CreateOnly: true,
 	})
 	return host
 }

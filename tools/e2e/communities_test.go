@@ -242,7 +242,7 @@ func testOperatorAPI(t *testing.T, c *e2e.Cluster) {
 	status, response := e2e.OperatorRequestAs(t, url, user(t, "owner"), http.MethodGet,
 		"/operator/communities?owner_pubkey="+owner, "")
 	require.Equal(t, http.StatusForbidden, status)
-	require.JSONEq(t, `{"error":"actor not authorized: not a relay operator","code":"forbidden"}`, response)
+	require.JSONEq(t, `{"error":"actor not authorized: not a relay operator","code":"operator_required"}`, response)
 	status, response = getUnsigned(t, url, e2e.OperatorHost, "/operator/communities?owner_pubkey="+owner)
 	require.Equal(t, http.StatusUnauthorized, status, response)
 	status, _ = getUnsigned(t, url, e2e.OperatorHost, "/")
@@ -291,7 +291,7 @@ func testOperatorAPI(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "invalid", callOperator(t, c, 0, http.StatusBadRequest, http.MethodPost, "/archive", `[`)["code"])
 
 	// Unknown fields are rejected. Ignoring this typo would create an open community.
-	mistyped := map[string]any{"error": `unknown field "acess"`, "code": "invalid"}
+	mistyped := map[string]any{"error": `unknown field "acess"`, "code": "unknown_parameter"}
 	require.Equal(t, mistyped, callOperator(t, c, 0, http.StatusBadRequest, http.MethodPost, "",
 		`{"host":"mistyped.example","acess":"closed"}`))
 	require.Equal(t, true, callOperator(t, c, 0, http.StatusOK, http.MethodGet, "/availability?host=mistyped.example",

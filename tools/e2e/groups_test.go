@@ -115,12 +115,14 @@ func (f *groupFixture) create(handle string) {
 
 func (f *groupFixture) add(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys(names...)})))
+	_, err := api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys(names...)})
+	require.NoError(f, err)
 }
 
 func (f *groupFixture) remove(handle string, names ...string) {
 	f.Helper()
-	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Remove: f.keys(names...)})))
+	_, err := api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Remove: f.keys(names...)})
+	require.NoError(f, err)
 }
 
 func (f *groupFixture) link(handle string) {
@@ -244,9 +246,11 @@ func testGroupAgentsAndOwners(f *groupFixture) {
 }
 
 func testGroupEscalation(f *groupFixture) {
-	require.ErrorIs(f, errOf(api.LinkGroup.Call(f.Context(), f.admin, api.GroupLink{Handle: design, Channel: studio})), sdk.ErrNotFound)
+	_, err := api.LinkGroup.Call(f.Context(), f.admin, api.GroupLink{Handle: design, Channel: studio})
+	require.ErrorIs(f, err, sdk.ErrNotFound)
 	f.inStudio(f.socket, nostr.KindPutUser, f.p("ben"))
-	require.ErrorIs(f, errOf(api.LinkGroup.Call(f.Context(), f.client("ben"), api.GroupLink{Handle: design, Channel: studio})), sdk.ErrDenied)
+	_, err = api.LinkGroup.Call(f.Context(), f.client("ben"), api.GroupLink{Handle: design, Channel: studio})
+	require.ErrorIs(f, err, sdk.ErrDenied)
 	f.link(design)
 	details, err := api.GetGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: design})
 	require.NoError(f, err)
@@ -362,9 +366,11 @@ func testGroupRejections(f *groupFixture) {
 	_, err = api.CreateGroup.Call(f.Context(), f.client("owner"), staff)
 	require.NoError(f, err)
 	require.ErrorIs(f, errOf(api.DeleteGroup.Call(f.Context(), f.admin, api.GroupRef{Handle: "staff"})), sdk.ErrDenied)
-	require.ErrorContains(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: "staff", Add: f.keys("ann")})), "provider")
+	_, err = api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: "staff", Add: f.keys("ann")})
+	require.ErrorContains(f, err, "provider")
 
-	err = errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: design, Name: "New", Add: f.keys("ann", "stranger")}))
+	rename := api.GroupUpdate{Handle: design, Name: "New", Add: f.keys("ann", "stranger")}
+	_, err = api.UpdateGroup.Call(f.Context(), f.admin, rename)
 	require.ErrorIs(f, err, sdk.ErrInvalid)
 	details, err := api.GetGroup.Call(f.Context(), f.lead, api.GroupRef{Handle: design})
 	require.NoError(f, err)

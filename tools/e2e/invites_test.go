@@ -83,7 +83,7 @@ func testInvitation(t *testing.T, c *e2e.Cluster) {
 	require.Equal(t, "invite_exhausted", response["error"])
 	status, response = postJSON(t, c.Gateway(1), host, user(t, "bob"), "/api/invites", `{}`)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, "only relay owners and admins can manage invites", response["error"])
+	require.Equal(t, "moderator_required", response["code"])
 
 	// Removing Bob closes his subscription and ends his access.
 	require.True(t, alice.Publish(alice.Sign(nostrtest.Kind(nostr.KindRelayRemoveMember),

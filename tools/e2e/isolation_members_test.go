@@ -107,7 +107,7 @@ func checkIsolatedInvites(t *testing.T, x *isolationFixture) {
 	code := createInvite(t, x.c.Gateway(0), x.hosts[0], x.name("alice"), `{}`)
 	status, response := claimInvite(t, x.c.Gateway(1), x.hosts[1], x.name("heidi"), code)
 	require.Equal(t, http.StatusForbidden, status)
-	require.Equal(t, map[string]any{"error": "invite_invalid"}, response)
+	require.Equal(t, map[string]any{"code": "invite_invalid", "error": "invite_invalid"}, response)
 	join := func(side int) e2e.Verdict {
 		heidi := e2e.ConnectHost(t, x.c.Gateway(1), x.hosts[side], x.name("heidi"))
 		require.True(t, heidi.Authenticate("ws://"+x.hosts[side]).OK)

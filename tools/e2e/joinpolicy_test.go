@@ -50,7 +50,7 @@ func testJoinPolicy(t *testing.T, c *e2e.Cluster) {
 		require.Contains(t, text, "# Be &lt;kind&gt;")
 		status, text = e2e.HTTP(t, http.MethodGet, c.Gateway(0), host, prefix+"/privacy", nil, "")
 		require.Equal(t, http.StatusNotFound, status)
-		require.JSONEq(t, `{"error":"join_policy_not_configured"}`, text)
+		require.JSONEq(t, `{"code":"join_policy_not_configured","error":"join_policy_not_configured"}`, text)
 	}
 	status, _ = e2e.HTTP(t, http.MethodGet, c.Gateway(0), "unknown.example", "/terms", nil, "")
 	require.Equal(t, http.StatusNotFound, status)
@@ -68,11 +68,12 @@ func testJoinPolicy(t *testing.T, c *e2e.Cluster) {
 	}
 	status, text = accept(host, current.Policy.Version, false)
 	require.Equal(t, http.StatusBadRequest, status)
-	require.JSONEq(t, `{"error":"join_policy_not_accepted","reason":"age"}`, text)
+	require.JSONEq(t, `{"code":"join_policy_not_accepted","error":"join_policy_not_accepted","reason":"age"}`, text)
 	for _, age := range []bool{true, false} {
 		status, text = accept(host, "another", age)
 		require.Equal(t, http.StatusBadRequest, status)
-		require.JSONEq(t, `{"error":"join_policy_not_accepted","reason":"policy_version"}`, text)
+		require.JSONEq(t,
+			`{"code":"join_policy_not_accepted","error":"join_policy_not_accepted","reason":"policy_version"}`, text)
 	}
 	status, elsewhere := accept(other, current.Policy.Version, true)
 	require.Equal(t, http.StatusOK, status)

@@ -165,7 +165,7 @@ func testMixedSearch(t *testing.T, c *e2e.Cluster) {
 	for _, path := range []string{"/query", "/count"} {
 		status, response := e2e.Post(t, c.Gateway(1), "localhost", user(t, "alice"), path, body)
 		require.Equal(t, http.StatusBadRequest, status)
-		require.JSONEq(t, `{"error":"`+refusal+`"}`, response)
+		require.JSONEq(t, `{"code":"invalid","error":"`+refusal+`"}`, response)
 	}
 }
 

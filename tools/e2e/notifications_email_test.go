@@ -129,13 +129,14 @@ func (f *emailFixture) one(kind string) email {
 
 func (f *emailFixture) requestCode(address string) string {
 	f.Helper()
-	f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: address}))
+	f.must(f.setEmail(f.sam, address))
 	return regexp.MustCompile(`\d{8}`).FindString(f.one("email_code").body)
 }
 
 func (f *notifyFixture) markRead(message *nostr.Event) {
 	f.Helper()
-	_, err := api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: []api.Mark{{Timeline: api.Timeline{Channel: hall}, Message: message.ID}}})
+	mark := api.Mark{Timeline: api.Timeline{Channel: hall}, Message: message.ID}
+	_, err := api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: []api.Mark{mark}})
 	require.NoError(f, err)
 }
 
@@ -253,7 +254,7 @@ func testEmailDigest(f *emailFixture) {
 	f.mention("unsubscribed")
 	require.Empty(f, f.deliver("digest"))
 
-	require.True(f, f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: "sam@example.com"})).Email.Subscribed,
+	require.True(f, f.must(f.setEmail(f.sam, "sam@example.com")).Email.Subscribed,
 		"needs no new code")
 	require.NoError(f, errOf(api.UpdateSettings.Call(f.Context(), f.owner, api.Settings{HideNotificationText: new(true)})))
 	f.mention("secret")
@@ -282,7 +283,7 @@ func testEmailInjection(f *emailFixture) {
 		"a@example.com\r\nBcc: b@example.com", "a@example.com, b@example.com", "Buy now <a@example.com>",
 		`"a b"@example.com`, "a%b.example@example.com", "root@localhost",
 	} {
-		_, err := api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: address})
+		_, err := f.setEmail(f.sam, address)
 		require.ErrorContains(f, err, "must have the form", address)
 	}
 }
@@ -328,9 +329,10 @@ func testEmailFromProvider(f *emailFixture) {
 	key := f.sam.PubKey()
 	f.await(`INSERT INTO ingest.people (community_id, issuer, subject, pubkey, verified_email)
 VALUES (`+ofCommunity+`, 'https://id.example', 'sam', $2, 'sam@corp.example') RETURNING true`, key[:])
-	require.Equal(f, "sam@corp.example", f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{})).Email.Suggested)
-	require.True(f, f.must(api.SetEmail.Call(f.Context(), f.sam, api.EmailRequest{Address: "sam@corp.example"})).Email.Subscribed)
-	require.False(f, f.must(api.SetEmail.Call(f.Context(), f.owner, api.EmailRequest{Address: "sam@corp.example"})).Email.Subscribed)
+	account := f.must(api.GetNotifications.Call(f.Context(), f.sam, api.Empty{}))
+	require.Equal(f, "sam@corp.example", account.Email.Suggested)
+	require.True(f, f.must(f.setEmail(f.sam, "sam@corp.example")).Email.Subscribed)
+	require.False(f, f.must(f.setEmail(f.owner, "sam@corp.example")).Email.Subscribed)
 	f.one("email_code")
 }
 
@@ -338,7 +340,7 @@ func testEmailLimits(f *emailFixture) {
 	accepted := func(count int, request func(i int) (*sdk.Client, string)) (n int) {
 		for i := range count {
 			from, address := request(i)
-			if _, err := api.SetEmail.Call(f.Context(), from, api.EmailRequest{Address: address}); err != nil {
+			if _, err := f.setEmail(from, address); err != nil {
 				require.ErrorContains(f, err, "too many verification emails")
 				continue
 			}
@@ -354,6 +356,10 @@ func testEmailLimits(f *emailFixture) {
 	require.Equal(f, 20, accepted(22, func(i int) (*sdk.Client, string) {
 		return f.client(fmt.Sprint("stranger", i)), fmt.Sprint(i, "@example.org")
 	}))
-	f.must(api.SetEmail.Call(f.Context(), f.owner, api.EmailRequest{Address: "olga@example.com"})) // members have their own limit
+	f.must(f.setEmail(f.owner, "olga@example.com")) // members have their own limit
 	f.deliver("email_code")
+}
+
+func (f *notifyFixture) setEmail(user *sdk.Client, address string) (api.NotificationAccount, error) {
+	return api.SetEmail.Call(f.Context(), user, api.EmailRequest{Address: address})
 }

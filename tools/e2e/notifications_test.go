@@ -189,7 +189,7 @@ func (f *notifyFixture) setLevel(channel string, level api.NotificationLevel) {
 
 func (f *notifyFixture) report(active bool) {
 	f.Helper()
-	require.NoError(f, callPath(f.Context(), f.sam, http.MethodPost, "/api/notifications/activity", api.Activity{Active: active}, &struct{}{}))
+	require.NoError(f, errOf(api.ReportActivity.Call(f.Context(), f.sam, api.Activity{Active: active})))
 }
 
 // requirePushes requires that Sam's device gets exactly these notifications for the messages so far.

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
@@ -38,7 +40,9 @@ func sendSample(t *testing.T, c *e2e.Cluster, host, name string, route *api.Rout
 	t.Helper()
 	request := api.Request{Route: route, Path: sampleWildcards.Replace(route.Path()) + query}
 	require.NotContains(t, request.Path, "{", "add the wildcard to sampleWildcards")
-	if route.HasBody() {
+	if route.In == reflect.TypeFor[api.RawEvent]() {
+		request.Body = nostrtest.Raw(nostrtest.Event(t, name, nostrtest.CreatedAt(time.Now().Unix())))
+	} else if route.HasBody() {
 		request.Body = []byte(cmp.Or(sampleBodies[route], "{}"))
 	}
 	var rejected *client.RejectedError

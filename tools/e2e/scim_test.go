@@ -288,7 +288,8 @@ func testSCIMGroups(f *scimFixture) {
 	f.requireMembers("lead", "ann")
 	require.NoError(f, f.signIn("ben"))
 	f.requireMembers("lead", "ann", "ben")
-	require.ErrorContains(f, errOf(api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys("admin")})), "provider")
+	_, err := api.UpdateGroup.Call(f.Context(), f.admin, api.GroupUpdate{Handle: handle, Add: f.keys("admin")})
+	require.ErrorContains(f, err, "provider")
 
 	f.patch(http.StatusNoContent, path, `{"op":"replace","value":{"id":"`+id+`","displayName":"Design (EMEA) (new)"}}`)
 	found := f.find("/Groups", `displayName eq "Design (EMEA) (new)"`)

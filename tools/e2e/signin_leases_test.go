@@ -64,7 +64,8 @@ func linksSelfHeldKeys(co *company) {
 	require.ErrorContains(co, co.enter(own), lapsedMessage)
 
 	co.configure(func(p *api.Provider) { p.ForbidEscrow = true })
-	require.ErrorContains(co, co.call(own, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{}, nil), "does not keep keys")
+	_, err = api.StartSignIn.Call(co.Context(), co.as(own), api.SignInStart{})
+	require.ErrorContains(co, err, "does not keep keys")
 	require.False(co, co.mustLink(escrowed, "bob").Escrowed)
 	require.Zero(co, co.count(`SELECT FROM ingest.people WHERE community_id = @community AND escrowed_key IS NOT NULL`))
 }

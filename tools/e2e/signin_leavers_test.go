@@ -26,8 +26,7 @@ func (co *company) leaseLeft(key *nostr.SecretKey) time.Duration {
 
 // linkWithoutRefreshToken links a user's key after removing offline_access from the provider's URL.
 func (co *company) linkWithoutRefreshToken(name string) {
-	var started api.SignInStarted
-	require.NoError(co, co.call(co.key(name), http.MethodPost, api.StartSignIn.Path(), api.SignInStart{Link: true}, &started))
+	started := co.start(co.key(name), api.SignInStart{Link: true})
 	answer := co.provider.Approve(co, strings.Replace(started.URL, "+offline_access", "", 1), name).Query()
 	_, err := co.finish(co.key(name), api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")})
 	require.NoError(co, err)

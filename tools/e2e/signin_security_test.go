@@ -64,10 +64,10 @@ func bindsSignInToItsClient(co *company) {
 	require.ErrorContains(co, err, elsewhere)
 
 	// A stolen answer is useless with either state.
-	var started api.SignInStarted
-	require.NoError(co, co.call(victim, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{}, &started))
+	started := co.start(victim, api.SignInStart{})
 	answer := func() api.SignInFinish {
-		return api.SignInFinish{Code: co.provider.Approve(co, started.URL, "victim").Query().Get("code"), State: started.State}
+		code := co.provider.Approve(co, started.URL, "victim").Query().Get("code")
+		return api.SignInFinish{Code: code, State: started.State}
 	}
 	_, err = co.finish(attacker, answer())
 	require.ErrorContains(co, err, elsewhere)
@@ -106,7 +106,8 @@ func redirectsOnlyToClients(co *company) {
 	for _, state := range []string{"", "80@evil.example", "//evil.example", "https://evil.example", "65536.s", "-1.s"} {
 		require.Empty(co, location("code=c&state="+url.QueryEscape(state)), state)
 	}
-	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Path(), map[string]string{"redirect_uri": "//evil.example"}, nil)
+	redirected := map[string]string{"redirect_uri": "//evil.example"}
+	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Path(), redirected, nil)
 	require.ErrorContains(co, err, "unknown field")
 }
 

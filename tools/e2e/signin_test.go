@@ -14,9 +14,7 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -54,11 +52,16 @@ func connectProvider(t *testing.T, c *e2e.Cluster, host string, owner *nostr.Sec
 func (co *company) key(name string) *nostr.SecretKey { return nostrtest.Key(user(co.T, name)) }
 
 func (co *company) call(key *nostr.SecretKey, method, path string, request, result any) error {
-	relay := sdk.New(client.Config{
-		URL: "http://" + co.host, Addr: strings.TrimPrefix(co.c.Gateway(0), "ws://"), Key: key,
-	})
+	relay := co.as(key)
 	defer relay.Close()
 	return callPath(co.Context(), relay, method, path, request, result)
+}
+
+func (co *company) start(key *nostr.SecretKey, request api.SignInStart) api.SignInStarted {
+	co.Helper()
+	started, err := api.StartSignIn.Call(co.Context(), co.as(key), request)
+	require.NoError(co, err)
+	return started
 }
 
 // configure saves the provider's minimal settings, as modified by change.
@@ -72,8 +75,7 @@ func (co *company) configure(change func(*api.Provider)) {
 // begin starts a sign-in with key, and returns the request that finishes it as subject.
 func (co *company) begin(key *nostr.SecretKey, link bool, subject string) api.SignInFinish {
 	co.Helper()
-	var started api.SignInStarted
-	require.NoError(co, co.call(key, http.MethodPost, api.StartSignIn.Path(), api.SignInStart{Link: link}, &started))
+	started := co.start(key, api.SignInStart{Link: link})
 	answer := co.provider.Approve(co, started.URL, subject).Query()
 	return api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")}
 }

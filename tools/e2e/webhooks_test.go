@@ -280,9 +280,10 @@ func testWebhookLifecycle(f *webhookFixture) {
 
 	f.c.SetRole(f, "localhost", user(f.T, "moderator"), "admin")
 	moderator := f.api("moderator")
-	require.ErrorIs(f, errOf(api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})), sdk.ErrNotFound)
+	_, err := api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})
+	require.ErrorIs(f, err, sdk.ErrNotFound)
 	f.mustPublish(f.owner, nostr.KindPutUser, pTag(user(f.T, "moderator")))
-	_, err := api.CreateWebhook.Call(f.Context(), moderator, api.WebhookRequest{Channel: f.id, Name: "Mine"})
+	_, err = api.CreateWebhook.Call(f.Context(), moderator, api.WebhookRequest{Channel: f.id, Name: "Mine"})
 	require.ErrorIs(f, err, sdk.ErrDenied)
 	f.mustPublish(f.owner, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"), unique())
 	require.NoError(f, errOf(api.RevokeWebhook.Call(f.Context(), moderator, api.WebhookRef{ID: f.webhook.ID})))

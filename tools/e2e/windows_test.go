@@ -126,10 +126,10 @@ func testBadWindows(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	a := newWindowFixture(t, c)
 	id := strings.Repeat("ab", 32)
-	const half = `{"error":"top_level cursor requires both until and before_id, or neither"}`
+	const half = `{"code":"invalid","error":"top_level cursor requires both until and before_id, or neither"}`
 	require.JSONEq(t, half, a.requireBadRequest(`"top_level":true,"until":1`))
 	require.JSONEq(t, half, a.requireBadRequest(`"top_level":true,"before_id":"`+id+`"`))
-	require.JSONEq(t, `{"error":"top_level: before_id must be a 64-hex event id"}`,
+	require.JSONEq(t, `{"code":"invalid","error":"top_level: before_id must be a 64-hex event id"}`,
 		a.requireBadRequest(`"top_level":true,"until":1,"before_id":"`+id[1:]+`"`))
 	for _, kind := range []nostr.Kind{nostr.KindThreadSummary, nostr.KindWindowBounds} {
 		overlay := a.author.Sign(nostrtest.Kind(kind), nostrtest.Channel(a.h), nostrtest.Tag("d", a.h+":head"))
