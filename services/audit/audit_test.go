@@ -239,7 +239,6 @@ func TestEntries_FiltersAndPages(t *testing.T) {
 		"exclude=a,user.banned":    {2},
 		"actor=" + member.String(): {1, 4},
 		"object=3":                 {3},
-		"object=%00":               nil,
 		"channel=den":              {4},
 		"since=1970-01-01T00:00:03Z&until=1970-01-01T00:00:05Z": {3, 4},
 	} {
@@ -285,7 +284,7 @@ func TestAPI_RejectsBadRequests(t *testing.T) {
 	for path := range strings.FieldsSeq(`entries?limit=0 entries?limit=5001 entries?cursor=-1 entries?order=up
 		entries?actor=bob entries?since=today entries?acton=x entries?action=a&action=b entries?a;b checkpoint?x=1 proof
 		proof?seq=1 proof?size=3 proof?seq=1&size=4 proof?seq=2&size=2 proof?seq=4&size=5 proof?old_size=0&size=3
-		proof?old_size=3&size=2 proof?old_size=1&size=4 proof?seq=1&old_size=1&size=3`) {
+		entries?object=%00 proof?old_size=3&size=2 proof?old_size=1&size=4 proof?seq=1&old_size=1&size=3`) {
 		resp, err := f.client(1, admin).HTTP.Do(t.Context(), http.MethodGet, "/audit/"+path, nil, nil)
 		require.NoError(t, err)
 		require.Equal(t, http.StatusBadRequest, resp.StatusCode, "%s: %s", path, resp.Body)

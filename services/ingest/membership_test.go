@@ -152,7 +152,8 @@ func TestJoinPolicy_ReceiptIsValidOnEveryReplica(t *testing.T) {
 	receipt, err := accept(invite.Code)
 	require.NoError(t, err)
 	require.Equal(t, "join_policy_required", claim(t, two.as(community, "carol"), api.Claim{Code: invite.Code}))
-	require.Equal(t, "joined", claim(t, two.as(community, "carol"), api.Claim{Code: invite.Code, Receipt: receipt.Receipt}))
+	require.Equal(t, "joined",
+		claim(t, two.as(community, "carol"), api.Claim{Code: invite.Code, Receipt: receipt.Receipt}))
 
 	none := h.start("without").as(community, "carol")
 	got, err = api.GetJoinPolicy.Call(t.Context(), none, api.Empty{})

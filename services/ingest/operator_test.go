@@ -120,7 +120,8 @@ func TestOperator_ListsCommunities(t *testing.T) {
 
 	first := list(api.PageQuery{Limit: 2})
 	require.Equal(t, all.Communities[:2], first.Communities)
-	require.Equal(t, api.CommunityPage{Communities: all.Communities[2:]}, list(api.PageQuery{Limit: 2, Cursor: first.Next}))
+	require.Equal(t, api.CommunityPage{Communities: all.Communities[2:]},
+		list(api.PageQuery{Limit: 2, Cursor: first.Next}))
 	_, err := api.ListCommunities.Call(t.Context(), r.operator, api.PageQuery{Cursor: "-1"})
 	requireCode(t, errcode.Invalid, err)
 

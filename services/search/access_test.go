@@ -146,7 +146,8 @@ func TestService_HidesArchivedCommunity(t *testing.T) {
 	access, err := c.CheckAccess(t.Context(), &searchv1.CheckAccessRequest{Community: int64(other)})
 	require.NoError(t, err)
 	require.False(t, access.GetCommunityNotFound())
-	_, err = api.ReadManagement.Call(t.Context(), as(s, archived, alice), api.ManagementMethod{Method: "listbannedpubkeys"})
+	_, err = api.ReadManagement.Call(t.Context(), as(s, archived, alice),
+		api.ManagementMethod{Method: "listbannedpubkeys"})
 	require.Equal(t, fault.Restricted, fault.ReasonOf(err))
 }
 

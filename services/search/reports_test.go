@@ -116,14 +116,16 @@ func TestModerationLists_HaveBuzzForm(t *testing.T) {
 		require.NoError(t, as(s, community, alice).Send(t.Context(), api.Request{Route: route, Path: route.Path()}, &body))
 		return string(body)
 	}
-	for _, route := range []*api.Route{api.ListReports.Route, api.ListModerationActions.Route, api.ListRestrictions.Route} {
+	for _, route := range []*api.Route{
+		api.ListReports.Route, api.ListModerationActions.Route, api.ListRestrictions.Route,
+	} {
 		require.Equal(t, `[]`, get(route))
 	}
 
 	db.Channel(t, community, "hall", "open", alice)
 	message := nostrtest.Event(t, "bob", nostrtest.Kind(9), nostrtest.Channel("hall"))
-	ofEvent := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(2), nostrtest.Content("why"),
-		nostrtest.Tag("e", message.ID.String(), "spam"), nostrtest.Tag("p", bob.String()))
+	ofEvent := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(2),
+		nostrtest.Content("why"), nostrtest.Tag("e", message.ID.String(), "spam"), nostrtest.Tag("p", bob.String()))
 	ofUser := nostrtest.Event(t, "alice", nostrtest.Kind(nostr.KindReport), nostrtest.CreatedAt(1),
 		nostrtest.Tag("p", bob.String()))
 	db.Insert(t, community, message, ofEvent, ofUser)

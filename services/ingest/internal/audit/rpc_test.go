@@ -116,7 +116,9 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	owned := api.OwnedRef{CommunityRef: ref, AnyOwner: true}
 	owner, bob := storetest.Key("owner"), storetest.Key("bob")
 	f.CreateChannel("hidden")
-	newToken := api.TokenRequest{Name: secret, Grant: api.Grant{Scopes: []string{"repos:read"}, Channels: []string{"hidden"}}}
+	newToken := api.TokenRequest{
+		Name: secret, Grant: api.Grant{Scopes: []string{"repos:read"}, Channels: []string{"hidden"}},
+	}
 	token, err := api.CreateToken.Call(t.Context(), f.as("bob"), newToken)
 	require.NoError(t, err)
 	invite, err := f.Members.MintInvite(t.Context(), f.Community, nostrtest.PubKey("owner"),
@@ -126,12 +128,11 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	require.NoError(t, err)
 	setup := f.next()
 	inviteID := setup[len(setup)-1].GetObjectId()
-	ctx := httpapi.WithCaller(t.Context(), f.as("operator").Caller)
 
 	covered := map[string]bool{}
 	for _, tt := range []struct {
 		rpcCall
-		actor string
+		actor string // empty for an import, which uses the service key of the operator
 		want  string // regular expression for the result of summarize
 	}{
 		{
@@ -187,13 +188,13 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 		},
 		{
 			call(hist.ImportMembers, &ingestv1.ImportMembersRequest{Community: f.Community, Admins: [][]byte{bob, owner}}),
-			"operator", `member.added pubkey:bob role=admin`,
+			"", `member.added pubkey:bob role=admin`,
 		},
 		{
 			call(hist.ImportAuthors, &ingestv1.ImportAuthorsRequest{
 				Community: f.Community, Authors: []*ingestv1.ImportedAuthor{{Pubkey: storetest.Key("author"), Email: secret}},
 			}),
-			"operator", `identity.imported community authors=1`,
+			"", `identity.imported community authors=1`,
 		},
 		{
 			call((&identity.Server{Store: f.Identities}).ClaimByEmail,
@@ -204,11 +205,11 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 			call(hist.ImportChannel, &ingestv1.ImportChannelRequest{
 				Community: f.Community, State: [][]byte{nostrtest.Raw(metadataEvent)},
 			}),
-			"operator", `channel.created channel:c .*visibility=open`,
+			"", `channel.created channel:c .*visibility=open`,
 		},
 		{
 			call(hist.ExportEvents, &ingestv1.ExportEventsRequest{Community: f.Community}),
-			"operator", `history.exported community`,
+			"", `history.exported community`,
 		},
 		{
 			operation(api.SetChannelRetention, api.RetentionChange{Host: host, Channel: "hidden", Days: new(int32(90))}),
@@ -258,11 +259,15 @@ func TestAudit_CoversEveryRPC(t *testing.T) {
 	} {
 		name := tt.name
 		covered[name] = true
-		require.NoError(t, tt.run(ctx, f.as(tt.actor)), name)
+		require.NoError(t, tt.run(t.Context(), f.as(tt.actor)), name)
 		records := f.next()
 		require.Regexp(t, "^"+tt.want+"$", summarize(records), name)
+		var actor []byte
+		if tt.actor != "" {
+			actor = storetest.Key(tt.actor)
+		}
 		for _, r := range records {
-			require.Equal(t, storetest.Key(tt.actor), r.GetActor(), name)
+			require.Equal(t, actor, r.GetActor(), name)
 			require.Equal(t, r.GetAction() == string(audit.HostReleased), r.GetCommunity() == 0, name)
 		}
 	}

@@ -24,8 +24,10 @@ func TestACLVersion_ChangesOnlyWithAccess(t *testing.T) {
 		return v
 	}
 	name := "renamed"
-	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Name: &name})), "renaming does not affect access")
-	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessOpen)})), "already open")
+	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Name: &name})),
+		"renaming does not affect access")
+	require.EqualValues(t, 1, version(f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessOpen)})),
+		"already open")
 	require.EqualValues(t, 2, version(f.UpdateSettings(f.Community, api.Settings{Access: new(api.AccessClosed)})))
 	require.EqualValues(t, 3, version(f.Communities.PutMember(t.Context(), f.Community, bob, "member")))
 	require.EqualValues(t, 3, version(f.Communities.PutMember(t.Context(), f.Community, bob, "member")))

@@ -53,7 +53,8 @@ func (f fixture) get(name string) (v api.SettingsView) {
 func (f fixture) update(name string, change api.Settings) errcode.Code {
 	var err error
 	if name == "operator" {
-		_, err = api.UpdateCommunitySettings.Call(f.T.Context(), f.as(name), api.HostSettings{HostQuery: host, Settings: change})
+		_, err = api.UpdateCommunitySettings.Call(f.T.Context(), f.as(name),
+			api.HostSettings{HostQuery: host, Settings: change})
 	} else {
 		_, err = api.UpdateSettings.Call(f.T.Context(), f.as(name), change)
 	}
@@ -162,7 +163,8 @@ func TestUpdate_UnchangedValuesHaveNoEffects(t *testing.T) {
 	require.Len(t, *revocations, 1)
 	const sqlSweepsNow = `SELECT count(*) FROM ingest.communities WHERE retention_due_at <= now()`
 	require.Zero(t, f.Count(sqlSweepsNow), "a new period leaves time to correct a mistake")
-	_, err := f.Admin.Exec(t.Context(), `UPDATE ingest.communities SET retention_due_at = now() WHERE id = $1`, f.Community)
+	_, err := f.Admin.Exec(t.Context(),
+		`UPDATE ingest.communities SET retention_due_at = now() WHERE id = $1`, f.Community)
 	require.NoError(t, err)
 	version := f.ACLVersion(f.Community)
 

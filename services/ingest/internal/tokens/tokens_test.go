@@ -25,7 +25,8 @@ func issue(
 	created, err := s.CreateToken(t.Context(), f.Caller(issuer), request(channels...))
 	require.NoError(t, err)
 	return func() (*ingestv1.VerifyTokenResponse, error) {
-		return s.VerifyToken(t.Context(), &ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.Secret)})
+		return s.VerifyToken(t.Context(),
+			&ingestv1.VerifyTokenRequest{Community: f.Community, Secret: []byte(created.Secret)})
 	}
 }
 
