@@ -86,7 +86,7 @@ func testInviteRequiresAdmin(t *testing.T, c *e2e.Cluster) {
 	for _, name := range []string{"member", "outsider"} {
 		status, response := postJSON(t, c.Gateway(0), host, user(t, name), "/api/invites", `{}`)
 		require.Equal(t, http.StatusForbidden, status, name)
-		require.NotContains(t, response, "code")
+		require.Contains(t, []any{"moderator_required", "relay_membership_required"}, response["code"])
 	}
 	owner := e2e.DialHost(t, c.Gateway(0), host, user(t, "owner"))
 	mustCommand(t, owner, nostr.KindRelayChangeRole, pTag(user(t, "member")), nostrtest.Tag("role", "admin"))

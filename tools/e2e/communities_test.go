@@ -99,12 +99,13 @@ func testHostCannotBeOverridden(t *testing.T, c *e2e.Cluster) {
 
 	// Headers, query parameters and tokens for another host must not select the community either.
 	body := `[{"ids":["` + event.ID.String() + `"]}]`
-	status, response := e2e.HTTP(t, http.MethodPost, c.Gateway(0), a, "/query?community="+b, http.Header{
-		"Authorization": {e2e.Token(t, a, user(t, "alice"), "/query?community="+b, body)}, "X-Forwarded-Host": {b},
-		"X-Community": {b},
+	status, response := e2e.HTTP(t, http.MethodPost, c.Gateway(0), a, "/query", http.Header{
+		"Authorization": {e2e.Token(t, a, user(t, "alice"), "/query", body)}, "X-Forwarded-Host": {b}, "X-Community": {b},
 	}, body)
 	require.Equal(t, http.StatusOK, status, response)
 	require.JSONEq(t, `[]`, response)
+	status, response = e2e.Post(t, c.Gateway(0), a, user(t, "alice"), "/query?community="+b, body)
+	require.Equal(t, http.StatusBadRequest, status, response)
 	status, _ = e2e.HTTP(t, http.MethodPost, c.Gateway(0), a, "/query", http.Header{
 		"Authorization": {e2e.Token(t, b, user(t, "alice"), "/query", body)},
 	}, body)

@@ -213,7 +213,7 @@ func testWebhookSignature(f *webhookFixture) {
 func testWebhookErrors(f *webhookFixture) {
 	require.Regexp(f, "^400 .*malformed", f.request(f.path(), `{"text":`))
 	require.Regexp(f, "^400 .*nothing to post", f.request(f.path(), `{"txet":"hi"}`))
-	require.Regexp(f, "^413 .*exceeds", f.request(f.path(), strings.Repeat(" ", 1<<20+1)))
+	require.Regexp(f, "^413 .*too_large", f.request(f.path(), strings.Repeat(" ", 1<<20+1)))
 	missing := f.request("/webhooks/"+uuid.NewString()+"/"+f.webhook.Secret, `{"text":"hi"}`)
 	require.Regexp(f, "^404 ", missing)
 	for _, path := range []string{f.barePath(), f.path() + "0", "/webhooks/x/y"} {
@@ -238,10 +238,10 @@ func testWebhookErrors(f *webhookFixture) {
 // The event is stored, but the transaction that records it fails, as in a crash.
 func testWebhookLostRecord(f *webhookFixture) {
 	f.sql(fmt.Sprintf(`ALTER TABLE workflow.webhook_threads ADD CONSTRAINT broken CHECK (webhook <> '%s')`, f.webhook.ID))
-	require.Regexp(f, "^503 ", f.request(f.path(), alertBody("Disk", "firing", "1")))
+	require.Regexp(f, "^500 ", f.request(f.path(), alertBody("Disk", "firing", "1")))
 	root := f.await(nostr.KindChat)
 	const unidentified = `{"text":"no ID","thread_ts":"1"}`
-	require.Regexp(f, "^503 ", f.request(f.path(), unidentified))
+	require.Regexp(f, "^500 ", f.request(f.path(), unidentified))
 	f.await(nostr.KindChat)
 	f.sql(`ALTER TABLE workflow.webhook_threads DROP CONSTRAINT broken`)
 	f.deliver(unidentified)
