@@ -19,17 +19,17 @@ test("an owner closes the community and sets retention within the operator's lim
   const access = page.getByLabel("Who can use the community");
   const days = page.getByLabel("Days to keep messages and files");
 
-  await test.step("closing needs no confirmation, and locks strangers out", async () => {
-    const stranger = await openAs(await newPage(), new Client(owner.origin));
-    await expect(stranger.getByTitle("Account")).toBeVisible();
+  await test.step("closing needs no confirmation, and locks non-members out", async () => {
+    const visitor = await openAs(await newPage(), new Client(owner.origin));
+    await expect(visitor.getByTitle("Account")).toBeVisible();
     await expect(page.getByText("Only the relay's operator can make it public.")).toBeVisible();
     await expect(access.getByRole("option", { name: "Public" })).toBeDisabled();
     await access.selectOption("closed");
     await page.getByLabel("Members' agents").selectOption("refuse");
     await button(page, "Save access").click();
     await expect.poll(stored).toMatchObject({ access: "closed", agents: "refuse" });
-    await stranger.reload();
-    await expect(stranger.getByText("You are not a member of this community.")).toBeVisible();
+    await visitor.reload();
+    await expect(visitor.getByText("You are not a member of this community.")).toBeVisible();
   });
 
   await test.step("shortening retention is confirmed first", async () => {

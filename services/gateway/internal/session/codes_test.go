@@ -84,7 +84,8 @@ func TestErrorCodes_AreSentOnlyOnRequest(t *testing.T) {
 				dialRaw(t, gw, protocols).authenticate(time.Now().Add(-time.Hour)))
 
 			c := dialRaw(t, gw, protocols)
-			require.Equal(t, `["CLOSED","s","auth-required: not authenticated"`+end("unauthorized"), c.exchange(`["REQ","s",{}]`))
+			require.Equal(t, `["CLOSED","s","auth-required: not authenticated"`+end("unauthorized"),
+				c.exchange(`["REQ","s",{}]`))
 			require.Equal(t, `true,""]`, c.authenticate(time.Now()))
 
 			for want, verdict := range map[string]*ingestv1.Verdict{

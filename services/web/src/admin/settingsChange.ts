@@ -21,7 +21,7 @@ export function confirmationOf(current: Settings, { access, retention_days: days
         "Anyone will be able to sign in without an invite, see people's profiles, and read and post in open channels, including their history.",
       current.access === "closed" &&
         current.downloads === "auto" &&
-        "Anyone with a link will be able to download their files.",
+        "Anyone with a link will be able to download the files in those channels.",
       "Private channels and direct messages stay private.",
     ];
     return {

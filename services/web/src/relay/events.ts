@@ -23,7 +23,6 @@ export const Kind = {
   AddMember: 9030,
   RemoveMember: 9031,
   ChangeRole: 9032,
-  EditCommunity: 9033,
   ArchiveIdentity: 9035,
   RevokeAgent: 9037,
   Ban: 9040,
