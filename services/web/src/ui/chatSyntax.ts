@@ -25,6 +25,15 @@ function matchStart(pattern: RegExp, source: string): string | undefined {
   return pattern.exec(source)?.[0];
 }
 
+/**
+ * Returns a tokenizer that finds a token without parsing its content. The content of a rejected token
+ * is parsed again as text, which would take exponential time if such tokens are nested.
+ */
+function shallow(tokenizer: Tokenizer): Tokenizer {
+  const lexer = Object.create(tokenizer.lexer, { inlineTokens: { value: () => [] } });
+  return Object.create(tokenizer, { lexer: { value: lexer } });
+}
+
 /** Overrides marked's tokenizers. Returning undefined rejects the syntax, and false accepts the default. */
 export const chatTokenizer: TokenizerObject = {
   heading: never,
@@ -50,13 +59,13 @@ export const chatTokenizer: TokenizerObject = {
     if (!/^[*_]/.test(source) || nameOrGlob.test(source)) return;
     const before = masked[masked.length - source.length - 1] ?? "";
     if (joinsBefore.test(before) || /[A-Za-z0-9]/.test(previous ?? "")) return;
-    const token = standard.emStrong.call(this, source, masked, previous);
-    return token && !joinsAfter.test(source.slice(token.raw.length)) ? token : undefined;
+    const token = standard.emStrong.call(shallow(this), source, masked, previous);
+    return token && !joinsAfter.test(source.slice(token.raw.length)) ? false : undefined;
   },
   del: (source) => (source.startsWith("~~") ? false : undefined),
   link(source) {
-    const token = standard.link.call(this, source);
-    return token && linkTarget.test(token.href) ? token : undefined;
+    const token = /^!?\[/.test(source) && standard.link.call(shallow(this), source);
+    return token && linkTarget.test(token.href) ? false : undefined;
   },
   autolink: (source) => (linkTarget.test(source.slice(1, 10)) ? false : undefined),
 };

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Lexer } from "marked";
 import { codeBlock, endsInCodeBlock, findReferences, longestFirst, toHtml } from "./markup";
 
 const references = ["@Sam", "@Sam Lee", "@*(", "#dev"].map((source) => ({ source })).sort(longestFirst);
@@ -79,4 +80,13 @@ test("the chat syntax formats what the toolbar writes", () => {
 
 test("Markdown from programs keeps its headings and escapes", () => {
   assert.equal(toHtml("# a\n__b__ \\*", []).html, "<h1>a</h1>\n<p><strong>b</strong> *</p>\n");
+});
+
+test("the chat syntax does not parse the inside of markup that it rejects", (t) => {
+  const parses = t.mock.method(Lexer.prototype, "inlineTokens");
+  for (const text of [`${"*a ".repeat(12)}${"a*/ ".repeat(12)}`, `${"[".repeat(12)}a${"](b)".repeat(12)}`]) {
+    parses.mock.resetCalls();
+    toHtml(text, [], "chat");
+    assert.equal(parses.mock.callCount(), 1, text);
+  }
 });
