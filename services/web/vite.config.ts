@@ -20,7 +20,7 @@ export default defineConfig({
     outDir: "../gateway/internal/webapp/dist/app",
     emptyOutDir: true,
     assetsInlineLimit: 0,
-    chunkSizeWarningLimit: 800,
+    chunkSizeWarningLimit: 880, // about 290 KB gzipped; a test limits the first screen to 300 KB
     rolldownOptions: { checks: { moduleLevelDirective: false, pluginTimings: false } }, // "use client" is for servers
     license: { fileName: "assets/licenses.txt" },
   },

@@ -1,5 +1,12 @@
 import { randomUUID } from "node:crypto";
-import { type BrowserContext, test as base, expect, type Locator, type Page } from "@playwright/test";
+import {
+  type BrowserContext,
+  type BrowserContextOptions,
+  test as base,
+  expect,
+  type Locator,
+  type Page,
+} from "@playwright/test";
 import { bytesToHex } from "nostr-tools/utils";
 import { Client } from "../demo/client";
 import { cluster, operatorSecret } from "./cluster";
@@ -9,7 +16,7 @@ interface Fixtures {
   /** The owner of a new, closed community. */
   owner: Client;
   /** Opens a blank page in a new browser profile. Uncaught errors and CSP violations fail the test. */
-  newPage(): Promise<Page>;
+  newPage(options?: BrowserContextOptions): Promise<Page>;
 }
 
 const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
@@ -32,8 +39,8 @@ export const test = base.extend<Fixtures>({
   newPage: async ({ browser }, use) => {
     const contexts: BrowserContext[] = [];
     const problems: string[] = [];
-    await use(async () => {
-      const context = await browser.newContext();
+    await use(async (options) => {
+      const context = await browser.newContext(options);
       contexts.push(context);
       context.on("weberror", (event) => problems.push(String(event.error().stack)));
       context.on(
@@ -71,14 +78,18 @@ export async function say(scope: Scope, text: string) {
   await composer(scope).press("Enter");
 }
 
-/** Clicks a button in a message's toolbar. */
+const inMenu = ["Copy link", "Mark unread", "Pin", "Unpin", "Report", "Delete"];
+
+/** Chooses an action from a message's toolbar or from its menu. */
 export async function act(target: Locator, name: string) {
+  const trigger = button(target, inMenu.includes(name) ? "More actions" : name);
   // A list ignores the pointer while it scrolls.
   await expect(async () => {
     await target.hover();
-    await button(target, name).click({ trial: true, timeout: 2000 });
+    await trigger.click({ trial: true, timeout: 2000 });
   }).toPass({ timeout: 30_000 });
-  await button(target, name).click();
+  if (inMenu.includes(name)) await chooseFromMenu(trigger, name);
+  else await trigger.click();
 }
 
 export async function chooseFromMenu(trigger: Locator, name: string) {

@@ -1,5 +1,6 @@
 import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
+import { check } from "./check";
 import { button, composer, link, message, openAs, say, test } from "./fixtures";
 
 const general = { h: "general" };
@@ -63,6 +64,16 @@ test("text stays as typed, and the messages are one tab stop", async ({ owner, n
     await expect(message(page, "config").locator(".markdown")).toHaveJSProperty("innerText", text);
     await owner.publish(Kind.Message, general, "# Report");
     await expect(page.getByRole("heading", { name: "Report" })).toBeVisible();
+  });
+
+  await test.step("the keyboard opens a message's menu", async () => {
+    await composer(page).press("Shift+Tab");
+    await keyboard.press("End");
+    await expect(message(page, "Report")).toBeFocused();
+    await button(message(page, "Report"), "More actions").press("Enter");
+    await check(page, "message-menu", "Copy link");
+    await keyboard.press("Escape");
+    await expect(button(message(page, "Report"), "More actions")).toBeFocused();
   });
 
   await test.step("a shortcut opens the next unread channel", async () => {

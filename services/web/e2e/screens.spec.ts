@@ -1,10 +1,7 @@
-// Checks every screen with axe. By default, the screens rotate through the variants. With
-// SCREENSHOTS=dir, each screen is checked in all variants and saved as an image.
-
-import AxeBuilder from "@axe-core/playwright";
-import { expect, type Page } from "@playwright/test";
+import { expect } from "@playwright/test";
 import { seed } from "../demo/seed";
 import { Kind } from "../src/relay/events";
+import { check } from "./check";
 import {
   act,
   button,
@@ -17,48 +14,6 @@ import {
   submitDialog,
   test,
 } from "./fixtures";
-
-const desktop = { width: 1360, height: 820 };
-const variants = [
-  { name: "light", colorScheme: "light", viewport: desktop },
-  { name: "dark", colorScheme: "dark", viewport: desktop },
-  { name: "phone", colorScheme: "light", viewport: { width: 390, height: 820 } },
-] as const;
-
-const directory = process.env.SCREENSHOTS;
-let screens = 0;
-
-/** Waits for readyText, and then checks the screen. */
-async function check(page: Page, screen: string, readyText: string) {
-  screens++;
-  for (const { name, colorScheme, viewport } of variants.filter(
-    (_, i) => directory || i === screens % variants.length,
-  )) {
-    await page.setViewportSize(viewport);
-    await page.emulateMedia({ colorScheme });
-    await expect(page.locator("html")).toHaveAttribute("data-mantine-color-scheme", colorScheme);
-    await expect(page.getByText(readyText).first()).toBeVisible();
-    await page.evaluate(() =>
-      Promise.allSettled(
-        document
-          .getAnimations()
-          .filter((a) => a instanceof CSSTransition)
-          .map((a) => a.finished),
-      ),
-    );
-    const { violations } = await new AxeBuilder({ page })
-      .setLegacyMode()
-      .options({ resultTypes: ["violations"], preload: false })
-      .analyze();
-    const serious = violations
-      .filter(({ impact }) => impact === "serious" || impact === "critical")
-      .flatMap(({ nodes }) => nodes.map(({ html, failureSummary }) => `${html}: ${failureSummary}`));
-    expect.soft(serious, `${screen} (${name})`).toEqual([]);
-    expect.soft(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(viewport.width);
-    if (directory) await page.screenshot({ path: `${directory}/${screen}-${name}.png` });
-  }
-  await page.setViewportSize(desktop);
-}
 
 test("the sign-up screens are accessible", async ({ owner, newPage }) => {
   const page = await newPage();

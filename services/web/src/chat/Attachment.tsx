@@ -1,18 +1,22 @@
-import { Box, Group, Image, Loader, Text, UnstyledButton } from "@mantine/core";
+import { Box, Group, Loader, Text, UnstyledButton } from "@mantine/core";
 import { modals } from "@mantine/modals";
 import { Download, FileText, Film, Music, Play } from "lucide-react";
 import { type PropsWithChildren, type ReactNode, useEffect, useState } from "react";
-import { type Attachment, download, isPlayable, isRasterImage, saveFile, useImage } from "../relay/media";
+import { thumbnailOf, useBlob, useImage } from "../relay/blobs";
+import { isTransient } from "../relay/http";
+import { type Attachment, isPlayable, isRasterImage, nameOf, saveFile } from "../relay/media";
 import { IconButton, showError } from "../ui/actions";
 import { formatBytes } from "../ui/format";
+import { ImageViewer } from "./ImageViewer";
 
-/** Larger images are offered as downloads. */
+/** Smaller images are their own preview, which keeps them sharp, animated and transparent. */
+const maxOriginalBytes = 100_000;
+/** Larger images without a thumbnail are offered as downloads. */
 const maxInlineBytes = 10 << 20;
 /** Larger audio and video files are offered as downloads. */
 const maxPlayableBytes = 200 << 20;
+const previewWidth = 320;
 const previewHeight = 220;
-
-const nameOf = (file: Attachment) => file.filename ?? "Attachment";
 
 /** Removes the links to attachments at the ends of lines, which NIP-92 requires in the text. */
 export function withoutAttachmentLinks(text: string, files: Attachment[]): string {
@@ -31,22 +35,48 @@ export function withoutAttachmentLinks(text: string, files: Attachment[]): strin
 export const withAttachmentLinks = (text: string, files: Attachment[]) =>
   [text, ...files.map(({ url }) => url)].join("\n").trim();
 
-export function AttachmentView({ file }: { file: Attachment }) {
+/** Returns the size of a preview. Reserving it keeps the list from jumping when the image arrives. */
+function previewSize({ dim = "" }: Attachment) {
+  const [width = 0, height = 0] = dim.split("x").map(Number);
+  if (!(width > 0 && height > 0)) return { width: previewWidth, height: previewHeight };
+  const scale = Math.min(1, previewWidth / width, previewHeight / height);
+  return { width: width * scale, aspectRatio: Math.max(width / height, 0.25) };
+}
+
+/** Loads the smallest image that can stand for a file. Not every client lists the thumbnail in the tag. */
+function usePreview(file: Attachment) {
+  const size = Number(file.size);
+  const isImage = isRasterImage(file.m);
+  const isSmall = size <= maxOriginalBytes;
+  const thumbnail = useImage(isImage && !isSmall ? thumbnailOf(file.x) : undefined);
+  const isMissing = ({ error }: { error?: unknown }) => Boolean(error) && !isTransient(error);
+  const needsOriginal = isSmall || isMissing(thumbnail);
+  const original = useImage(isImage && needsOriginal && size <= maxInlineBytes ? file.x : undefined);
+  const unavailable = !isImage || isMissing(original) || (needsOriginal && !(size <= maxInlineBytes));
+  return { url: thumbnail.data ?? original.data, unavailable };
+}
+
+/** Shows one of the files of a message. siblings lists all of them. */
+export function AttachmentView({ file, siblings }: { file: Attachment; siblings: Attachment[] }) {
   const name = nameOf(file);
-  const inline = isRasterImage(file.m) && Number(file.size) <= maxInlineBytes;
-  const image = useImage(inline ? file.x : undefined);
-  if (inline && !image.error) {
-    // Reserving the space keeps the list from jumping when the image arrives.
-    const height = Math.min(Number(file.dim?.split("x")[1]) || previewHeight, previewHeight);
-    const enlarge = () =>
+  const preview = usePreview(file);
+  if (!preview.unavailable) {
+    const images = siblings.filter(({ m }) => isRasterImage(m));
+    const view = () =>
       modals.open({
-        title: name,
-        size: "auto",
-        children: <Image src={image.data} alt={name} mah="75dvh" fit="contain" />,
+        title: "Image viewer",
+        fullScreen: true,
+        radius: 0,
+        children: <ImageViewer images={images} start={images.indexOf(file)} />,
       });
     return (
-      <UnstyledButton className="image-preview" h={height} aria-label={`View ${name}`} onClick={enlarge}>
-        {image.data && <img src={image.data} alt={name} />}
+      <UnstyledButton
+        className="image-preview"
+        style={previewSize(file)}
+        aria-label={`View ${name}`}
+        onClick={view}
+      >
+        {preview.url && <img src={preview.url} alt={name} />}
       </UnstyledButton>
     );
   }
@@ -89,16 +119,12 @@ function FileCard({ file, icon, label, onClick, children }: FileCardProps) {
 /** A media element cannot authenticate, so the whole file is downloaded when the user asks for it. */
 function Player({ file }: { file: Attachment }) {
   const [state, setState] = useState<"idle" | "started" | "unsupported">("idle");
-  const [url, setUrl] = useState<string>();
+  const { url, error } = useBlob(state === "started" ? file.x : undefined);
   useEffect(() => {
-    if (state !== "started") return;
-    const pending = download(file.x);
-    pending.then(setUrl, (error) => {
-      showError(error);
-      setState("idle");
-    });
-    return () => void pending.then(URL.revokeObjectURL, () => {});
-  }, [state, file.x]);
+    if (!error) return;
+    showError(error);
+    setState("idle");
+  }, [error]);
 
   const name = nameOf(file);
   const isVideo = file.m?.startsWith("video/");

@@ -1,6 +1,6 @@
 import { ActionIcon, Text, TextInput } from "@mantine/core";
 import { SendHorizontal } from "lucide-react";
-import { type KeyboardEvent, useRef } from "react";
+import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { Kind, threadRoot } from "../relay/events";
 import { imetaTag } from "../relay/media";
@@ -34,19 +34,28 @@ function kindFor({ channel, thread }: ComposerProps): number {
 export function Composer({ channel, thread }: ComposerProps) {
   const input = useRef<HTMLTextAreaElement>(null);
   const typingSentAt = useRef(0);
-  const [draft, update] = useDraft(thread ?? channel.id);
+  const draftId = thread ?? channel.id;
+  const [draft, update] = useDraft(draftId);
   const mentions = useMentions(channel, draft, "chat");
-  const uploads = useUploads(input, draft, update);
+  // A ref, because a failure must take effect before the render in which its upload is gone.
+  const sendAfterUploads = useRef(false);
+  const [waiting, setWaiting] = useState(false);
+  const wait = (value: boolean) => {
+    sendAfterUploads.current = value;
+    setWaiting(value);
+  };
+  const uploads = useUploads({ input, draftId, draft, update, onIncomplete: () => wait(false) });
   const channelLabel = useChannelLabel(channel.id);
   const kind = kindFor({ channel, thread });
   const isPost = kind === Kind.ForumPost;
   const label = isPost ? `Start a discussion in ${channelLabel}` : `Message ${channelLabel}`;
   const threadTags = thread ? [["e", thread, "", "reply"]] : [];
   const content = withAttachmentLinks(withTitle(draft.title, draft.text), draft.files);
-  const canSend = content !== "" && !uploads.busy;
+  const canSend = content !== "" || uploads.busy;
 
   const send = async () => {
-    if (!canSend) return;
+    wait(uploads.busy);
+    if (!canSend || uploads.busy) return;
     if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
     update(() => emptyDraft);
@@ -70,6 +79,10 @@ export function Composer({ channel, thread }: ComposerProps) {
       showError(error);
     }
   };
+
+  useEffect(() => {
+    if (sendAfterUploads.current && !uploads.busy) void send();
+  });
 
   const announceTyping = () => {
     if (!isOnline() || Math.abs(Date.now() - typingSentAt.current) < typingTimeoutMs / 2) return;
@@ -129,6 +142,11 @@ export function Composer({ channel, thread }: ComposerProps) {
           <>
             {title}
             {uploads.list}
+            {waiting && (
+              <Text size="xs" c="dimmed" px={4} role="status">
+                This message will be sent when its files are uploaded. Keep the channel open.
+              </Text>
+            )}
           </>
         }
         tools={uploads.button}

@@ -1,6 +1,6 @@
 import "./message.css";
 import { Button, Group, Text, UnstyledButton } from "@mantine/core";
-import { memo } from "react";
+import { memo, useState } from "react";
 import { Link } from "wouter";
 import { openProfile } from "../account/profile";
 import { type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
@@ -19,10 +19,11 @@ import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
 import { Diff } from "./Diff";
 import { splitTitle, Votes } from "./ForumPost";
-import { MessageActions } from "./MessageActions";
+import { MessageToolbar, openMessageSheet } from "./MessageActions";
 import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEditor";
 import { Reactions } from "./Reactions";
 import { RichText, syntaxOf, useTagged } from "./RichText";
+import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
 
 interface MessageProps {
@@ -53,6 +54,10 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   const grouped = continued && !isPost;
   const key = editKey(event, inThread);
   const editing = useIsEditing(key);
+  const hasActions = !unsent && !isApproval && !editing;
+  const longPress = useLongPress(() => openMessageSheet({ message: event, channel, inThread }));
+  // A tap also counts as hovering, and would press a button of the toolbar that it reveals.
+  const [pointer, setPointer] = useState<string>();
   const replies = !inThread && (summary || isPost) && <ThreadLink root={event} summary={summary} />;
   const content = isApproval ? (
     <ApprovalCard request={event} />
@@ -67,6 +72,9 @@ export const Message = memo(function Message({ event, channel, inThread, continu
       data-post={isCard}
       data-mentioned={!fromRelay && mentioned}
       data-edit-key={isEditable(event) ? key : undefined}
+      data-pointer={pointer}
+      onPointerOver={({ pointerType }) => setPointer(pointerType)}
+      {...(hasActions && longPress)}
     >
       <div>
         {grouped ? (
@@ -110,8 +118,8 @@ export const Message = memo(function Message({ event, channel, inThread, continu
         )}
         {unsent && <DeliveryState event={event} />}
       </div>
-      {!unsent && !isApproval && !editing && (
-        <MessageActions message={event} reactions={reactions} channel={channel} inThread={inThread} />
+      {hasActions && (
+        <MessageToolbar message={event} reactions={reactions} channel={channel} inThread={inThread} />
       )}
     </article>
   );
@@ -150,7 +158,7 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
       {files.length > 0 && (
         <Group gap="xs" mt={6} align="start">
           {files.map((file) => (
-            <AttachmentView key={file.x} file={file} />
+            <AttachmentView key={file.x} file={file} siblings={files} />
           ))}
         </Group>
       )}

@@ -1,16 +1,39 @@
-import { NativeSelect, Textarea } from "@mantine/core";
-import { Flag, MessageSquareReply, Pencil, Trash2 } from "lucide-react";
+import { Menu, NativeSelect, Text, Textarea, UnstyledButton } from "@mantine/core";
+import { modals } from "@mantine/modals";
+import {
+  ArrowLeft,
+  Copy,
+  Ellipsis,
+  Flag,
+  Link2,
+  type LucideIcon,
+  MessageSquareDot,
+  MessageSquareReply,
+  Pencil,
+  SmilePlus,
+  Trash2,
+} from "lucide-react";
+import { useState } from "react";
 import { navigate } from "wouter/use-hash-location";
 import { type Event, Kind, tagValue, threadRoot } from "../relay/events";
+import { relayUrl } from "../relay/http";
+import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
-import { type Channel, channelPath, useManages } from "../state/channels";
-import { IconButton, openForm, showSuccess } from "../ui/actions";
+import { type Channel, channelPath, hasJoined, useManages } from "../state/channels";
+import { messagePath } from "../state/links";
+import { useAnnotations } from "../state/messages";
+import { scopeOf } from "../state/timeline";
+import { markUnread } from "../state/unread";
+import { CopyField, IconButton, openDialog, openForm, showSuccess } from "../ui/actions";
 import { humanize } from "../ui/format";
+import { Name } from "../ui/people";
+import { withoutAttachmentLinks } from "./Attachment";
+import { EmojiButton } from "./EmojiButton";
+import { EmojiPicker } from "./EmojiPicker";
 import { editKey, isEditable, startEditing } from "./MessageEditor";
-import { PinButton } from "./Pins";
-import { ReactionPicker } from "./Reactions";
-import { ReadActions } from "./ReadActions";
+import { usePinAction } from "./Pins";
+import { QuickReactions, toggleReaction } from "./Reactions";
 
 /** The report types of NIP-56. */
 const reportTypes = ["spam", "profanity", "impersonation", "malware", "nudity", "illegal", "other"];
@@ -59,31 +82,147 @@ function openReport(message: Event) {
   });
 }
 
+async function copy(what: string, value: string) {
+  try {
+    await navigator.clipboard.writeText(value);
+    showSuccess(`${what} copied.`);
+  } catch {
+    openDialog("Copy", <CopyField label={what} value={value} />); // plain HTTP has no clipboard
+  }
+}
+
+interface Action {
+  label: string;
+  icon: LucideIcon;
+  run(): unknown;
+}
+
 interface ActionsProps {
   message: Event;
-  reactions: Event[];
   channel: Channel;
   inThread: boolean;
 }
 
-/** The toolbar that appears when a message is hovered, tapped or focused. */
-export function MessageActions({ message, reactions, channel, inThread }: ActionsProps) {
+/** Returns what the user can do with a message. The weighty actions affect other people. */
+function useActions({ message, channel, inThread }: ActionsProps) {
   const mine = message.pubkey === me();
   const manages = useManages(channel);
+  const pin = usePinAction(channel, message.id);
   const openThread = () => navigate(channelPath(channel.id, threadRoot(message) ?? message.id));
+  const offered = (...actions: (Action | false | undefined)[]) => actions.filter((action) => !!action);
+  return {
+    frequent: offered(
+      !inThread && { label: "Reply in thread", icon: MessageSquareReply, run: openThread },
+      isEditable(message) && {
+        label: "Edit",
+        icon: Pencil,
+        run: () => startEditing(editKey(message, inThread)),
+      },
+    ),
+    personal: offered(
+      { label: "Copy link", icon: Link2, run: () => copy("Link", relayUrl(`#${messagePath(message.id)}`)) },
+      !mine &&
+        hasJoined(channel) && {
+          label: "Mark unread",
+          icon: MessageSquareDot,
+          run: () => markUnread(scopeOf(message), message.id),
+        },
+    ),
+    weighty: offered(
+      pin,
+      !mine && { label: "Report", icon: Flag, run: () => openReport(message) },
+      (mine || manages) && { label: "Delete", icon: Trash2, run: () => confirmDelete(message) },
+    ),
+  };
+}
+
+/** The toolbar that appears when a message is under the mouse or has the keyboard focus. */
+export function MessageToolbar(props: ActionsProps & { reactions: Event[] }) {
+  const { frequent, personal, weighty } = useActions(props);
+  const react = (emoji: string) => toggleReaction(props, emoji);
+  const item = ({ label, icon: Icon, run }: Action) => (
+    <Menu.Item key={label} leftSection={<Icon />} onClick={run}>
+      {label}
+    </Menu.Item>
+  );
   return (
     <div className="message-actions">
-      <ReactionPicker message={message} reactions={reactions} />
-      {!inThread && <IconButton icon={MessageSquareReply} label="Reply in thread" onClick={openThread} />}
-      <PinButton channel={channel} id={message.id} />
-      {isEditable(message) && (
-        <IconButton icon={Pencil} label="Edit" onClick={() => startEditing(editKey(message, inThread))} />
-      )}
-      <ReadActions message={message} channel={channel} />
-      {!mine && <IconButton icon={Flag} label="Report" onClick={() => openReport(message)} />}
-      {(mine || manages) && (
-        <IconButton icon={Trash2} label="Delete" onClick={() => confirmDelete(message)} />
-      )}
+      <QuickReactions count={3} onPick={react} />
+      <EmojiButton icon={SmilePlus} label="Add reaction" onPick={react} />
+      {frequent.map(({ label, icon, run }) => (
+        <IconButton key={label} icon={icon} label={label} onClick={run} />
+      ))}
+      <Menu>
+        <Menu.Target>
+          <IconButton icon={Ellipsis} label="More actions" />
+        </Menu.Target>
+        <Menu.Dropdown>
+          {personal.map(item)}
+          <Menu.Divider />
+          {weighty.map(item)}
+        </Menu.Dropdown>
+      </Menu>
     </div>
+  );
+}
+
+const sheetId = "message-sheet";
+
+/** Opens a message's actions at the bottom of the screen, for touch. */
+export function openMessageSheet(props: ActionsProps) {
+  modals.open({
+    modalId: sheetId,
+    title: "Message actions",
+    classNames: { inner: "sheet" },
+    transitionProps: { transition: "slide-up" },
+    returnFocus: false, // Edit moves the focus
+    children: <Sheet {...props} />,
+  });
+}
+
+function Sheet(props: ActionsProps) {
+  const { message, channel } = props;
+  const [level, setLevel] = useState<"first" | "more" | "emoji">("first");
+  const { frequent, personal, weighty } = useActions(props);
+  const annotations = useAnnotations(channel.id, message.id);
+  const { content } = annotations.findLast(({ kind }) => kind === Kind.Edit) ?? message;
+  const reactions = annotations.filter(({ kind }) => kind === Kind.Reaction);
+  const finish = (action: () => unknown) => {
+    modals.close(sheetId);
+    action();
+  };
+  const react = (emoji: string) => finish(() => toggleReaction({ message, reactions }, emoji));
+  const row = ({ label, icon: Icon, run }: Action) => (
+    <UnstyledButton key={label} className="sheet-action" onClick={run}>
+      <Icon />
+      {label}
+    </UnstyledButton>
+  );
+  const closingRow = (action: Action) => row({ ...action, run: () => finish(action.run) });
+  // A long press opens the sheet, so it cannot also select text.
+  const copyText = { label: "Copy text", icon: Copy, run: () => copy("Text", content) };
+  if (level === "emoji") return <EmojiPicker onPick={react} />;
+  return (
+    <>
+      <Text c="dimmed" mb="xs" dir="auto" truncate>
+        <Name pubkey={message.pubkey} />:{" "}
+        {withoutAttachmentLinks(content, attachmentsOf(message)).slice(0, 200)}
+      </Text>
+      {level === "first" ? (
+        <>
+          <div className="sheet-reactions">
+            <QuickReactions count={5} onPick={react} />
+            <IconButton icon={SmilePlus} label="Add reaction" onClick={() => setLevel("emoji")} />
+          </div>
+          {[...frequent, copyText, ...personal].map(closingRow)}
+          {row({ label: "More actions", icon: Ellipsis, run: () => setLevel("more") })}
+        </>
+      ) : (
+        <>
+          {weighty.map(closingRow)}
+          {row({ label: "Back", icon: ArrowLeft, run: () => setLevel("first") })}
+        </>
+      )}
+    </>
   );
 }

@@ -11,16 +11,19 @@ async function setPinned(channel: Channel, id: string, pinned: boolean) {
   await changeChannel(Kind.UpdatePins, ["h", channel.id], ...(pinned ? [["e", id], ...others] : others));
 }
 
-/** Pins or unpins the event with the ID or address. Users who cannot pin do not see it. */
-export function PinButton({ channel, id }: { channel: Channel; id: string }) {
+/** Returns the action that pins or unpins the event with the ID or address, if the user may. */
+export function usePinAction(channel: Channel, id: string) {
   const mayPin = useManages(channel) || channel.type === "direct";
   const pinned = channel.pins.some(([, value]) => value === id);
-  if (!mayPin || (channel.archived && !pinned)) return null;
-  return (
-    <IconButton
-      icon={pinned ? PinOff : Pin}
-      label={pinned ? "Unpin" : "Pin"}
-      onClick={() => setPinned(channel, id, !pinned).catch(showError)}
-    />
-  );
+  if (!mayPin || (channel.archived && !pinned)) return undefined;
+  return {
+    icon: pinned ? PinOff : Pin,
+    label: pinned ? "Unpin" : "Pin",
+    run: () => setPinned(channel, id, !pinned).catch(showError),
+  };
+}
+
+export function PinButton({ channel, id }: { channel: Channel; id: string }) {
+  const action = usePinAction(channel, id);
+  return action && <IconButton icon={action.icon} label={action.label} onClick={action.run} />;
 }

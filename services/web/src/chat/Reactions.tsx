@@ -1,11 +1,11 @@
-import { Group } from "@mantine/core";
-import { SmilePlus } from "lucide-react";
+import { ActionIcon, Group } from "@mantine/core";
 import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
-import { EmojiButton } from "./EmojiButton";
+
+const quickReactions = ["👍", "✅", "👀", "🎉", "❤️"];
 
 interface ReactionProps {
   message: Event;
@@ -15,7 +15,8 @@ interface ReactionProps {
 /** NIP-25 writes a like as "+" or "", and a dislike as "-". */
 const emojiOf = ({ content }: Event) => content.replace(/^\+?$/, "👍").replace(/^-$/, "👎");
 
-function toggle({ message, reactions }: ReactionProps, emoji: string) {
+/** Adds the user's reaction, or removes it. */
+export function toggleReaction({ message, reactions }: ReactionProps, emoji: string) {
   const channel = ["h", tagValue(message, "h")];
   const mine = reactions.find((reaction) => reaction.pubkey === me() && emojiOf(reaction) === emoji);
   if (mine) publish(Kind.Deletion, [channel, ["e", mine.id]]).catch(showError);
@@ -31,7 +32,7 @@ export function Reactions(props: ReactionProps) {
           key={emoji}
           emoji={emoji}
           pubkeys={events.map(({ pubkey }) => pubkey)}
-          onClick={() => toggle(props, emoji)}
+          onClick={() => toggleReaction(props, emoji)}
         />
       ))}
     </Group>
@@ -53,6 +54,11 @@ function Chip({ emoji, pubkeys, onClick }: { emoji: string; pubkeys: string[]; o
   );
 }
 
-export const ReactionPicker = (props: ReactionProps) => (
-  <EmojiButton icon={SmilePlus} label="Add reaction" onPick={(emoji) => toggle(props, emoji)} />
-);
+/** Buttons for the most common reactions. CSS draws the emoji, so that copied text does not include them. */
+export function QuickReactions({ count, onPick }: { count: number; onPick(emoji: string): void }) {
+  return quickReactions.slice(0, count).map((emoji) => (
+    <ActionIcon key={emoji} c="inherit" aria-label={`React with ${emoji}`} onClick={() => onPick(emoji)}>
+      <span data-emoji={emoji} />
+    </ActionIcon>
+  ));
+}

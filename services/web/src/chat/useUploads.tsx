@@ -1,11 +1,42 @@
-import { CloseButton, FileButton, Group, Loader, Text } from "@mantine/core";
+import { CloseButton, FileButton, Group, Progress, Text } from "@mantine/core";
 import { FileText, Paperclip } from "lucide-react";
-import { type ClipboardEvent, type RefObject, useEffect, useEffectEvent, useRef, useState } from "react";
-import { type Attachment, isRasterImage, upload, useImage } from "../relay/media";
+import { type ClipboardEvent, type RefObject, useEffect, useEffectEvent, useRef } from "react";
+import { create } from "zustand";
+import { thumbnailOf, useImage } from "../relay/blobs";
+import { type Attachment, upload } from "../relay/media";
 import { IconButton, showError, showWarning } from "../ui/actions";
+import { describeError } from "../ui/format";
 import type { Draft, UpdateDraft } from "./useDraft";
 
 const paneSelector = "section:has(.composer)";
+
+interface Transfer {
+  id: number;
+  /** The ID of the draft that receives the file. */
+  draft: string;
+  file: File;
+  /** From 0 to 1. */
+  progress: number;
+  controller: AbortController;
+}
+
+/** The unfinished uploads. They continue while the user is in another channel. */
+const useTransfers = create<Transfer[]>(() => []);
+let lastId = 0;
+
+const changeTransfers = (change: (all: Transfer[]) => Transfer[]) => useTransfers.setState(change, true);
+
+const removeTransfer = ({ id }: Transfer) => changeTransfers((all) => all.filter((other) => other.id !== id));
+
+/** Returns the stored file, or undefined if the upload failed or was canceled. */
+function run({ id, file, controller: { signal } }: Transfer) {
+  const onProgress = (progress: number) =>
+    changeTransfers((all) => all.map((other) => (other.id === id ? { ...other, progress } : other)));
+  return upload(file, { warn: showWarning, onProgress, signal }).catch((error) => {
+    if (!signal.aborted) showError(`${file.name}: ${describeError(error)}`);
+    return undefined;
+  });
+}
 
 /** Passes on the files that are dropped on input's pane. The last pane also takes those dropped elsewhere. */
 function useDrop(input: RefObject<HTMLElement | null>, onFiles: (files: File[]) => void) {
@@ -27,20 +58,42 @@ function useDrop(input: RefObject<HTMLElement | null>, onFiles: (files: File[]) 
   }, []);
 }
 
+interface Options {
+  input: RefObject<HTMLElement | null>;
+  draftId: string;
+  draft: Draft;
+  update: UpdateDraft;
+  /** Called when an upload fails or is canceled. */
+  onIncomplete(): void;
+}
+
 /** Attaches the files that are chosen, pasted or dropped to a draft. */
-export function useUploads(input: RefObject<HTMLElement | null>, draft: Draft, update: UpdateDraft) {
+export function useUploads({ input, draftId, draft, update, onIncomplete }: Options) {
   const resetButton = useRef<() => void>(null);
-  const [uploads, setUploads] = useState(0);
+  const transfers = useTransfers().filter((transfer) => transfer.draft === draftId);
   const without = (files: Attachment[], file: Attachment) => files.filter(({ x }) => x !== file.x);
 
   const attach = async (files: File[]) => {
     resetButton.current?.();
-    setUploads((count) => count + files.length);
-    for (const file of files) {
-      const uploaded = await upload(file, showWarning).catch(showError);
+    const added = files.map((file) => ({
+      id: ++lastId,
+      draft: draftId,
+      file,
+      progress: 0,
+      controller: new AbortController(),
+    }));
+    changeTransfers((all) => [...all, ...added]);
+    for (const transfer of added) {
+      const uploaded = await run(transfer);
       if (uploaded) update((draft) => ({ files: [...without(draft.files, uploaded), uploaded] }));
-      setUploads((count) => count - 1);
+      else if (!transfer.controller.signal.aborted) onIncomplete();
+      removeTransfer(transfer);
     }
+  };
+  const cancel = (transfer: Transfer) => {
+    onIncomplete();
+    transfer.controller.abort();
+    removeTransfer(transfer);
   };
   useDrop(input, attach);
 
@@ -64,7 +117,7 @@ export function useUploads(input: RefObject<HTMLElement | null>, draft: Draft, u
       {(props) => <IconButton icon={Paperclip} label="Attach files" {...props} />}
     </FileButton>
   );
-  const list = (draft.files.length > 0 || uploads > 0) && (
+  const list = (draft.files.length > 0 || transfers.length > 0) && (
     <Group gap={8} py={6}>
       {draft.files.map((file) => (
         <PendingFile
@@ -73,14 +126,33 @@ export function useUploads(input: RefObject<HTMLElement | null>, draft: Draft, u
           onRemove={() => update(({ files }) => ({ files: without(files, file) }))}
         />
       ))}
-      {uploads > 0 && <Loader size="xs" role="progressbar" aria-label="Uploading" />}
+      {transfers.map((transfer) => (
+        <Uploading key={transfer.id} transfer={transfer} onCancel={() => cancel(transfer)} />
+      ))}
     </Group>
   );
-  return { busy: uploads > 0, button, list, handlePaste };
+  return { busy: transfers.length > 0, button, list, handlePaste };
+}
+
+function Uploading({ transfer: { file, progress }, onCancel }: { transfer: Transfer; onCancel(): void }) {
+  return (
+    <div className="pending-file">
+      <span className="icon-tile">
+        <FileText />
+      </span>
+      <div className="upload-progress">
+        <Text size="xs" truncate>
+          {file.name}
+        </Text>
+        <Progress size="sm" mt={4} value={Math.round(progress * 100)} aria-label={`Uploading ${file.name}`} />
+      </div>
+      <CloseButton aria-label={`Cancel the upload of ${file.name}`} onClick={onCancel} />
+    </div>
+  );
 }
 
 function PendingFile({ file, onRemove }: { file: Attachment; onRemove(): void }) {
-  const image = useImage(isRasterImage(file.m) ? `${file.x}.thumb.jpg` : undefined).data;
+  const image = useImage(file.thumb && thumbnailOf(file.x)).data;
   return (
     <div className="pending-file">
       <span className="icon-tile">{image ? <img src={image} alt="" /> : <FileText />}</span>

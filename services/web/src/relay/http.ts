@@ -29,10 +29,12 @@ export const authorization = (token: Event) => `Nostr ${base64.encode(utf8ToByte
 /** Returns a tag that distinguishes otherwise identical events from the same second. */
 export const nonceTag = () => ["nonce", bytesToHex(randomBytes(8))];
 
+export type Transport = (url: string, init?: RequestInit) => Promise<Response>;
+
 /** Like fetch, but throws an HttpError unless the status is 2xx. */
-export async function request(path: string, init?: RequestInit): Promise<Response> {
+export async function request(path: string, init?: RequestInit, send: Transport = fetch): Promise<Response> {
   const sentAt = Date.now();
-  const response = await fetch(relayUrl(path), init).catch((cause) => {
+  const response = await send(relayUrl(path), init).catch((cause) => {
     throw new Error("The relay cannot be reached.", { cause });
   });
   // A cached response has an old date.

@@ -1,8 +1,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
-import useSWRImmutable from "swr/immutable";
 import { type Event, isHex32, Kind, now, tagsNamed } from "./events";
-import { authorization, request } from "./http";
+import { authorization, request, type Transport } from "./http";
 import { sign } from "./session";
 
 const tokenLifetimeSeconds = 600;
@@ -14,8 +13,12 @@ export interface Attachment {
   m?: string;
   size?: string;
   dim?: string;
+  /** The URL of the thumbnail. Only its presence is used. */
+  thumb?: string;
   filename?: string;
 }
+
+export const nameOf = (file: Attachment) => file.filename ?? "Attachment";
 
 export const imetaTag = (file: Attachment) => [
   "imeta",
@@ -40,16 +43,52 @@ async function token(verb: string, ...tags: string[][]) {
   return authorization(await sign(Kind.MediaAuth, tags, `Authorize ${verb}`));
 }
 
+/** Returns a replacement for fetch, which cannot report how much of a request it has sent. */
+function withProgress(onProgress?: (fraction: number) => void): Transport {
+  return (url, { method = "GET", headers, body, signal } = {}) =>
+    new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const xhr = new XMLHttpRequest();
+      xhr.open(method, url);
+      for (const [name, value] of new Headers(headers)) xhr.setRequestHeader(name, value);
+      xhr.upload.onprogress = ({ loaded, total }) => onProgress?.(loaded / (total || 1));
+      xhr.onload = () => {
+        const date = xhr.getResponseHeader("Date");
+        resolve(
+          new Response(xhr.responseText || null, { status: xhr.status, headers: date ? { date } : {} }),
+        );
+      };
+      xhr.onerror = reject;
+      xhr.onabort = reject;
+      signal?.addEventListener("abort", () => xhr.abort());
+      xhr.send(body as Blob);
+    });
+}
+
+interface UploadOptions {
+  warn?(text: string): void;
+  /** Receives the part of the file that has been sent, from 0 to 1. */
+  onProgress?(fraction: number): void;
+  signal?: AbortSignal;
+}
+
 /**
  * Stores a file, and has the relay remove metadata such as the GPS position. If that is impossible,
  * the upload fails, unless there is a way to warn the user.
  */
-export async function upload(file: File, warn?: (text: string) => void): Promise<Attachment> {
+export async function upload(
+  file: File,
+  { warn, onProgress, signal }: UploadOptions = {},
+): Promise<Attachment> {
   const hash = sha256.create();
-  await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }));
+  await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }), { signal });
   const headers = { Authorization: await token("media", ["x", bytesToHex(hash.digest())]) };
   const path = warn ? "media?fallback=original" : "media";
-  const response = await request(path, { method: "PUT", headers, body: file });
+  const response = await request(
+    path,
+    { method: "PUT", headers, body: file, signal },
+    withProgress(onProgress),
+  );
   const { nip94, url, sha256: x, warning } = await response.json();
   if (warning) warn?.(`${file.name}: ${warning}.`);
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
@@ -58,24 +97,24 @@ export async function upload(file: File, warn?: (text: string) => void): Promise
 let downloadToken = { header: Promise.resolve(""), renewAt: 0 };
 
 /** Downloads a blob and returns an object URL for it, which the caller should revoke. */
-export async function download(name: string): Promise<string> {
+export async function download(name: string, signal?: AbortSignal): Promise<string> {
   if (downloadToken.renewAt <= now()) {
     downloadToken = { header: token("get"), renewAt: now() + tokenLifetimeSeconds / 2 };
     downloadToken.header.catch(() => {
       downloadToken.renewAt = 0;
     });
   }
-  const blob = await (await request(name, { headers: { Authorization: await downloadToken.header } })).blob();
+  const blob = await (
+    await request(name, { headers: { Authorization: await downloadToken.header }, signal })
+  ).blob();
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
   const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
   return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));
 }
 
-/** Loads an image by its blob name. A plain img element could not authenticate. */
-export const useImage = (name?: string) => useSWRImmutable(name, download);
-
-export async function saveFile(file: Attachment) {
-  const href = await download(file.x);
+/** Saves a file on the device. loaded is its object URL, if it has been downloaded already. */
+export async function saveFile(file: Attachment, loaded?: string) {
+  const href = loaded ?? (await download(file.x));
   Object.assign(document.createElement("a"), { href, download: file.filename ?? file.x }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  if (!loaded) setTimeout(() => URL.revokeObjectURL(href), 60_000);
 }

@@ -100,7 +100,7 @@ export async function signIn(credentials: Credentials, pendingName?: string) {
   useSession.setState({ credentials, pendingName, pubkey: await (await signer).getPublicKey() });
 }
 
-/** Erases the key, drafts and unsent messages from this browser. */
+/** Erases the key, drafts, unsent messages and saved profiles from this browser. */
 export function signOut() {
   localStorage.clear();
   sessionStorage.clear();

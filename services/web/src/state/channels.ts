@@ -217,6 +217,9 @@ export function useChannel(id: string): Channel | undefined {
 /** Reports whether useChannel has yet to find out if the channel is available. */
 export const useChannelLoading = (id: string) => useStore(({ byId }) => !byId.has(id));
 
+/** Reports whether a channel has turned out to be deleted or hidden. */
+export const isUnavailable = (id: string) => useStore.getState().byId.get(id) === null;
+
 const directoryKey = "all channels";
 
 async function fetchDirectory(): Promise<Event[]> {

@@ -85,6 +85,24 @@ export class History {
     await this.#load({ around: row }, replace, row ? () => this.open() : undefined);
   }
 
+  /**
+   * Like open, for a window that has followed the live events while it was off screen. It shows the
+   * rows that it has at once, and makes a request only if they do not include the destination.
+   */
+  async reopen(row?: string): Promise<void> {
+    const { opening, hasNewer } = this.store.getState();
+    if (opening) {
+      const isHeld = row ? this.rows.some(({ id }) => id === row) : !hasNewer;
+      this.#request = undefined;
+      this.#publish({
+        opening: { serial: opening.serial + 1, row: isHeld ? row : undefined },
+        error: undefined,
+      });
+      if (isHeld) return;
+    }
+    await this.open(row);
+  }
+
   loadOlder = () => this.#extend("before");
 
   loadNewer = () => this.#extend("after");

@@ -1,4 +1,4 @@
-// Live events of the watched channels. Only the channels on screen keep any of them.
+// Live events of the watched channels. Only the channels on screen and those in the cache keep any.
 
 import type { Filter } from "nostr-tools/filter";
 import { create } from "zustand";
@@ -7,12 +7,17 @@ import { type Event, Kind, tagValue } from "../relay/events";
 import { me } from "../relay/session";
 import { subscribe } from "../relay/socket";
 import type { History } from "./history";
-import { applyEvents, emptyTimeline, prune, rowKinds, type Timeline } from "./timeline";
+import { applyEvents, emptyTimeline, prune, rowKinds, type Scope, scopeKey, type Timeline } from "./timeline";
 
 export const typingTimeoutMs = 6000;
 
 /** The relay's default limit is 2,048. */
 const maxChannelsPerSubscription = 2000;
+
+/** The number of channels and threads that stay loaded after they have left the screen. */
+const maxCached = 12;
+/** The relay removes some messages without a live event, such as expired ones. */
+const maxCachedMs = 3600_000;
 
 const liveKinds = [
   ...rowKinds,
@@ -39,6 +44,8 @@ interface Feed {
 const emptyFeed: Feed = { timeline: emptyTimeline, epoch: 0, typing: [] };
 const useFeeds = create(() => new Map<string, Feed>());
 const histories = new Set<History>();
+/** The histories that are off screen, oldest first, with the timers that expire them. */
+const cached = new Map<History, number>();
 const eventListeners = new Set<(event: Event) => void>();
 const catchUpListeners = new Set<() => void>();
 const watched = new Set<string>();
@@ -59,7 +66,7 @@ function update(channels: string[], changes: Partial<Feed>) {
 
 const historiesOf = (channel: string) => [...histories].filter(({ scope }) => scope.channel === channel);
 
-/** Records the reactions, edits, summaries and deletions among events, if the channel is on screen. */
+/** Records the reactions, edits, summaries and deletions among events, if the channel is loaded. */
 export function addEvents(channel: string, events: Event[]) {
   const open = historiesOf(channel);
   if (open.length === 0) return;
@@ -67,14 +74,41 @@ export function addEvents(channel: string, events: Event[]) {
   update([channel], { timeline: prune(timeline, () => open.flatMap((history) => history.rows)) });
 }
 
-/** Delivers a channel's live events to history until the returned function is called. */
-export function attach(history: History) {
+function uncache(history: History) {
+  clearTimeout(cached.get(history));
+  cached.delete(history);
+}
+
+function drop(history: History) {
   const { channel } = history.scope;
+  uncache(history);
+  histories.delete(history);
+  if (historiesOf(channel).length === 0) update([channel], { timeline: emptyTimeline });
+}
+
+/** Returns the history of a channel or thread that was on screen recently. It is up to date. */
+export const cachedHistory = (scope: Scope) =>
+  [...cached.keys()].find((history) => scopeKey(history.scope) === scopeKey(scope));
+
+/** Delivers a channel's live events to history. The returned function moves it to the cache. */
+export function attach(history: History) {
   histories.add(history);
+  uncache(history);
+  const duplicate = cachedHistory(history.scope);
+  if (duplicate) drop(duplicate);
+  [...cached.keys()].slice(0, -maxCached).forEach(drop);
   return () => {
-    histories.delete(history);
-    if (historiesOf(channel).length === 0) update([channel], { timeline: emptyTimeline });
+    if (!histories.has(history) || !history.store.getState().opening) return drop(history);
+    cached.set(
+      history,
+      window.setTimeout(() => drop(history), maxCachedMs),
+    );
   };
+}
+
+/** Discards the messages of the channels that match, whether they are on screen or cached. */
+export function forgetHistories(matches: (channel: string) => boolean) {
+  [...histories].filter(({ scope }) => matches(scope.channel)).forEach(drop);
 }
 
 /** Returns the rows that are loaded for a channel or thread on screen, in arrival order. */
@@ -107,13 +141,17 @@ function setTyping(channel: string, keep: (event: Event) => boolean, ...added: E
 }
 
 function receive(event: Event) {
-  // A reaction or deletion can omit its channel. Its target's ID is unique, so a guess is harmless.
-  const channel = tagValue(event, "h") || ([...histories][0]?.scope.channel ?? "");
+  const channel = tagValue(event, "h");
   const byOthers = ({ pubkey }: Event) => pubkey !== event.pubkey;
   if (event.kind !== Kind.Typing) {
     setTyping(channel, byOthers);
-    addEvents(channel, [event]);
-    for (const history of historiesOf(channel)) history.receive(event);
+    // A reaction or deletion can omit its channel. Its target's ID is unique, so all channels can have it.
+    const receivers = channel ? historiesOf(channel) : [...histories];
+    for (const id of new Set(receivers.map(({ scope }) => scope.channel))) addEvents(id, [event]);
+    for (const history of receivers) {
+      history.receive(event);
+      if (cached.has(history)) history.trim(history.rows.at(-1)?.id ?? "");
+    }
     for (const listener of eventListeners) listener(event);
   } else if (event.pubkey !== me() && historiesOf(channel).length > 0) {
     setTyping(channel, byOthers, event);
@@ -122,10 +160,14 @@ function receive(event: Event) {
 }
 
 function follow(channels: string[], ...stored: Filter[]) {
+  const reset = () => {
+    forgetHistories((channel) => channels.includes(channel));
+    update(channels, emptyFeed);
+  };
   subscribe({
     filters: [{ "#h": channels, kinds: liveKinds, limit: 0 }, ...stored],
     onEvent: receive,
-    onGap: () => update(channels, emptyFeed),
+    onGap: reset,
     onStart: () => update(channels, { epoch: ++lastEpoch }),
     onCaughtUp: () => {
       for (const listener of catchUpListeners) listener();
@@ -133,7 +175,7 @@ function follow(channels: string[], ...stored: Filter[]) {
     outlivesChannels: true,
     onRevoked: () => {
       for (const channel of channels) watched.delete(channel);
-      update(channels, emptyFeed);
+      reset();
     },
   });
 }

@@ -1,11 +1,11 @@
 // Connects a History to the relay and to React.
 
-import { useEffect, useMemo, useRef } from "react";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
 import { type Event, Kind, messageKinds, parseObject, tagValue, threadRoot } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
 import { type Anchor, History, type Page } from "./history";
-import { addEvents, attach, feedOf, useFeed } from "./messages";
+import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
 import { deletedBy, isRowOf, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded } from "./unread";
@@ -99,14 +99,22 @@ export function useHistory(channel: string, thread?: string, target?: string) {
   const epoch = useFeed(channel, (feed) => feed.epoch);
   const ready = useUnreadLoaded() && epoch > 0;
   // A new epoch discards the old rows.
-  const history = useMemo(() => createHistory({ channel, thread }), [channel, thread, epoch]);
+  const history = useMemo(
+    () => cachedHistory({ channel, thread }) ?? createHistory({ channel, thread }),
+    [channel, thread, epoch],
+  );
   const opened = useRef<History>(undefined);
   const state = useStore(history.store);
-  useEffect(() => attach(history), [history]);
-  useEffect(() => {
-    if (!ready || (opened.current === history && !target)) return;
+  // A cached history still has the position at which it was last opened, which must not be rendered.
+  const [positioned, setPositioned] = useState<History>();
+  useLayoutEffect(() => attach(history), [history]);
+  useLayoutEffect(() => {
+    const isFirst = opened.current !== history;
+    if (!ready || !(isFirst || target)) return;
     opened.current = history;
-    void history.open(target ?? unreadIn(history.scope)?.first);
+    const row = target ?? unreadIn(history.scope)?.first;
+    void (isFirst ? history.reopen(row) : history.open(row));
+    setPositioned(history);
   }, [history, ready, target]);
   useEffect(() => {
     if (state.error) {
@@ -120,6 +128,7 @@ export function useHistory(channel: string, thread?: string, target?: string) {
   return useMemo(() => {
     const own = outbox.filter((event) => tagValue(event, "h") === channel && isRowOf(event, history.scope));
     const unsent = state.hasNewer ? [] : own.filter(({ id }) => !state.rows.some((row) => row.id === id));
-    return { ...state, history, rows: [...state.rows, ...unsent], lastUnsent: own.at(-1)?.id };
-  }, [state, history, outbox, channel]);
+    const opening = positioned === history ? state.opening : undefined;
+    return { ...state, opening, history, rows: [...state.rows, ...unsent], lastUnsent: own.at(-1)?.id };
+  }, [state, history, outbox, channel, positioned]);
 }

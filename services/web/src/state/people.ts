@@ -9,6 +9,7 @@ import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
 import { useCommunity } from "./community";
 import { tellApart } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
+import { restoreProfiles, savedProfile, saveProfiles } from "./savedProfiles";
 
 /** The relay's limit on keys per presence query. */
 const maxLookupKeys = 500;
@@ -68,12 +69,15 @@ export function useIsGuest(): boolean {
 
 const placeholders = new Map<string, Profile>();
 
+const unnamed = (key: string) => (key ? `Unnamed ${key.slice(0, 4)}` : "Unknown");
+
 /** Placeholders are cached, because selectors compare profiles by identity. */
 function placeholder(pubkey: string): Profile {
   const key = isHex32(pubkey) ? pubkey : "";
-  const unnamed = key ? `Unnamed ${key.slice(0, 4)}` : "Unknown";
-  const name = key === usePeople.getState().relayKey ? "Apiary" : unnamed;
-  if (placeholders.get(key)?.name !== name) placeholders.set(key, { pubkey: key, name });
+  const saved = savedProfile(key);
+  const name = key === usePeople.getState().relayKey ? "Apiary" : (saved?.name ?? unnamed(key));
+  if (placeholders.get(key)?.name !== name)
+    placeholders.set(key, { pubkey: key, name, picture: saved?.picture });
   return placeholders.get(key) as Profile;
 }
 
@@ -98,7 +102,7 @@ function parseProfile(event: Event): Profile {
   const hash = text("picture").match(/[0-9a-f]{64}/)?.[0];
   return {
     pubkey: event.pubkey,
-    name: (text("display_name") || text("name") || placeholder(event.pubkey).name).slice(0, 80),
+    name: (text("display_name") || text("name") || unnamed(event.pubkey)).slice(0, 80),
     about: text("about"),
     bot: fields.bot === true,
     picture: hash && `${hash}.thumb.jpg`,
@@ -160,6 +164,8 @@ async function fetchPeople(authors: string[]) {
       announcements(authors),
     ),
   );
+  saveProfiles(authors, usePeople.getState().profiles);
+  usePeople.setState({}); // placeholders may have lost their saved names
   // A guest reads neither a replaced key's profile nor its announcement, only the notices in its channels.
   const { profiles, retired, roles } = usePeople.getState();
   const unknown = authors.filter((pubkey) => !profiles[pubkey] && !retired[pubkey] && !roles[pubkey]);
@@ -267,6 +273,7 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
 
 /** Keeps profiles, roles and presence up to date, and announces the user's presence. */
 export function syncPeople(relayKey: string) {
+  restoreProfiles();
   usePeople.setState({ relayKey });
   subscribe({
     filters: [

@@ -1,7 +1,7 @@
 import { Group, MultiSelect, Text } from "@mantine/core";
 import { useState } from "react";
+import { useImage } from "../relay/blobs";
 import { type Event, tagValue, webhookName } from "../relay/events";
-import { useImage } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
 import { useDirectory, usePeople, useProfile } from "../state/people";

@@ -11,16 +11,19 @@ import { Search } from "../chat/Search";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
+import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { HttpError } from "../relay/http";
 import { useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
-import { type Channel, syncChannels, useChannels } from "../state/channels";
+import { type Channel, isUnavailable, onChannels, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
 import { syncGroups } from "../state/groups";
 import { channelRoute } from "../state/links";
+import { forgetHistories } from "../state/messages";
 import { syncOutbox } from "../state/outbox";
 import { syncPeople } from "../state/people";
+import { eraseProfiles } from "../state/savedProfiles";
 import { syncUnread, watchJoined } from "../state/unread";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
@@ -45,6 +48,7 @@ function start(relayKey: string) {
   started = true;
   syncPeople(relayKey);
   syncChannels();
+  onChannels(() => forgetHistories(isUnavailable));
   syncGroups();
   syncUnread(queueAlert);
   syncOutbox();
@@ -104,6 +108,11 @@ function Screens({ channels }: { channels: Channel[] }) {
 function NoAccess({ reason }: { reason: unknown }) {
   const company = useSignInInfo().data;
   const escrowed = useSession((session) => session.escrowed);
+  useEffect(() => {
+    forgetHistories(() => true);
+    eraseProfiles();
+    freeImages();
+  }, []);
   const lapsed = describeError(reason).includes("company account");
   if (isClockError(reason)) {
     return (

@@ -1,0 +1,174 @@
+import { expect, type Locator, type Page } from "@playwright/test";
+import { Kind } from "../src/relay/events";
+import { check } from "./check";
+import { button, composer, link, message, openAs, say, test } from "./fixtures";
+
+const general = { h: "general" };
+const phone = { viewport: { width: 390, height: 820 }, hasTouch: true, isMobile: true };
+
+test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
+
+/** Holds a finger on a message until its sheet opens, and returns the sheet. */
+async function longPress(target: Locator) {
+  const page = target.page();
+  const sheet = page.getByRole("dialog", { name: "Message actions" });
+  await expect(page.getByRole("dialog")).toBeHidden();
+  await target.tap({ trial: true });
+  const { x = 0, y = 0 } = (await target.locator(".markdown").boundingBox()) ?? {};
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("Input.dispatchTouchEvent", {
+    type: "touchStart",
+    touchPoints: [{ x: x + 9, y: y + 9 }],
+  });
+  await expect(sheet).toBeVisible();
+  await devtools.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+  return sheet;
+}
+
+/** Returns a JPEG of about 1 MB, with noise so that it compresses like a photo. */
+async function photo(page: Page, hue: number): Promise<Buffer> {
+  const url = await page.evaluate((hue) => {
+    const canvas = Object.assign(document.createElement("canvas"), { width: 1200, height: 900 });
+    const context = canvas.getContext("2d") as CanvasRenderingContext2D;
+    const image = context.createImageData(1200, 900);
+    for (let i = 0; i < image.data.length; i++)
+      image.data[i] = i % 4 === 3 ? 255 : Math.random() * 90 + (i % 4 === hue ? 160 : i / 40_000);
+    context.putImageData(image, 0, 0);
+    return canvas.toDataURL("image/jpeg", 0.97);
+  }, hue);
+  return Buffer.from(url.slice(url.indexOf(",") + 1), "base64");
+}
+
+test("a phone acts by long press, loads thumbnails and shows uploads", async ({ owner, newPage }) => {
+  const bob = await owner.addMember("Bob");
+  await bob.publish(Kind.Message, general, "Lunch at noon?");
+  const page = await openAs(await newPage(phone), owner);
+  const lunch = message(page, "Lunch");
+
+  await test.step("a tap presses nothing", async () => {
+    await lunch.tap({ trial: true });
+    const { x = 0, y = 0 } = (await button(lunch, "React with 👀").boundingBox()) ?? {};
+    await page.touchscreen.tap(x + 14, y + 20);
+    await expect(lunch.locator(".message-actions")).toHaveCSS("pointer-events", "none");
+  });
+
+  await test.step("a long press opens the sheet, which has Pin and Delete on its second level", async () => {
+    const sheet = await longPress(lunch);
+    await check(page, "sheet", "Copy text");
+    await expect(sheet.getByRole("button", { name: /Pin|Delete/ })).toHaveCount(0);
+    await button(sheet, "React with 👍").tap();
+    await expect(lunch.locator(".reaction")).toHaveText(["👍 1"]);
+    await button(await longPress(lunch), "More actions").tap();
+    await expect(button(sheet, "Pin")).toBeVisible();
+    await button(sheet, "Delete").tap();
+    await button(page.getByRole("dialog", { name: "Delete this message?" }), "Delete").tap();
+    await expect(lunch).toBeHidden();
+  });
+
+  await test.step("four previews download under 500 KB, and the viewer loads the originals", async () => {
+    const tags = [["h", "general"]];
+    for (let i = 0; i < 4; i++) {
+      const data = await photo(page, i);
+      expect(data.length).toBeGreaterThan(500_000);
+      tags.push(["imeta", ...(await bob.upload(`${i}.jpg`, data))]);
+    }
+    const sizes: number[] = [];
+    page.on("response", (response) => {
+      if (/^http.*\/[0-9a-f]{64}/.test(response.url()))
+        sizes.push(Number(response.headers()["content-length"]));
+    });
+    await bob.post("/events", bob.sign(Kind.Message, tags, "Photos"));
+    await expect(page.locator(".image-preview img")).toHaveCount(4);
+    expect(sizes).toHaveLength(4);
+    const bytes = sizes.reduce((sum, size) => sum + size);
+    console.log(`four previews: ${bytes} bytes`);
+    expect(bytes).toBeLessThan(500_000);
+
+    await button(page, "View 3.jpg").tap();
+    const viewer = page.getByRole("dialog");
+    await button(viewer, "Previous image").tap();
+    await expect(viewer.getByAltText("2.jpg")).toHaveJSProperty("naturalWidth", 1200);
+    await check(page, "viewer", "3 of 4");
+    await button(viewer, "Zoom in").tap();
+    await expect(viewer.getByAltText("2.jpg")).toHaveJSProperty("width", 1200);
+    const [download] = await Promise.all([page.waitForEvent("download"), button(viewer, "Download").tap()]);
+    expect(download.suggestedFilename()).toBe("2.jpg");
+    await button(viewer, "Close").tap();
+  });
+
+  await test.step("an upload can be canceled, and a message waits for its files", async () => {
+    let release = () => {};
+    const released = new Promise<void>((resolve) => {
+      release = resolve;
+    });
+    await page.route(/\/media\?/, (route) => released.then(() => route.continue()));
+    const file = (name: string) => ({ name, mimeType: "text/plain", buffer: Buffer.from(name) });
+    await page.locator("input[type=file]").setInputFiles([file("wrong.txt"), file("notes.txt")]);
+    await composer(page).fill("Minutes");
+    await button(page, "Cancel the upload of wrong.txt").tap();
+    await expect(page.getByRole("progressbar", { name: "Uploading notes.txt" })).toBeAttached();
+    await button(page, "Send").tap();
+    await check(page, "upload", "when its files are uploaded");
+    release();
+    await expect(message(page, "Minutes").locator(".file")).toHaveText([/notes\.txt/]);
+  });
+});
+
+test("recent history and names need no request, until access ends", async ({ owner, newPage }) => {
+  const secret = { h: "secret" };
+  const sam = await owner.addMember("Sam");
+  await owner.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya" }));
+  await owner.publish(Kind.CreateChannel, { ...secret, name: "secret", private: [] });
+  await owner.publish(Kind.AddToChannel, { ...secret, p: sam.pubkey });
+  await sam.publish(Kind.JoinChannel, general);
+  const doomed = await owner.publish(Kind.Message, general, "doomed");
+  const e = await owner.publish(Kind.Message, general, "draft");
+  await owner.publish(Kind.Message, secret, "the plan");
+  const page = await newPage();
+  let answersLookups = true;
+  await page.routeWebSocket(/./, (client) => {
+    const server = client.connectToServer();
+    client.onMessage((frame) => {
+      if (answersLookups || !String(frame).includes(`"kinds":[${Kind.Profile}],"authors"`))
+        server.send(frame);
+    });
+  });
+  await openAs(page, sam);
+  const texts = page.locator("article .markdown");
+  const saved = () => page.evaluate(() => localStorage.getItem("profiles"));
+
+  await test.step("a reload shows names before the relay answers", async () => {
+    await expect.poll(saved).toContain("Maya");
+    answersLookups = false;
+    await page.reload();
+    await expect(message(page, "doomed")).toContainText("Maya");
+  });
+
+  await test.step("a channel stays up to date while it is off screen", async () => {
+    await link(page, "secret").click();
+    await expect(texts).toHaveText(["the plan"]);
+    await page.route("**/api/history", (route) => route.abort());
+    await owner.publish(Kind.Deletion, { e: doomed });
+    await owner.publish(Kind.Edit, { ...general, e }, "final");
+    await owner.publish(Kind.Message, general, "meanwhile");
+    await link(page, "general 1 unread").click();
+    await expect(texts).toHaveText(["final", "meanwhile"]);
+    await expect(link(page, "general 1 unread")).toBeHidden();
+    await say(page, "seen");
+    await expect(texts).toHaveText(["final", "meanwhile", "seen"]);
+  });
+
+  await test.step("losing a channel discards its messages", async () => {
+    await owner.publish(Kind.RemoveFromChannel, { ...secret, p: sam.pubkey });
+    await expect(link(page, "secret")).toBeHidden();
+    await owner.publish(Kind.AddToChannel, { ...secret, p: sam.pubkey });
+    await link(page, "secret").click();
+    await expect(button(page, "Try again")).toBeVisible();
+    await expect(texts).toHaveCount(0);
+  });
+
+  await test.step("losing the community erases the names", async () => {
+    await owner.publish(Kind.Ban, { p: sam.pubkey });
+    await expect.poll(saved).toBeNull();
+  });
+});
