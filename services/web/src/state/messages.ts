@@ -15,9 +15,9 @@ export const typingTimeoutMs = 6000;
 const maxChannelsPerSubscription = 2000;
 
 /** The number of channels and threads that stay loaded after they have left the screen. */
-const maxCached = 12;
+export const maxCached = 12;
 /** The relay removes some messages without a live event, such as expired ones. */
-const maxCachedMs = 3600_000;
+export const maxCachedMs = 3600_000;
 
 const liveKinds = [
   ...rowKinds,
@@ -45,7 +45,7 @@ const emptyFeed: Feed = { timeline: emptyTimeline, epoch: 0, typing: [] };
 const useFeeds = create(() => new Map<string, Feed>());
 const histories = new Set<History>();
 /** The histories that are off screen, oldest first, with the timers that expire them. */
-const cached = new Map<History, number>();
+const cached = new Map<History, ReturnType<typeof setTimeout>>();
 const eventListeners = new Set<(event: Event) => void>();
 const catchUpListeners = new Set<() => void>();
 const watched = new Set<string>();
@@ -101,7 +101,7 @@ export function attach(history: History) {
     if (!histories.has(history) || !history.store.getState().opening) return drop(history);
     cached.set(
       history,
-      window.setTimeout(() => drop(history), maxCachedMs),
+      setTimeout(() => drop(history), maxCachedMs),
     );
   };
 }
