@@ -238,7 +238,8 @@ func (m *Mux) Public(r *http.Request, err error) error {
 	}
 	// The path is not logged, because it can be a secret.
 	route := slog.String("route", r.Pattern)
-	switch e := fault.From(err); {
+	e := fault.From(err)
+	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		// An expired read deadline also cancels the context. That client still waits for its error.
 		if e.Reason == fault.InternalFault {

@@ -27,7 +27,8 @@ var (
 // Handler returns the complete handler of a route, or nil if clients cannot reach it.
 func (a *API) Handler(route *api.Route) http.Handler {
 	var h http.Handler
-	switch backend := a.Backends[route.Service]; {
+	backend := a.Backends[route.Service]
+	switch {
 	case route.Caller == api.Internal:
 	case route.Service == api.Gateway:
 		h = a.Mux.Handler(route)
