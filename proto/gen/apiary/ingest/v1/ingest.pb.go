@@ -9,14 +9,12 @@
 package ingestv1
 
 import (
+	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-
-	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 )
 
 const (

@@ -127,13 +127,6 @@ func (h handler) GetAll(r *http.Request, params scim.ListRequestParams) (out sci
 	return out, h.server.finish(r, err)
 }
 
-// Search implements scim.ResourceSearcher.
-func (h handler) Search(r *http.Request, params scim.SearchParams) (scim.Page, error) {
-	return h.GetAll(r, scim.ListRequestParams{
-		Count: params.Count, StartIndex: params.StartIndex, FilterValidator: params.FilterValidator,
-	})
-}
-
 // Replace implements scim.ResourceHandler.
 func (h handler) Replace(r *http.Request, id string, attributes scim.ResourceAttributes) (scim.Resource, error) {
 	return h.update(r, id, func(document) (document, error) { return maps.Clone(attributes), nil })
@@ -193,14 +186,7 @@ type root struct {
 
 // GetAll implements scim.RootQueryHandler.
 func (x root) GetAll(r *http.Request, params scim.ListRequestParams) (scim.Page, error) {
-	return x.Search(r, scim.SearchParams{
-		Count: params.Count, StartIndex: params.StartIndex, Filter: r.URL.Query().Get("filter"),
-	})
-}
-
-// Search implements scim.ResourceSearcher.
-func (x root) Search(r *http.Request, params scim.SearchParams) (scim.Page, error) {
-	if params.Filter != "" {
+	if r.URL.Query().Get("filter") != "" {
 		return scim.Page{}, badRequest(scimerrors.ScimTypeInvalidFilter, "send filters to /Users or /Groups")
 	}
 	all := scim.Page{Resources: []scim.Resource{}}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -78,39 +79,48 @@ func normalize(r *http.Request) (selection, error) {
 	split := func(name string) []string {
 		return strings.FieldsFunc(r.URL.Query().Get(name), func(c rune) bool { return c == ',' || c == ' ' })
 	}
-	var search struct {
-		selection
-		Filter string `json:"filter"`
-	}
-	search.selection = selection{Attributes: split("attributes"), Excluded: split("excludedAttributes")}
+	selected := selection{Attributes: split("attributes"), Excluded: split("excludedAttributes")}
 	switch {
 	case r.Method == http.MethodPatch:
-		if body, err = normalizePatch(body); err != nil {
-			return selection{}, err
-		}
-	case r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, "/.search"):
-		if json.Unmarshal(body, &search) != nil {
-			return selection{}, errSyntax
-		}
-		if standard := standardFilter(search.Filter); standard != search.Filter {
-			var fields document
-			_ = json.Unmarshal(body, &fields) // it was just parsed
-			fields["filter"] = standard
-			body, _ = json.Marshal(fields)
-		}
+		body, err = normalizePatch(body)
+	case r.Method == http.MethodPost && strings.HasSuffix(r.URL.Path, searchSuffix):
+		err = searchAsGet(r, body, &selected)
+	}
+	if err != nil {
+		return selection{}, err
 	}
 	if parameters := r.URL.Query(); parameters.Has("filter") {
 		parameters.Set("filter", standardFilter(parameters.Get("filter")))
 		r.URL.RawQuery = parameters.Encode()
 	}
-	if !isSimple(search.Filter) || !isSimple(r.URL.Query().Get("filter")) {
+	if !isSimple(r.URL.Query().Get("filter")) {
 		return selection{}, errFilter
 	}
-	if len(search.Attributes)+len(search.Excluded) > maxSelected {
+	if len(selected.Attributes)+len(selected.Excluded) > maxSelected {
 		return selection{}, badRequest(scimerrors.ScimTypeInvalidValue, "too many attributes")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	return search.selection, nil
+	return selected, nil
+}
+
+const searchSuffix = "/.search"
+
+// searchAsGet turns a search (RFC 7644, section 3.4.3) into the equivalent GET request. The library's
+// own search rejects filters on id and externalId.
+func searchAsGet(r *http.Request, body []byte, selected *selection) error {
+	var search struct {
+		Filter            string
+		StartIndex, Count json.Number
+	}
+	if json.Unmarshal(body, &search) != nil || json.Unmarshal(body, selected) != nil {
+		return errSyntax
+	}
+	r.Method = http.MethodGet
+	r.URL.Path = strings.TrimSuffix(r.URL.Path, searchSuffix)
+	r.URL.RawQuery = url.Values{
+		"filter": {search.Filter}, "startIndex": {search.StartIndex.String()}, "count": {search.Count.String()},
+	}.Encode()
+	return nil
 }
 
 // isSimple reports whether a filter or path is short and not nested. The library's parser
