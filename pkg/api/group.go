@@ -42,7 +42,7 @@ var (
 
 // Routes of SCIM 2.0 (RFC 7644), with which an identity provider manages people and groups.
 var (
-	// GetProvisioning reports how far the provisioned users match those who sign in.
+	// GetProvisioning reports how many provisioned users match a signed-in person.
 	GetProvisioning = define[Empty, Provisioning](Route{Pattern: "GET /api/scim", Service: Ingest, Caller: Owner})
 	// ReadSCIM reads users, groups or the service's description.
 	ReadSCIM = scimRoute[Empty]("GET /scim/v2/{path...}")

@@ -20,7 +20,7 @@ var (
 	})
 	// ListInvites lists the invites that can still be claimed, latest expiry first.
 	ListInvites = define[Empty, InviteList](Route{Pattern: "GET /api/invites", Service: Ingest, Caller: Moderator})
-	// RevokeInvite makes an invite unusable. Those who have claimed it remain members.
+	// RevokeInvite makes an invite unusable. People who already claimed it remain members.
 	RevokeInvite = define[InviteRef, Empty](Route{
 		Pattern: "DELETE /api/invites/{id}", Service: Ingest, Caller: Moderator,
 	})

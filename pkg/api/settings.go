@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/quota"
 )
 
 // Operations on the community's settings.
@@ -63,7 +66,8 @@ type Settings struct {
 	MinPow *int `json:"min_pow,omitempty" role:"moderator"`
 	// OutgoingWebhooks allows workflows to call other servers.
 	OutgoingWebhooks *bool `json:"outgoing_webhooks,omitempty" role:"moderator"`
-	// Downloads is public, members, or auto for members only while the community is closed.
+	// Downloads is public, members, or auto for members only while the community is closed. Only the
+	// operator can choose public if allowed_access has neither open nor public.
 	Downloads *string `json:"downloads,omitempty" role:"moderator"`
 	// Attachments is local if messages may attach only the community's files, or any.
 	Attachments *string `json:"attachments,omitempty" role:"moderator"`
@@ -88,8 +92,25 @@ type Settings struct {
 	// MaxRetentionDays is the longest period that an owner may choose, or 0 to allow forever.
 	MaxRetentionDays *int `json:"max_retention_days,omitempty" role:"operator"`
 	// Quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps
-	// the overrides that it does not name, and removes those that it sets to -1.
-	Quotas *map[string]int64 `json:"quotas,omitempty" role:"operator"`
+	// the overrides that it does not name, and removes those that it sets to -1 or null.
+	Quotas *Quotas `json:"quotas,omitempty" role:"operator"`
+}
+
+// Quotas maps the names of quotas to limits.
+type Quotas map[string]int64
+
+// UnmarshalJSON reads a null limit as [quota.Default], like a JSON merge patch (RFC 7396). It would
+// otherwise be 0, which is unlimited.
+func (q *Quotas) UnmarshalJSON(data []byte) error {
+	var limits map[string]*int64
+	if err := json.Unmarshal(data, &limits); err != nil {
+		return err
+	}
+	*q = Quotas{}
+	for name, limit := range limits {
+		(*q)[name] = *cmp.Or(limit, new(int64(quota.Default)))
+	}
+	return nil
 }
 
 // SettingsView is a community's settings as one caller sees them.

@@ -166,7 +166,7 @@ func (s RunStatus) Ended() bool {
 	return s == StatusCompleted || s == StatusFailed || s == StatusCanceled
 }
 
-// WorkflowState is what a workflow's definition does not show.
+// WorkflowState holds the state of a workflow that is not part of its definition.
 type WorkflowState struct {
 	// Suspended reports whether a channel admin has disabled the workflow.
 	Suspended bool `json:"suspended"`

@@ -221,7 +221,7 @@ func (c *Cluster) SetAccess(tb testing.TB, host string, access api.Access) {
 }
 
 // SetQuotas changes quotas of the community at host.
-func (c *Cluster) SetQuotas(tb testing.TB, host string, quotas map[string]int64) {
+func (c *Cluster) SetQuotas(tb testing.TB, host string, quotas api.Quotas) {
 	tb.Helper()
 	c.Set(tb, host, api.Settings{Quotas: &quotas})
 }

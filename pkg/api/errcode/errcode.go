@@ -166,7 +166,7 @@ const (
 	ParentNotFound Code = "parent_not_found"
 	// ReactionExists means that the author has already added this reaction.
 	ReactionExists Code = "reaction_exists"
-	// AgentNotAddable means that the agent lets nobody add it to channels.
+	// AgentNotAddable means that the agent refuses to be added to channels.
 	AgentNotAddable Code = "agent_not_addable"
 	// AgentOwnerRequired means that the agent lets only its owner add it to channels.
 	AgentOwnerRequired Code = "agent_owner_required"

@@ -244,7 +244,7 @@ paths:
       operationId: RevokeInvite
       tags: [invite]
       summary: Makes an invite unusable
-      description: 'Those who have claimed it remain members. Caller: moderator.'
+      description: 'People who already claimed it remain members. Caller: moderator.'
       security: [{nip98: []}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
@@ -474,7 +474,7 @@ paths:
     get:
       operationId: GetProvisioning
       tags: [group]
-      summary: Reports how far the provisioned users match those who sign in
+      summary: Reports how many provisioned users match a signed-in person
       description: 'Caller: owner.'
       security: [{nip98: []}]
       responses:
@@ -2263,7 +2263,7 @@ components:
         - `target_event_not_found` means that the target event is missing, hidden or not the author's to delete.
         - `parent_not_found` means that the event replies to one that is missing or hidden.
         - `reaction_exists` means that the author has already added this reaction.
-        - `agent_not_addable` means that the agent lets nobody add it to channels.
+        - `agent_not_addable` means that the agent refuses to be added to channels.
         - `agent_owner_required` means that the agent lets only its owner add it to channels.
         - `approver_required` means that the author is not one of the request's approvers.
         - `successor_required` means that the transfer must name the new key.
@@ -2623,7 +2623,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -2653,9 +2653,8 @@ components:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
         quotas:
-          additionalProperties: {type: integer}
-          type: object
-          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+          $ref: '#/components/schemas/Quotas'
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
       type: object
       description: HostSettings changes the settings of the community at a hostname.
     IDList:
@@ -3066,6 +3065,7 @@ components:
       type: object
       required: [start, end, time_zone]
       description: QuietHours is a daily period without notifications. The zero value means none.
+    Quotas: {additionalProperties: {type: integer}, type: object}
     ReadUpdate:
       properties:
         marks: {items: {$ref: '#/components/schemas/Mark'}, type: array}
@@ -3323,7 +3323,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -3353,9 +3353,8 @@ components:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
         quotas:
-          additionalProperties: {type: integer}
-          type: object
-          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+          $ref: '#/components/schemas/Quotas'
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
       type: object
       description: Settings holds a community's settings. In an update, an absent field keeps its value. Each field is the column of ingest.communities that has its JSON name. The role tag is the lowest role that may change it. Only moderators see the operator's fields.
     SettingsView:
@@ -3377,7 +3376,7 @@ components:
           description: 'outgoing_webhooks allows workflows to call other servers. Changed by: moderator.'
         downloads:
           type: string
-          description: 'downloads is public, members, or auto for members only while the community is closed. Changed by: moderator.'
+          description: 'downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator.'
         attachments:
           type: string
           description: 'attachments is local if messages may attach only the community''s files, or any. Changed by: moderator.'
@@ -3407,9 +3406,8 @@ components:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
         quotas:
-          additionalProperties: {type: integer}
-          type: object
-          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator.'
+          $ref: '#/components/schemas/Quotas'
+          description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
         editable:
           items: {type: string}
           type: array
@@ -3695,7 +3693,7 @@ components:
           description: secrets is sorted by name. It is empty for all users except the workflow's owner.
       type: object
       required: [suspended, secrets]
-      description: WorkflowState is what a workflow's definition does not show.
+      description: WorkflowState holds the state of a workflow that is not part of its definition.
   securitySchemes:
     apiToken:
       description: An API token with one of the scopes.

@@ -17,7 +17,7 @@ import (
 const maxSettingWidth = 100
 
 // ParseSettings parses arguments of the form NAME=VALUE. A list is separated by commas, and an entry of
-// a map is NAME.KEY=VALUE, as in quotas.members=50. All errors are usage errors.
+// a map is NAME.KEY=VALUE, as in quotas.connections=50. All errors are usage errors.
 func ParseSettings(args []string) (api.Settings, error) {
 	var settings api.Settings
 	all := settings.All()
@@ -101,6 +101,13 @@ func parseValue(value reflect.Value, text string) error {
 		return errors.New("must be valid JSON for its type")
 	}
 	return nil
+}
+
+// WarnOfDeletion tells the user that change, which was applied, will delete history.
+func WarnOfDeletion(env Env, change api.Settings) {
+	if days := change.RetentionDays; days != nil && *days > 0 {
+		env.Notef("permanent deletion of messages and files older than %d days starts in one hour", *days)
+	}
 }
 
 // PrintSettings writes view as JSON, or as a table with the names and values that ParseSettings accepts.

@@ -20,7 +20,7 @@ func TestParseSettings_ReadsWhatPrintSettingsWrites(t *testing.T) {
 	require.Equal(t, api.Settings{
 		Name: new("a=b"), MinPow: new(0), OutgoingWebhooks: new(true), Access: new(api.AccessClosed),
 		AllowedAccess: &[]api.Access{api.AccessClosed, api.AccessOpen},
-		Quotas:        &map[string]int64{"channels": -1, "members": 50},
+		Quotas:        &api.Quotas{"channels": -1, "members": 50},
 	}, settings)
 
 	var out strings.Builder

@@ -23,7 +23,11 @@ func (c *Settings) Run(ctx context.Context, env command.Env) error {
 	if len(c.Changes) == 0 {
 		return printSettings(ctx, env, c, "read settings", api.GetSettings, api.Empty{})
 	}
-	return printSettings(ctx, env, c, "change settings", api.UpdateSettings, changes)
+	if err := printSettings(ctx, env, c, "change settings", api.UpdateSettings, changes); err != nil {
+		return err
+	}
+	command.WarnOfDeletion(env, changes)
+	return nil
 }
 
 func printSettings[In any](

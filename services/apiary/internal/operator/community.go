@@ -114,6 +114,7 @@ func (c *setCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
+	command.WarnOfDeletion(env, change)
 	return command.PrintSettings(env, view)
 }
 

@@ -22,7 +22,7 @@ type quotaCmd struct {
 
 func (c *quotaCmd) Run(ctx context.Context, env command.Env) error {
 	var change api.Settings
-	overrides := map[string]int64{}
+	overrides := api.Quotas{}
 	for _, arg := range c.Changes {
 		name, text, _ := strings.Cut(arg, "=")
 		value, err := parseQuota(name, text)
@@ -36,7 +36,7 @@ func (c *quotaCmd) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return err
 	}
-	quotas := *cmp.Or(view.Quotas, &map[string]int64{})
+	quotas := *cmp.Or(view.Quotas, &api.Quotas{})
 	rows := [][]any{{"QUOTA", "LIMIT"}}
 	for _, name := range quota.Names() {
 		text := "default"

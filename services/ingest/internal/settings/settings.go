@@ -96,7 +96,7 @@ func needsOperator(message string) error {
 	return fault.New(fault.Restricted, message).WithCode(errcode.OperatorRequired)
 }
 
-func mergeQuotas(current, change map[string]int64) (*map[string]int64, error) {
+func mergeQuotas(current, change api.Quotas) (*api.Quotas, error) {
 	merged := maps.Clone(current)
 	for name, value := range change {
 		if err := quota.Check(name, value); err != nil {
@@ -128,6 +128,7 @@ func checkLimits(role api.Caller, change, current *api.Settings) error {
 	shortest := *cmp.Or(change.MinRetentionDays, current.MinRetentionDays)
 	longest := *cmp.Or(change.MaxRetentionDays, current.MaxRetentionDays)
 	days := change.RetentionDays
+	mayOpen := slices.ContainsFunc(*current.AllowedAccess, func(a api.Access) bool { return a != api.AccessClosed })
 	switch {
 	case role == api.Operator && longest > 0 && shortest > longest:
 		return fault.New(fault.Invalid,
@@ -135,6 +136,8 @@ func checkLimits(role api.Caller, change, current *api.Settings) error {
 	case role == api.Operator:
 	case change.Access != nil && !slices.Contains(*current.AllowedAccess, *change.Access):
 		return needsOperator(fmt.Sprintf("only the relay's operator can make this community %s", *change.Access))
+	case change.Downloads != nil && *change.Downloads == "public" && !mayOpen:
+		return needsOperator("only the relay's operator can make this community's files public")
 	case days != nil && *days > 0 && *days < shortest:
 		return needsOperator(fmt.Sprintf("the relay's operator requires a retention period of at least %d days", shortest))
 	case days != nil && longest > 0 && (*days == 0 || *days > longest):

@@ -1,6 +1,7 @@
 package settings_test
 
 import (
+	"encoding/json"
 	"log/slog"
 	"testing"
 
@@ -71,7 +72,7 @@ func changed() api.Settings {
 		OutgoingWebhooks: new(true), Downloads: new("public"), Attachments: new("any"), HideNotificationText: new(true),
 		Access: new(api.AccessOpen), RetentionDays: new(90), Agents: new("refuse"), UnknownKinds: new("registry-only"),
 		AllowedAccess: &[]api.Access{api.AccessOpen, api.AccessPublic}, MinRetentionDays: new(7), MaxRetentionDays: new(400),
-		Quotas: &map[string]int64{"connections": 50},
+		Quotas: &api.Quotas{"connections": 50},
 	}
 }
 
@@ -140,6 +141,26 @@ func TestUpdate_HoldsOwnerToOperatorsLimits(t *testing.T) {
 	require.Equal(t, refused, f.update("owner", api.Settings{Access: new(api.AccessClosed)}))
 }
 
+func TestUpdate_KeepsFilesPrivateIfCommunityMustStayClosed(t *testing.T) {
+	f := newFixture(t)
+	downloads := func(value string) api.Settings { return api.Settings{Downloads: &value} }
+	require.Empty(t, f.update("owner", downloads("public")))
+	require.Empty(t, f.update("operator", api.Settings{AllowedAccess: &[]api.Access{api.AccessClosed}}))
+	require.Empty(t, f.update("owner", downloads("members")))
+	require.Equal(t, errcode.OperatorRequired, f.update("owner", downloads("public")))
+	require.Empty(t, f.update("operator", downloads("public")))
+}
+
+func TestQuotas_NullRemovesOverride(t *testing.T) {
+	f := newFixture(t)
+	for _, body := range []string{`{"quotas":{"connections":5,"event-rate":0}}`, `{"quotas":{"connections":null}}`} {
+		var change api.Settings
+		require.NoError(t, json.Unmarshal([]byte(body), &change))
+		require.Empty(t, f.update("operator", change))
+	}
+	require.Equal(t, api.Quotas{"event-rate": 0}, *f.get("operator").Quotas)
+}
+
 func TestUpdate_ChangesAllOrNothing(t *testing.T) {
 	f := newFixture(t)
 	before := f.get("operator")
@@ -147,7 +168,7 @@ func TestUpdate_ChangesAllOrNothing(t *testing.T) {
 	for name, change := range map[string]api.Settings{
 		"admin":    {Agents: new("refuse")},
 		"owner":    {RetentionDays: new(1)},
-		"operator": {Quotas: &map[string]int64{"connections": 5, "unknown": 1}},
+		"operator": {Quotas: &api.Quotas{"connections": 5, "unknown": 1}},
 	} {
 		change.Name = new("Bees")
 		require.NotEmpty(t, f.update(name, change), name)
@@ -178,10 +199,10 @@ func TestUpdate_UnchangedValuesHaveNoEffects(t *testing.T) {
 
 func TestUpdate_MergesQuotas(t *testing.T) {
 	f := newFixture(t)
-	for _, step := range []struct{ change, want map[string]int64 }{
-		{map[string]int64{"connections": 5}, map[string]int64{"connections": 5}},
-		{map[string]int64{"event-rate": 0}, map[string]int64{"connections": 5, "event-rate": 0}},
-		{map[string]int64{"connections": -1, "event-rate": -1}, map[string]int64{}},
+	for _, step := range []struct{ change, want api.Quotas }{
+		{api.Quotas{"connections": 5}, api.Quotas{"connections": 5}},
+		{api.Quotas{"event-rate": 0}, api.Quotas{"connections": 5, "event-rate": 0}},
+		{api.Quotas{"connections": -1, "event-rate": -1}, api.Quotas{}},
 	} {
 		require.Empty(t, f.update("operator", api.Settings{Quotas: &step.change}))
 		require.Equal(t, step.want, *f.get("operator").Quotas)

@@ -240,7 +240,7 @@ export interface paths {
         post?: never;
         /**
          * Makes an invite unusable
-         * @description Those who have claimed it remain members. Caller: moderator.
+         * @description People who already claimed it remain members. Caller: moderator.
          */
         delete: operations["RevokeInvite"];
         options?: never;
@@ -524,7 +524,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Reports how far the provisioned users match those who sign in
+         * Reports how many provisioned users match a signed-in person
          * @description Caller: owner.
          */
         get: operations["GetProvisioning"];
@@ -2325,7 +2325,7 @@ export interface components {
          *     - `target_event_not_found` means that the target event is missing, hidden or not the author's to delete.
          *     - `parent_not_found` means that the event replies to one that is missing or hidden.
          *     - `reaction_exists` means that the author has already added this reaction.
-         *     - `agent_not_addable` means that the agent lets nobody add it to channels.
+         *     - `agent_not_addable` means that the agent refuses to be added to channels.
          *     - `agent_owner_required` means that the agent lets only its owner add it to channels.
          *     - `approver_required` means that the author is not one of the request's approvers.
          *     - `successor_required` means that the transfer must name the new key.
@@ -2596,7 +2596,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Changed by: moderator. */
+            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -2616,10 +2616,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
-            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator. */
-            quotas?: {
-                [key: string]: number;
-            };
+            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
+            quotas?: components["schemas"]["Quotas"];
         };
         /** @description IDList lists events. */
         IDList: {
@@ -2915,6 +2913,9 @@ export interface components {
             /** @description time_zone is an IANA name, such as Europe/Berlin. */
             time_zone: string;
         };
+        Quotas: {
+            [key: string]: number;
+        };
         /** @description ReadUpdate moves read positions. It is also the content of a kind 20078 event. */
         ReadUpdate: {
             marks: components["schemas"]["Mark"][];
@@ -3082,7 +3083,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Changed by: moderator. */
+            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -3102,10 +3103,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
-            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator. */
-            quotas?: {
-                [key: string]: number;
-            };
+            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
+            quotas?: components["schemas"]["Quotas"];
         };
         /** @description SettingsView is a community's settings as one caller sees them. */
         SettingsView: {
@@ -3119,7 +3118,7 @@ export interface components {
             min_pow?: number;
             /** @description outgoing_webhooks allows workflows to call other servers. Changed by: moderator. */
             outgoing_webhooks?: boolean;
-            /** @description downloads is public, members, or auto for members only while the community is closed. Changed by: moderator. */
+            /** @description downloads is public, members, or auto for members only while the community is closed. Only the operator can choose public if allowed_access has neither open nor public. Changed by: moderator. */
             downloads?: string;
             /** @description attachments is local if messages may attach only the community's files, or any. Changed by: moderator. */
             attachments?: string;
@@ -3139,10 +3138,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
-            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1. Changed by: operator. */
-            quotas?: {
-                [key: string]: number;
-            };
+            /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
+            quotas?: components["schemas"]["Quotas"];
             /** @description editable names the settings that the caller may change. */
             editable: string[];
         };
@@ -3339,7 +3336,7 @@ export interface components {
             /** @description updated_at is in Unix seconds. */
             updated_at: number;
         };
-        /** @description WorkflowState is what a workflow's definition does not show. */
+        /** @description WorkflowState holds the state of a workflow that is not part of its definition. */
         WorkflowState: {
             /** @description suspended reports whether a channel admin has disabled the workflow. */
             suspended: boolean;
@@ -3442,6 +3439,7 @@ export type Provisioning = components['schemas']['Provisioning'];
 export type Published = components['schemas']['Published'];
 export type PushSubscription = components['schemas']['PushSubscription'];
 export type QuietHours = components['schemas']['QuietHours'];
+export type Quotas = components['schemas']['Quotas'];
 export type ReadUpdate = components['schemas']['ReadUpdate'];
 export type ReindexProgress = components['schemas']['ReindexProgress'];
 export type ReindexStarted = components['schemas']['ReindexStarted'];
