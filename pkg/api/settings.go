@@ -11,8 +11,6 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/apiary-relay/apiary/pkg/quota"
 )
 
 // Operations on the community's settings.
@@ -99,8 +97,8 @@ type Settings struct {
 // Quotas maps the names of quotas to limits.
 type Quotas map[string]int64
 
-// UnmarshalJSON reads a null limit as [quota.Default], like a JSON merge patch (RFC 7396). It would
-// otherwise be 0, which is unlimited.
+// UnmarshalJSON reads a null limit as -1, which removes the override like a JSON merge patch
+// (RFC 7396). It would otherwise be 0, which is unlimited.
 func (q *Quotas) UnmarshalJSON(data []byte) error {
 	var limits map[string]*int64
 	if err := json.Unmarshal(data, &limits); err != nil {
@@ -108,7 +106,7 @@ func (q *Quotas) UnmarshalJSON(data []byte) error {
 	}
 	*q = Quotas{}
 	for name, limit := range limits {
-		(*q)[name] = *cmp.Or(limit, new(int64(quota.Default)))
+		(*q)[name] = *cmp.Or(limit, new(int64(-1)))
 	}
 	return nil
 }
