@@ -70,7 +70,7 @@ const (
 	SignInAttempts
 )
 
-// FrameLimit, as a route's MaxBody, selects the gateway's limit on a WebSocket message.
+// FrameLimit is the MaxBody that selects the gateway's limit on a WebSocket message.
 const FrameLimit = -1
 
 // Route describes an operation apart from its types. Do not modify it.

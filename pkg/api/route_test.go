@@ -103,7 +103,7 @@ func TestEncode_SeparatesPathQueryAndBody(t *testing.T) {
 
 	event, err := PublishEvent.Encode(RawEvent(`{ "content": "<" }`))
 	require.NoError(t, err)
-	require.Equal(t, []byte(`{ "content": "<" }`), event.Body)
+	require.Equal(t, []byte(`{ "content": "<" }`), event.Body) //nolint:testifylint // the exact bytes matter
 
 	_, err = RevokeInvite.Encode(InviteRef{})
 	require.ErrorContains(t, err, "id is required")

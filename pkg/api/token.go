@@ -51,7 +51,9 @@ const (
 var (
 	// channelScopes are the scopes whose routes enforce Grant.Channels.
 	channelScopes = []string{ScopeMessagesRead, ScopeMessagesWrite, ScopeReposRead, ScopeReposWrite}
-	allScopes     = slices.Concat(channelScopes, []string{ScopeFilesRead, ScopeFilesWrite, ScopeAuditRead, ScopeWorkflowsRead, ScopeSCIM})
+	allScopes     = slices.Concat(channelScopes, []string{
+		ScopeFilesRead, ScopeFilesWrite, ScopeAuditRead, ScopeWorkflowsRead, ScopeSCIM,
+	})
 )
 
 // Grant is the part of its issuer's permissions that a token may use. A nil Grant stands for a

@@ -47,7 +47,9 @@ type Config struct {
 }
 
 // Gate admits a request to a route. The context that it passes to serve must carry the [Caller].
-type Gate func(w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error) error
+type Gate func(
+	w http.ResponseWriter, r *http.Request, route *api.Route, serve func(context.Context, []byte) error,
+) error
 
 // Mux holds the handlers of one service's routes. Register all of them before serving.
 type Mux struct {

@@ -92,15 +92,6 @@ func captures(pattern, text string) []string {
 	return groups
 }
 
-// section returns the text under a second-level heading.
-func section(t *testing.T, text, heading string) string {
-	t.Helper()
-	_, text, ok := strings.Cut(text, "\n## "+heading+"\n")
-	require.True(t, ok, "missing section %q", heading)
-	text, _, _ = strings.Cut(text, "\n## ")
-	return text
-}
-
 // row returns the first table row that contains word in backticks.
 func row(t *testing.T, text, word string) string {
 	t.Helper()

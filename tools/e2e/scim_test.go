@@ -160,11 +160,11 @@ func testSCIMFilters(f *scimFixture) {
 		} {
 			var page struct{ Resources []struct{ ID string } }
 			require.NoError(f, json.Unmarshal([]byte(response), &page))
-			var found string
+			var found []string
 			for _, resource := range page.Resources {
-				found += resource.ID
+				found = append(found, resource.ID)
 			}
-			require.Equal(f, c.want, found, c.filter)
+			require.Equal(f, c.want, strings.Join(found, " "), c.filter)
 		}
 	}
 	for _, filter := range []string{

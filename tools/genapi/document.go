@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/invopop/jsonschema"
@@ -106,7 +107,7 @@ func newOperation(s *schemas, route *api.Route) (*operation, error) {
 	if status/100 == 2 && route.Method() != http.MethodHead {
 		success["content"] = content(s, route.Out, route.Produces)
 	}
-	op.Responses[fmt.Sprint(status)] = success
+	op.Responses[strconv.Itoa(status)] = success
 	return op, nil
 }
 

@@ -185,7 +185,9 @@ func (s *HistoryServer) store(ctx context.Context, community int64, jobs []*veri
 }
 
 // missingTargets returns the jobs' targets that are not stored.
-func (s *HistoryServer) missingTargets(ctx context.Context, community int64, jobs []*verify.Job) (map[nostr.ID]bool, error) {
+func (s *HistoryServer) missingTargets(
+	ctx context.Context, community int64, jobs []*verify.Job,
+) (map[nostr.ID]bool, error) {
 	var ids [][]byte
 	for _, j := range jobs {
 		for _, id := range targets(j.Candidate) {

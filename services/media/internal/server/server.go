@@ -88,7 +88,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 }
 
 func (s *server) routes() *httpapi.Mux {
-	m := httpapi.NewMux(httpapi.Config{Service: api.Media, Log: s.Log, Meter: s.Meter, Classify: classify, Wrap: s.measure})
+	m := httpapi.NewMux(httpapi.Config{
+		Service: api.Media, Log: s.Log, Meter: s.Meter, Classify: classify, Wrap: s.measure,
+	})
 	m.HandleRaw(s.download, api.DownloadBlob, api.DownloadBuzzBlob)
 	m.HandleRaw(s.delete, api.DeleteBlob)
 	m.HandleRaw(s.list, api.ListBlobs)

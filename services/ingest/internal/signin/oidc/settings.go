@@ -102,7 +102,9 @@ func (s *Server) deleteProvider(ctx context.Context, caller httpapi.Caller, _ ap
 	return out, s.People.RemoveProvider(ctx, int64(caller.Community), caller.PubKey)
 }
 
-func (s *Server) listPeople(ctx context.Context, caller httpapi.Caller, in api.PeopleQuery) (out api.People, err error) {
+func (s *Server) listPeople(
+	ctx context.Context, caller httpapi.Caller, in api.PeopleQuery,
+) (out api.People, err error) {
 	if err := s.authorize(ctx, caller, access.RoleAdmin); err != nil {
 		return out, err
 	}
