@@ -264,7 +264,7 @@ func testPushReasons(f *notifyFixture) {
 		"Olga in #hall: "+strings.Repeat("<", 199)+"…", "Olga: psst")
 
 	_, err = api.UpdateSettings.Call(f.Context(), f.sam, api.Settings{HideNotificationText: new(true)})
-	require.ErrorContains(f, err, "only owners and admins")
+	require.ErrorContains(f, err, "only relay owners and admins")
 	require.NoError(f, errOf(api.UpdateSettings.Call(f.Context(), f.owner, api.Settings{HideNotificationText: new(true)})))
 	f.mention("secret")
 	f.requirePushes("Olga in #hall: New message")
@@ -300,7 +300,7 @@ func testPushGroups(f *notifyFixture) {
 	f.must(api.AddDevice.Call(f.Context(), outsider, elsewhere.subscription))
 	_, err := api.CreateGroup.Call(f.Context(), f.owner, api.GroupRequest{Handle: "oncall"})
 	require.NoError(f, err)
-	update := api.GroupUpdate{Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
+	update := api.GroupUpdate{Handle: "oncall", Add: []nostr.PubKey{f.sam.PubKey(), outsider.PubKey()}}
 	require.NoError(f, errOf(api.UpdateGroup.Call(f.Context(), f.owner, update)))
 	f.say("top level", nostr.Tag{api.GroupTag, "oncall"})
 	f.requirePushes("Olga in #hall: top level")

@@ -133,7 +133,9 @@ test("recent history and names need no request, until access ends", async ({ own
         server.send(frame);
     });
   });
+  const read = page.waitForResponse("**/api/read");
   await openAs(page, sam);
+  await read;
   const texts = page.locator("article .markdown");
   const saved = () => page.evaluate(() => localStorage.getItem("profiles"));
 
