@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -195,6 +196,37 @@ func HasKeyword(text string, keywords []string) bool {
 		}
 	}
 	return false
+}
+
+// Terms yields the words of text, and every other character that is neither ASCII nor a space. A text
+// for which HasKeyword finds a keyword has all of that keyword's terms.
+func Terms(text string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for rest := text; rest != ""; {
+			r, size := utf8.DecodeRuneInString(rest)
+			term := ""
+			if isWordRune(r) {
+				size = len(rest) - len(strings.TrimLeftFunc(rest, isWordRune))
+				term = rest[:size]
+			} else if r > unicode.MaxASCII && !unicode.IsSpace(r) {
+				term = string(r)
+			}
+			if term != "" && !yield(term) {
+				return
+			}
+			rest = rest[size:]
+		}
+	}
+}
+
+// KeywordTerm returns the term under which a keyword is indexed: its longest, or "" if it has none.
+func KeywordTerm(keyword string) (longest string) {
+	for term := range Terms(keyword) {
+		if len(term) > len(longest) {
+			longest = term
+		}
+	}
+	return longest
 }
 
 func sameWord(a, b rune) bool { return isWordRune(a) && isWordRune(b) }

@@ -43,5 +43,8 @@ func (c *Config) link() deliver.Limits {
 }
 
 func (c *Config) feed() feed.Config {
-	return feed.Config{PollInterval: c.PollInterval, SearchTimeout: c.AccessTimeout, RetryTimeout: c.AccessRetryTimeout}
+	return feed.Config{
+		PollInterval: c.PollInterval, BusTimeout: c.BusTimeout, SearchTimeout: c.AccessTimeout,
+		RetryTimeout: c.AccessRetryTimeout,
+	}
 }

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,11 +12,9 @@ import (
 	metricnoop "go.opentelemetry.io/otel/metric/noop"
 	"go.opentelemetry.io/otel/trace"
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
 	"github.com/apiary-relay/apiary/pkg/bus"
-	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	fanoutv1 "github.com/apiary-relay/apiary/proto/gen/apiary/fanout/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/deliver"
@@ -102,7 +98,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.feeds = feed.NewSet(cfg.feed(), feed.Deps{
 		Meter: deps.Meter,
 		Log:   telemetry.Sampled(deps.Log, time.Second), Tracer: deps.Tracer, Search: deps.Search, Metrics: m,
-		BusUnavailable: s.links.isBusUnavailable,
+		Listen: deps.Bus.Listen, BusUnavailable: s.links.isBusUnavailable,
 	})
 	if err := s.registerGauges(deps.Meter); err != nil {
 		return nil, fmt.Errorf("create metrics: %w", err)
@@ -115,17 +111,6 @@ func (s *Service) Register(r grpc.ServiceRegistrar) { fanoutv1.RegisterFanoutSer
 
 // Run serves until ctx is done. It becomes ready even if NATS is unavailable.
 func (s *Service) Run(ctx context.Context, ready func()) error {
-	group, ctx := errgroup.WithContext(ctx)
-	var listening sync.WaitGroup
-	for _, pattern := range []string{subject.AllLogs, subject.AllEphemeral} {
-		listening.Add(1)
-		// A gateway must not be told that a subscription is attached before the node listens. Without
-		// NATS, nothing is published to miss.
-		done := sync.OnceFunc(listening.Done)
-		time.AfterFunc(s.cfg.BusTimeout, done)
-		group.Go(func() error { return s.listen(ctx, pattern, done) })
-	}
-	listening.Wait()
 	var running sync.WaitGroup
 	running.Go(func() { s.feeds.Run(ctx) })
 	running.Go(func() { s.monitorBus(ctx) })
@@ -140,22 +125,7 @@ func (s *Service) Run(ctx context.Context, ready func()) error {
 	s.links.kill()
 	running.Wait()
 	s.links.wait()
-	return group.Wait()
-}
-
-// listen passes the messages of all communities to their feeds until ctx is done. It calls onActive
-// once NATS has the subscription. Lost messages need no handling, because the poll finds them.
-func (s *Service) listen(ctx context.Context, pattern string, onActive func()) error {
-	prefix := strings.TrimSuffix(pattern, "*")
-	err := s.bus.Listen(ctx, pattern, func(ctx context.Context, m bus.Msg) {
-		if community, err := strconv.ParseInt(strings.TrimPrefix(m.Subject, prefix), 10, 64); err == nil {
-			s.feeds.Receive(ctx, community, m.Data, pattern == subject.AllEphemeral)
-		}
-	}, func(context.Context) { onActive() })
-	if ctx.Err() != nil {
-		return nil //nolint:nilerr // the node is stopping
-	}
-	return err
+	return nil
 }
 
 // Drain drains the node and blocks until every stream has ended or ctx is done.

@@ -98,7 +98,7 @@ type Config struct {
 	RevalidateInterval time.Duration `default:"30s" min:"0" group:"internal"`
 	// SpreadSubscriptions is the number of subscriptions in one community above which the gateway
 	// uses additional fanout replicas. 0 disables the threshold.
-	SpreadSubscriptions int `default:"5000" min:"0" group:"internal"`
+	SpreadSubscriptions int `default:"500" min:"0" group:"internal"`
 	// MaxFilterValues is the maximum number of filter values in all subscriptions of a connection. A
 	// filter counts its values plus 16, once per channel. 0 disables the limit.
 	MaxFilterValues int64 `default:"200000" min:"0" group:"internal"`

@@ -31,6 +31,10 @@ import (
 // Role is the service's database role.
 const Role = "apiary_workflow"
 
+// linger is the least time between two batches of a community that has no backlog. Without it, the
+// consumer runs more statements per message than ingest does.
+const linger = 250 * time.Millisecond
+
 // Describe returns the descriptor of the service. cfg is read when the service is constructed.
 func Describe(cfg *Config) boot.Descriptor {
 	return boot.Descriptor{
@@ -101,7 +105,7 @@ func newService(cfg Config, env *boot.Env) (lifecycle.Service, error) {
 		)
 	}))
 	group.Add("triggers", &commitlog.Consumer{
-		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer,
+		Name: "workflow", DB: db, Bus: env.Bus, Log: env.Log, Tracer: env.Tracer, Linger: linger,
 		Kinds: engine.EventKinds(), Handle: eng.HandleEvents, Purge: purgeAll(webhooks.Purge, notifier.Purge, eng.Purge),
 	})
 	handler, err := routes.New(eng, webhooks, notifier, env.Log, env.Meter)

@@ -98,7 +98,6 @@ steps:
 	require.Greater(t, r.Deliveries, r.Events)
 	require.Greater(t, r.Ephemeral, 10)
 	r.Events, r.Ephemeral, r.Deliveries, r.Excused, r.PauseP99, r.LongestPause = 0, 0, 0, 0, 0, 0
-	r.Repeated = 0
 	require.Zero(t, r)
 }
 

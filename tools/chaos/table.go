@@ -25,7 +25,6 @@ type result struct {
 	// The remaining fields mirror checker.Report.
 	Ephemeral    int   `json:"ephemeral"`
 	Excused      int   `json:"excused"`
-	Repeated     int   `json:"repeated"`
 	Stray        int   `json:"stray"`
 	LongestPause int64 `json:"longest_pause_ms"`
 }
@@ -57,7 +56,6 @@ func (t *table) sum() checker.Report {
 		all.Deliveries += r.report.Deliveries
 		all.Ephemeral += r.report.Ephemeral
 		all.Excused += r.report.Excused
-		all.Repeated += r.report.Repeated
 		all.Missed += r.report.Missed
 		all.Duplicated += r.report.Duplicated
 		all.Forbidden += r.report.Forbidden
@@ -78,7 +76,7 @@ func (t *table) passed() bool {
 func (t *table) finish() error {
 	all := t.sum()
 	w := tabwriter.NewWriter(t.out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tREPEATED\tDUPLICATED\tFORBIDDEN\tSTRAY\t"+
+	fmt.Fprintln(w, "SCENARIO\tEVENTS\tEPHEMERAL\tDELIVERIES\tMISSED\tEXCUSED\tDUPLICATED\tFORBIDDEN\tSTRAY\t"+
 		"UNEXPLAINED CLOSES\tPAUSE P99\tLONGEST PAUSE\t")
 	for _, row := range append(slices.Clone(t.rows), row{"all", all}) {
 		r := row.report
@@ -86,8 +84,8 @@ func (t *table) finish() error {
 		if len(r.Pauses) > 0 {
 			pause = quantile(r.Pauses, 0.99).Round(time.Millisecond).String()
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n",
-			row.name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Repeated, r.Duplicated, r.Forbidden,
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t\n",
+			row.name, r.Events, r.Ephemeral, r.Deliveries, r.Missed, r.Excused, r.Duplicated, r.Forbidden,
 			r.Stray, r.UnexplainedCloses, pause, r.Longest.Round(time.Millisecond))
 	}
 	if err := w.Flush(); err != nil {
@@ -99,7 +97,6 @@ func (t *table) finish() error {
 	line, err := json.Marshal(result{
 		Events: all.Events, Deliveries: all.Deliveries, Ephemeral: all.Ephemeral, Excused: all.Excused,
 		Missed: all.Missed, Duplicated: all.Duplicated, Forbidden: all.Forbidden, Stray: all.Stray,
-		Repeated:         all.Repeated,
 		UnexplainedClose: all.UnexplainedCloses,
 		PauseP99:         quantile(all.Pauses, 0.99).Milliseconds(),
 		LongestPause:     all.Longest.Milliseconds(),

@@ -805,39 +805,6 @@ BEGIN
 END
 $$;
 
-CREATE FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) RETURNS boolean
-    LANGUAGE plpgsql STABLE SECURITY DEFINER
-    SET search_path TO 'pg_catalog', 'pg_temp'
-    SET plan_cache_mode TO 'force_generic_plan'
-    SET enable_seqscan TO 'off'
-    SET jit TO 'off'
-    AS $$
-BEGIN
-    IF NOT EXISTS (SELECT FROM workflow.devices WHERE community_id = community)
-        AND NOT EXISTS (SELECT FROM workflow.email_addresses WHERE community_id = community AND subscribed)
-    THEN
-        RETURN false;
-    END IF;
-    RETURN content IS NULL
-        OR EXISTS (SELECT FROM (
-                SELECT unnest(mentioned) UNION ALL
-                SELECT m.pubkey FROM unnest(channels) AS q (h) CROSS JOIN LATERAL (
-                    SELECT * FROM ingest.channels ch WHERE ch.community_id = community AND ch.h = q.h OFFSET 0) AS ch
-                CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members m
-                    WHERE m.community_id = community AND m.channel_id = ch.id AND ch.type = 'dm' OFFSET 0) AS m
-            ) AS named (pubkey)
-            WHERE EXISTS (SELECT FROM workflow.reachable_subscribers s
-                WHERE s.community_id = community AND s.pubkey = named.pubkey OFFSET 0))
-        OR EXISTS (SELECT FROM (
-                SELECT s.keywords, s.watched, sum(cardinality(s.keywords) + 1) OVER (ROWS UNBOUNDED PRECEDING) AS searches
-                FROM workflow.reachable_subscribers s
-                WHERE s.community_id = community AND (s.keywords <> '{}' OR s.watched <> '{}')
-            ) AS s
-            WHERE s.searches * (octet_length(content) + 100) > 1048576
-                OR s.watched && channels OR EXISTS (SELECT FROM unnest(s.keywords) k WHERE strpos(content, k) > 0));
-END
-$$;
-
 CREATE FUNCTION workflow.person(community bigint, user_key bytea) RETURNS bytea
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -865,16 +832,25 @@ CREATE FUNCTION workflow.river_job_state_in_bitmask(bitmask bit, state workflow.
     END = 1;
 $$;
 
+CREATE FUNCTION workflow.scope_terms(community bigint, terms text[]) RETURNS text[]
+    LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
+    RETURN ARRAY(SELECT (((scope_terms.community)::text || ' '::text) || term.term) FROM unnest(scope_terms.terms) term(term));
+
 CREATE FUNCTION workflow.thread_followers(community bigint, channel bigint, root bytea, upto bigint) RETURNS SETOF bytea
     LANGUAGE plpgsql STABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET jit TO 'off'
     AS $$
+DECLARE
+    salt bytea := (SELECT index_salt FROM ingest.communities WHERE id = community);
+    -- In hex, the start of a p tag in a packed body: "p", a comma, a quote and the marker of 32 bytes.
+    p_tag CONSTANT text := '227022(?:20|09|0a|0d)*2c(?:20|09|0a|0d)*2200(.{64})';
 BEGIN
     RETURN QUERY
     WITH thread AS MATERIALIZED (
-        SELECT e.pubkey, e.tag_keys FROM (
+        SELECT e.pubkey, e.tag_keys, e.body, sum(e.size) OVER (ORDER BY e.id = root DESC, e.seq DESC) AS total
+        FROM (
             SELECT root UNION ALL
             (SELECT r.id FROM ingest.replies r WHERE r.community_id = community AND r.root_id = root
                 ORDER BY r.created_at DESC, r.id LIMIT 1000)
@@ -884,15 +860,32 @@ BEGIN
     )
     SELECT t.pubkey FROM thread t
     UNION
-    SELECT s.pubkey FROM (
-        SELECT s.pubkey, ingest.index_key(community, 'p', ingest.tag_key(s.pubkey)) AS key
-        FROM workflow.subscribers s WHERE s.community_id = community OFFSET 0
-    ) AS s
-    JOIN (SELECT unnest(t.tag_keys) AS key, t.tag_keys FROM thread t) AS t ON t.key = s.key
-    WHERE ingest.index_key(community, '~', ingest.tag_key(s.pubkey)) <> ALL (t.tag_keys) -- eventlog.AttributionTag
+    -- The pattern only proposes keys. The event's tag keys decide.
+    SELECT p.key FROM (SELECT * FROM thread t WHERE t.total <= 1048576 OFFSET 0) AS t
+    CROSS JOIN LATERAL (
+        SELECT decode(m[1], 'hex') FROM regexp_matches(encode(t.body, 'hex'), p_tag, 'g') AS m) AS p (key)
+    WHERE ingest.author_key(sha256(salt || 'p'::bytea || ingest.tag_key(p.key))) = ANY (t.tag_keys)
+        -- eventlog.AttributionTag
+        AND ingest.author_key(sha256(salt || '~'::bytea || ingest.tag_key(p.key))) <> ALL (t.tag_keys)
     UNION
     SELECT p.pubkey FROM ingest.read_positions p
     WHERE p.root_id = root AND p.channel_id = channel AND p.community_id > 0 AND p.rewound_at IS NOT NULL;
+END
+$$;
+
+CREATE FUNCTION workflow.watchers(community bigint, wanted text[]) RETURNS SETOF bytea
+    LANGUAGE plpgsql STABLE
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+    RETURN QUERY
+    SELECT DISTINCT s.pubkey FROM unnest(workflow.scope_terms(community, wanted)) AS q (term)
+    CROSS JOIN LATERAL (
+        SELECT s.pubkey FROM workflow.subscribers s
+        WHERE workflow.scope_terms(s.community_id, s.terms || s.watched) @> ARRAY[q.term]
+            AND (s.keywords <> '{}' OR s.watched <> '{}') OFFSET 0) AS s;
 END
 $$;
 
@@ -2183,6 +2176,7 @@ CREATE TABLE workflow.subscribers (
     active_at timestamp with time zone,
     active_until timestamp with time zone,
     created_at timestamp with time zone DEFAULT now() NOT NULL,
+    terms text[] DEFAULT '{""}'::text[] NOT NULL,
     CONSTRAINT subscribers_pubkey_check CHECK ((octet_length(pubkey) = 32))
 )
 WITH (fillfactor='70');
@@ -2907,7 +2901,7 @@ CREATE INDEX runs_running ON workflow.runs USING btree (community_id) WHERE (sta
 
 CREATE INDEX runs_unfinished ON workflow.runs USING btree (definition) WHERE (completed_at IS NULL);
 
-CREATE INDEX subscribers_watching ON workflow.subscribers USING btree (community_id) WHERE ((keywords <> '{}'::text[]) OR (watched <> '{}'::text[]));
+CREATE INDEX subscribers_terms ON workflow.subscribers USING gin (workflow.scope_terms(community_id, (terms || watched))) WITH (fastupdate=off) WHERE ((keywords <> '{}'::text[]) OR (watched <> '{}'::text[]));
 
 CREATE INDEX webhook_deliveries_expiry ON workflow.webhook_deliveries USING btree (expires_at);
 
@@ -3299,9 +3293,6 @@ GRANT ALL ON FUNCTION workflow.community_role(community bigint, user_key bytea) 
 
 REVOKE ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.is_unread(community bigint, channel bigint, user_key bytea, message bytea) TO apiary_workflow;
-
-REVOKE ALL ON FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) FROM PUBLIC;
-GRANT ALL ON FUNCTION workflow.may_notify(community bigint, channels text[], mentioned bytea[], content text) TO apiary_workflow;
 
 REVOKE ALL ON FUNCTION workflow.person(community bigint, user_key bytea) FROM PUBLIC;
 GRANT ALL ON FUNCTION workflow.person(community bigint, user_key bytea) TO apiary_workflow;

@@ -5,6 +5,8 @@
 // attestations can expire without a version change, so a verdict may also have an expiry time. It
 // then applies only to events authorized before that time. All times come from the database clock.
 //
+// Topic.Carry extends a verdict to later versions that ingest has said concern only other keys.
+//
 // A verdict is also bound to the channel's surrogate key. A group ID can be reused after its
 // channel is deleted, and the readers of one channel must not receive the events of the other.
 //

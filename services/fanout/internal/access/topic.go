@@ -1,6 +1,7 @@
 package access
 
 import (
+	"github.com/apiary-relay/apiary/pkg/aclchange"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -78,6 +79,8 @@ type Topic struct {
 	// Peer, unless it is zero, makes checks report which guests share a channel with that key. No ACL
 	// version covers the answer, so such a Topic must serve only one event.
 	Peer nostr.PubKey
+	// Changes holds the channel's recent changes.
+	Changes aclchange.Log
 
 	grants map[nostr.PubKey]*Grant
 }
@@ -99,6 +102,22 @@ func (t *Topic) Acquire(keys []nostr.PubKey) []*Grant {
 		grants[i].refs++
 	}
 	return grants
+}
+
+// Carry advances g toward versions v, past the changes of the channel and of the community that do not
+// concern its key.
+func (t *Topic) Carry(g *Grant, community *aclchange.Log, v Versions) {
+	have := &g.versions
+	if !g.known || have.History != v.History {
+		return
+	}
+	if community.Unchanged(aclchange.Scope{History: v.History}, g.key, have.Community, v.Community) {
+		have.Community = v.Community
+	}
+	channel := aclchange.Scope{History: v.History, Channel: v.ChannelID}
+	if have.ChannelID == v.ChannelID && t.Changes.Unchanged(channel, g.key, have.Channel, v.Channel) {
+		have.Channel = v.Channel
+	}
 }
 
 // Release drops a reference to each grant and evicts those that have none left.

@@ -8,8 +8,20 @@ import (
 	rules "github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/failpoint"
 	"github.com/apiary-relay/apiary/pkg/fault"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/fanout/internal/access"
 )
+
+// recordChanges notes the ACL versions of a batch that concern only some keys.
+func (f *feed) recordChanges(batch *busv1.LogBatch) {
+	for _, c := range batch.GetAccessChanges() {
+		if c.GetChannelId() == 0 {
+			f.changes.Record(c)
+		} else if t := f.channels[c.GetChannelId()]; t != nil {
+			t.access.Changes.Record(c)
+		}
+	}
+}
 
 // sweep checks all members of a channel when a stored event shows new ACL versions, so that a
 // revocation ends their subscriptions even if no event matches.
@@ -90,12 +102,13 @@ func (f *feed) authorize(ctx context.Context, t *topic, e *event, matched []*mem
 	return allowed
 }
 
-// authorizeOnce returns the matched members that may receive e according to t, a new topic that
-// serves only this event.
+// authorizeOnce returns the matched members that may receive e according to t, a topic that they
+// need not belong to.
 func (f *feed) authorizeOnce(ctx context.Context, t *access.Topic, e *event, matched []*member) []*member {
 	members := make([]*member, len(matched))
 	for i, m := range matched {
 		members[i] = &member{sub: m.sub, grants: t.Acquire(m.sub.keys)}
+		defer t.Release(members[i].grants)
 	}
 	f.refresh(ctx, t, e, members)
 	return slices.DeleteFunc(members, func(m *member) bool { return !e.permits(m.grants) })
@@ -119,6 +132,10 @@ func (f *feed) refresh(ctx context.Context, t *access.Topic, e *event, members [
 	var stale map[*access.Grant][]*subscription
 	for _, m := range members {
 		for _, g := range m.grants {
+			if g.Fresh(e.versions) {
+				continue
+			}
+			t.Carry(g, &f.changes, e.versions)
 			if g.Fresh(e.versions) {
 				continue
 			}

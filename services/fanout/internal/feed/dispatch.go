@@ -63,6 +63,7 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *spa
 		defer func() { span.SetAttributes(attribute.Int("recipients", len(recipients))) }()
 	}
 	if own != nil {
+		f.identify(own, h.GetChannelId())
 		if !f.sweep(ctx, own, e) {
 			return false
 		}
@@ -70,6 +71,9 @@ func (f *feed) dispatch(ctx context.Context, envelope *commonv1.Envelope, r *spa
 	}
 	if global != nil && kind.IsState(e.Event) {
 		channel := access.NewTopic(f.community, h.GetChannel())
+		if own != nil {
+			channel = own.access // its members need no check
+		}
 		recipients = append(recipients, f.authorizeOnce(ctx, channel, e, f.match(ctx, global, e))...)
 	}
 	f.send(ctx, e, recipients)

@@ -1,5 +1,6 @@
 // Package feed follows the logs of the communities that have subscriptions. It matches their
-// events, checks access and queues deliveries for gateways.
+// events, checks access and queues deliveries for gateways. A feed subscribes to its own community's
+// NATS subjects, so a node receives nothing of the communities that it does not serve.
 //
 // # Positions
 //

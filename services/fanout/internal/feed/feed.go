@@ -9,6 +9,9 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/apiary-relay/apiary/pkg/aclchange"
+	"github.com/apiary-relay/apiary/pkg/bus"
+	"github.com/apiary-relay/apiary/pkg/bus/subject"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -30,6 +33,8 @@ type feed struct {
 	position position
 	behind   bool // the log may continue after position, and NATS will not say how
 	topics   map[string]*topic
+	channels map[int64]*topic // the topics by surrogate key, once they have had an event
+	changes  aclchange.Log    // of the community's ACL version
 	peers    map[*deliver.Link]*peer
 	// catchingUp holds the subscriptions that have their own position.
 	catchingUp map[*subscription]struct{}
@@ -41,12 +46,18 @@ type feed struct {
 func newFeed(set *Set, community int64) *feed {
 	return &feed{
 		set: set, community: community, wake: make(chan struct{}, 1), topics: make(map[string]*topic),
-		peers: make(map[*deliver.Link]*peer), catchingUp: make(map[*subscription]struct{}),
+		channels: make(map[int64]*topic),
+		peers:    make(map[*deliver.Link]*peer), catchingUp: make(map[*subscription]struct{}),
 	}
 }
 
 // run serves the feed until it has no subscriptions or ctx is done.
 func (f *feed) run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	var listeners sync.WaitGroup
+	defer listeners.Wait()
+	defer cancel()
+	f.listen(ctx, &listeners)
 	for ctx.Err() == nil {
 		busy := false
 		err := lifecycle.CatchPanic(ctx, f.set.Log, func() error {
@@ -64,6 +75,41 @@ func (f *feed) run(ctx context.Context) {
 			case <-f.wake:
 			case <-ctx.Done():
 			}
+		}
+	}
+}
+
+// listen subscribes to the community's subjects until ctx is done. It waits until NATS has the
+// subscriptions, because a gateway must not be told earlier that one of its own is attached. Without
+// NATS, nothing is published to miss. Lost messages need no handling, because the poll finds them.
+func (f *feed) listen(ctx context.Context, listeners *sync.WaitGroup) {
+	var pending []chan struct{}
+	for name, ephemeral := range map[string]bool{subject.Log(f.community): false, subject.Ephemeral(f.community): true} {
+		active := make(chan struct{})
+		pending = append(pending, active)
+		activate := sync.OnceFunc(func() { close(active) })
+		listeners.Go(func() {
+			err := f.set.Listen(ctx, name, func(ctx context.Context, m bus.Msg) {
+				f.set.Metrics.received.Add(ctx, 1)
+				if !f.postMessage(message{m.Data, ephemeral}) {
+					f.set.Metrics.drop(ctx, dropInboxFull, 1)
+				}
+			}, func(context.Context) { activate() })
+			if ctx.Err() == nil {
+				f.set.Log.LogAttrs(ctx, slog.LevelWarn, "subscribing to NATS failed, polling only",
+					slog.Any(telemetry.KeyError, err))
+			}
+		})
+	}
+	if f.set.BusUnavailable() {
+		return
+	}
+	wait, cancel := context.WithTimeout(ctx, f.set.cfg.BusTimeout)
+	defer cancel()
+	for _, active := range pending {
+		select {
+		case <-active:
+		case <-wait.Done():
 		}
 	}
 }
@@ -118,10 +164,11 @@ func (f *feed) receive(ctx context.Context, m message) {
 		f.reportMalformed(ctx, err)
 		return
 	}
+	f.recordChanges(&batch)
 	if batch.GetAfter() != nil {
 		f.apply(ctx, &batch, false)
 	}
-	f.behind = f.behind || !f.position.reached(positionOf(batch.GetUpto()))
+	f.behind = f.behind || batch.GetUpto() != nil && !f.position.reached(positionOf(batch.GetUpto()))
 }
 
 // tick sends watermarks and compares the position with head, which is nil if it is unknown.

@@ -26,6 +26,7 @@ var matchBuckets = []float64{1e-6, 2.5e-6, 5e-6, 1e-5, 2.5e-5, 5e-5, 1e-4, 2.5e-
 
 // Metrics are the instruments of a node's feeds. They are safe for concurrent use.
 type Metrics struct {
+	received     metric.Int64Counter
 	envelopes    metric.Int64Counter
 	matched      metric.Int64Counter
 	delivered    metric.Int64Counter
@@ -55,6 +56,7 @@ func NewMetrics(m metric.Meter) (*Metrics, error) {
 		return h
 	}
 	x := &Metrics{
+		received:     counter("apiary_fanout_bus_messages", "", "NATS messages received for the communities being served."),
 		envelopes:    counter("apiary_fanout_envelopes", "", "Events received from NATS or read from the log."),
 		matched:      counter("apiary_fanout_matched", "", "Matches of an event to a subscription, before access checks."),
 		delivered:    counter("apiary_fanout_delivered", "", "Events queued for delivery, counted once per subscription."),

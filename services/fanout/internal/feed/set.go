@@ -13,6 +13,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
+	"github.com/apiary-relay/apiary/pkg/bus"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
@@ -33,6 +34,8 @@ const (
 type Config struct {
 	// PollInterval is the time between polls of the heads, and between watermarks.
 	PollInterval time.Duration
+	// BusTimeout is how long a new feed waits for NATS to confirm its subscriptions.
+	BusTimeout time.Duration
 	// SearchTimeout limits one call to search.
 	SearchTimeout time.Duration
 	// RetryTimeout is how long a feed retries a call before it drops the subscriptions that need it.
@@ -54,6 +57,8 @@ type Deps struct {
 	Search  Search
 	Metrics *Metrics
 	Meter   metric.Meter
+	// Listen is bus.Bus.Listen.
+	Listen func(context.Context, string, func(context.Context, bus.Msg), func(context.Context)) error
 	// BusUnavailable reports whether the node has lost NATS.
 	BusUnavailable func() bool
 }
@@ -131,13 +136,6 @@ func (s *Set) Subscribe(c *Subscribe) {
 func (s *Set) Unsubscribe(h *deliver.Handle) {
 	if f := s.feed(h.Community()); f != nil {
 		f.post(func(in *inbox) { in.commands = append(in.commands, command{unsubscribe: h}) })
-	}
-}
-
-// Receive queues the payload of a NATS message from a community's log or ephemeral subject.
-func (s *Set) Receive(ctx context.Context, community int64, payload []byte, ephemeral bool) {
-	if f := s.feed(community); f != nil && !f.postMessage(message{payload, ephemeral}) {
-		s.Metrics.drop(ctx, dropInboxFull, 1)
 	}
 }
 

@@ -52,6 +52,8 @@ type topic struct {
 	index   *index.Index[*member]
 	access  *access.Topic
 	members map[*member]struct{}
+	// channelID is the surrogate key in the topic's latest event, or 0.
+	channelID int64
 	// swept holds the versions at which all members were last checked for revocation. It is nil if
 	// some never were.
 	swept *access.Versions
@@ -124,6 +126,18 @@ func (f *feed) topic(channel string) *topic {
 	return t
 }
 
+// identify files t under a channel's surrogate key, or under none if that is 0.
+func (f *feed) identify(t *topic, channelID int64) {
+	if t.channelID == channelID {
+		return
+	}
+	delete(f.channels, t.channelID)
+	t.channelID = channelID
+	if channelID != 0 {
+		f.channels[channelID] = t
+	}
+}
+
 func (f *feed) unsubscribe(h *deliver.Handle) {
 	if gw := f.peers[h.Link()]; gw != nil && gw.subs[h] != nil {
 		f.remove(gw.subs[h])
@@ -141,6 +155,7 @@ func (f *feed) remove(s *subscription) {
 		delete(t.members, m)
 		if len(t.members) == 0 {
 			delete(f.topics, t.access.Channel)
+			f.identify(t, 0)
 		}
 	}
 	if !s.caughtUp {

@@ -233,7 +233,9 @@ func (l *Link) Deliver(sequence uint64, env *commonv1.Envelope, handles ...uint6
 func Delivery(sequence uint64, env *commonv1.Envelope, handles ...uint64) *fanoutv1.Item {
 	return &fanoutv1.Item{Item: &fanoutv1.Item_Delivery{Delivery: &fanoutv1.Delivery{
 		Handles: handles, History: History,
-		Envelope: &commonv1.Envelope{Raw: env.GetRaw(), Header: &commonv1.Header{Seq: int64(sequence)}},
+		Envelope: &commonv1.Envelope{
+			Raw: env.GetRaw(), Header: &commonv1.Header{Id: env.GetHeader().GetId(), Seq: int64(sequence)},
+		},
 	}}}
 }
 

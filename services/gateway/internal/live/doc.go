@@ -3,12 +3,12 @@
 // node, which continues from the last position.
 //
 // Each stored event is delivered once and in commit order, or the Target is told that it was lost.
-// Ephemeral events that are published during a move are missed. One that the new node still has
-// queued can be delivered again.
+// Ephemeral events that are published during a move are missed. The gateway remembers who got
+// each one for at least 30 seconds, within a limit on memory, and does not deliver it again.
 //
 // A Registration is one subscription. A link is a gRPC stream to one node. A registration is bound
 // to at most one link at a time, under a new handle each time. Deliveries for an earlier handle are
-// ignored, so a move needs no deduplication.
+// ignored, so stored events need no deduplication.
 //
 //	deferred ──▶ unbound ──Subscribe──▶ catching up ──Watermark──▶ caught up
 //	                ▲                        │                         │

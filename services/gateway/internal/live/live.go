@@ -41,7 +41,10 @@ type Live struct {
 	communities map[int64]*community
 	behind      map[*Registration]struct{} // unbound or catching up
 	lastHandle  uint64
-	rebalanceAt time.Time // when to reconsider every community; zero if no change is pending
+	lastSerial  uint64
+	receipts    receipts
+	recipients  []*Registration // a buffer for deliverOnce
+	rebalanceAt time.Time       // when to reconsider every community; zero if no change is pending
 	lastSample  time.Time
 	lastTick    time.Time
 	// runningSince is the end of this process's last stall.
@@ -74,6 +77,8 @@ func (lv *Live) Register(r *Registration) {
 	// Unregister relies on this order: it sees either that r is active, or this sees that r has ended.
 	r.active.Store(true)
 	if !r.ended.Load() {
+		lv.lastSerial++
+		r.serial = lv.lastSerial
 		lv.join(r)
 		lv.markBehind(r)
 		lv.assign(r, nil)
@@ -183,6 +188,7 @@ func (lv *Live) onTick(ctx context.Context) {
 			lv.assign(r, nil)
 		}
 	}
+	lv.receipts.expire(now)
 	lv.sampleLoad(ctx, now)
 	lv.rebalance(ctx, now)
 }

@@ -34,7 +34,7 @@ func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 				slices.Equal(item.Delivery.GetHandles(), items[n].GetDelivery().GetHandles()) {
 				n++
 			}
-			lv.deliver(l, items[:n])
+			n = lv.deliverOnce(l, items[:n])
 		case *fanoutv1.Item_Attached:
 			if r := l.registrations[item.Attached.GetHandle()]; r != nil && !r.attached {
 				r.attached = true
@@ -51,8 +51,28 @@ func (lv *Live) receive(ctx context.Context, l *link, items []*fanoutv1.Item) {
 	}
 }
 
-// deliver passes deliveries that have the same handles to their Targets as one batch.
-func (lv *Live) deliver(l *link, items []*fanoutv1.Item) {
+// deliverOnce delivers the first of some items that have the same handles, and returns their number. It
+// withholds an ephemeral event from the registrations that already have it.
+func (lv *Live) deliverOnce(l *link, items []*fanoutv1.Item) int {
+	recipients := lv.recipients[:0]
+	for _, handle := range items[0].GetDelivery().GetHandles() {
+		if r := l.registrations[handle]; r != nil {
+			recipients = append(recipients, r)
+		}
+	}
+	lv.recipients = recipients
+	defer clear(recipients)
+	n := lv.receipts.record(items, recipients)
+	if n == 0 {
+		n = 1
+		recipients = lv.receipts.recordRepeat(items[0], recipients)
+	}
+	lv.deliver(items[:n], recipients)
+	return n
+}
+
+// deliver passes deliveries to the Targets of recipients as one batch.
+func (lv *Live) deliver(items []*fanoutv1.Item, recipients []*Registration) {
 	events := make([]*hub.Event, len(items))
 	var last position // stays zero if all events are ephemeral
 	for i, item := range items {
@@ -64,9 +84,8 @@ func (lv *Live) deliver(l *link, items []*fanoutv1.Item) {
 	}
 	batch := hub.NewBatch(events...)
 	delivered := 0
-	for _, handle := range items[0].GetDelivery().GetHandles() {
-		r := l.registrations[handle]
-		if r == nil || failpoint.Enabled && failpoint.Drops(events[0].Raw()) {
+	for _, r := range recipients {
+		if failpoint.Enabled && failpoint.Drops(events[0].Raw()) {
 			continue
 		}
 		r.spec.Target.Deliver(batch)

@@ -54,6 +54,7 @@ type Registration struct {
 	community   *community // nil unless it is registered
 	link        *link      // nil while it is unbound
 	handle      uint64
+	serial      uint64    // unlike handle, it stays the same after a move
 	position    position  // applies unless shared is set
 	shared      *progress // set while it is caught up
 	attached    bool      // Target.Attached has been called

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/aclchange"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
@@ -71,8 +72,12 @@ type Revalidator struct {
 
 	wake chan struct{} // signals that pending has entries
 
+	// admitted holds the results of the last periodic check, by community and key. Run owns it.
+	admitted map[int64]map[string]admission
+
 	mu      sync.Mutex
 	pending map[Client]struct{}
+	changes map[int64]*aclchange.Log // of the communities that had sessions at the last periodic check
 }
 
 // New returns a Revalidator. Call Run to start it.
@@ -116,22 +121,24 @@ func (r *Revalidator) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick:
-			r.checkAll(ctx)
+			r.checkPeriodically(ctx)
 		case <-r.wake:
 			r.checkSessions(ctx, slices.Values(r.takePending()))
 		}
 	}
 }
 
-func (r *Revalidator) checkAll(ctx context.Context) { r.checkSessions(ctx, r.openSessions()) }
-
-func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Client]) {
-	byCommunity := make(map[int64][]Client)
+func byCommunity(sessions iter.Seq[Client]) map[int64][]Client {
+	groups := make(map[int64][]Client)
 	for sess := range sessions {
 		id := sess.Community().ID
-		byCommunity[id] = append(byCommunity[id], sess)
+		groups[id] = append(groups[id], sess)
 	}
-	for community, group := range byCommunity {
+	return groups
+}
+
+func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Client]) {
+	for community, group := range byCommunity(sessions) {
 		r.checkCommunity(tenant.With(ctx, tenant.ID(community)), community, group)
 	}
 }
@@ -197,8 +204,11 @@ var errNetworkBlocked = fault.New(fault.Blocked, "your network is blocked by thi
 
 // checkKeys checks the keys of sessions in batches, requiring at least the given ACL version. A
 // session stays open if any of its keys has access or if it has no keys yet. If the community is no
-// longer served, all sessions are closed.
-func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions []Client, version uint64) {
+// longer served, all sessions are closed. It returns the keys that have access.
+func (r *Revalidator) checkKeys(
+	ctx context.Context, community int64, sessions []Client, version uint64,
+) map[string]admission {
+	admitted := make(map[string]admission)
 	for len(sessions) > 0 {
 		var keys [][]byte
 		n := 0
@@ -218,6 +228,7 @@ func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions [
 				slog.Any(telemetry.KeyError, err))
 			continue
 		}
+		maps.Copy(admitted, access.admitted)
 		for _, sess := range batch {
 			if access.communityNotFound {
 				sess.Revoke(errCommunityUnavailable)
@@ -235,6 +246,7 @@ func (r *Revalidator) checkKeys(ctx context.Context, community int64, sessions [
 			}
 		}
 	}
+	return admitted
 }
 
 // accessResult is a CheckAccess response indexed by public key.
@@ -242,6 +254,9 @@ type accessResult struct {
 	allowed           map[string]bool
 	banned            map[string]error // the reason for each key
 	communityNotFound bool
+	admitted          map[string]admission
+	history           int64
+	version           uint64
 }
 
 // denial returns the error for a session that has no allowed key.
@@ -272,9 +287,15 @@ func (r *Revalidator) fetchAccess(
 		communityNotFound: resp.GetCommunityNotFound(),
 		allowed:           make(map[string]bool, len(keys)),
 		banned:            make(map[string]error, len(resp.GetBanned())),
+		admitted:          make(map[string]admission, len(keys)),
+		history:           resp.GetHistoryId(),
+		version:           resp.GetCommunityAclVersion(),
 	}
 	for i, k := range keys {
 		result.allowed[string(k)] = resp.GetAllowed()[i]
+		if resp.GetAllowed()[i] && i < len(resp.GetValidUntil()) {
+			result.admitted[string(k)] = admission{result.history, result.version, resp.GetValidUntil()[i]}
+		}
 	}
 	for _, k := range resp.GetBanned() {
 		result.banned[string(k)] = authz.ErrBanned

@@ -49,7 +49,7 @@ func (r *Revalidator) watchRevocations(ctx context.Context) {
 func (r *Revalidator) resync(ctx context.Context) {
 	r.Directory.InvalidateAll()
 	r.Revocations.RecordGap()
-	r.checkAll(ctx)
+	r.checkSessions(ctx, r.openSessions())
 }
 
 // handleRevocation processes one message. Key and community revocations only trigger an access
@@ -62,6 +62,10 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 	}
 	if err != nil {
 		r.Log.LogAttrs(ctx, slog.LevelWarn, "ignoring malformed revocation", slog.Any(telemetry.KeyError, err))
+		return
+	}
+	if change := revocation.GetChange(); change != nil {
+		r.recordChange(community, change)
 		return
 	}
 	ctx = tenant.With(ctx, tenant.ID(community))

@@ -4,7 +4,7 @@
 //
 // Every submission completes exactly once: with ingest's verdict, with fault.Overloaded if no
 // replica is reachable, or with fault.Timeout. When a stream fails, its in-flight events are
-// retried once. Ingest deduplicates stored events by ID, but an ephemeral event can be delivered twice.
+// retried once. Ingest deduplicates stored events by ID, and package live ephemeral ones.
 //
 // A community commits serially, so all gateways prefer the same replica for it, where its events
 // share batches. While the set of streams is stable, one connection's events therefore arrive in

@@ -69,6 +69,12 @@ func (p *Publisher) send(ctx context.Context, published events.Published) error 
 			err = p.notify(ctx, subject.Log(community), &busv1.LogBatch{Upto: batch.GetUpto()})
 		}
 		errs = append(errs, err)
+		for _, c := range batch.GetAccessChanges() {
+			if c.GetChannelId() == 0 {
+				change := &busv1.Revocation{Target: &busv1.Revocation_Change{Change: c}}
+				errs = append(errs, p.notify(ctx, subject.Control(community), change))
+			}
+		}
 	}
 	return errors.Join(append(errs, p.notify(ctx, subject.Committed, wake))...)
 }

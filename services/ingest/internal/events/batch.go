@@ -73,6 +73,7 @@ type transaction struct {
 	due         []*entry                    // stored reminders to republish
 	records     []*busv1.AuditRecord
 	revocations []txn.Revocation
+	changes     map[int64][]*busv1.AccessChange // by community
 	rosters     []*busv1.HuddleRoster
 	committed   []func()
 	published   Published // set after the commit

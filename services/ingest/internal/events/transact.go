@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -123,6 +124,16 @@ func (t *transaction) newTx(conn *pgx.Conn) *txn.Tx {
 func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
 	if err := t.cfg.Commands.AccessChanged(ctx, tx); err != nil {
 		return err
+	}
+	changes, err := tx.NamedChanges(ctx)
+	if err != nil {
+		return err
+	}
+	if len(changes) > 0 {
+		if t.changes == nil {
+			t.changes = map[int64][]*busv1.AccessChange{}
+		}
+		t.changes[tx.Community] = append(t.changes[tx.Community], changes...)
 	}
 	t.rosters = append(t.rosters, tx.Effects.Rosters...)
 	t.committed = append(t.committed, tx.Effects.Committed...)

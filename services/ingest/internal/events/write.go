@@ -28,7 +28,7 @@ SELECT community_id, seq - $2, clock_timestamp(), $3, nullif($4::bigint, 0), nul
 FROM commitlog.heads WHERE community_id = $1`
 
 // Published holds what a transaction added to the log of each community. The batch is nil if it added
-// only audit records.
+// only audit records, and has no range if it added only those and changes of access.
 type Published map[int64]*busv1.LogBatch
 
 // write appends the accepted entries to the log and commits.
@@ -177,6 +177,15 @@ func (t *transaction) collect(a *eventlog.Append, entries []*entry) {
 		header.AuthorizedAt = a.Time
 		header.DueAt = e.dueAt
 		batch.Envelopes = append(batch.Envelopes, &commonv1.Envelope{Header: header, Raw: e.Raw})
+	}
+	for community, changes := range t.changes {
+		for _, c := range changes {
+			c.HistoryId = t.state.History
+		}
+		if t.published[community] == nil {
+			t.published[community] = &busv1.LogBatch{}
+		}
+		t.published[community].AccessChanges = changes
 	}
 }
 

@@ -223,7 +223,7 @@ func attest(ctx context.Context, tx *txn.Tx, a Attestation, maxAgents int) error
 	if !st.suspended && (!st.closed || !st.admitsAgents) {
 		return nil // the attestation grants no access
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, a.Agent)
 }
 
 // nullTime maps the zero Time to SQL NULL.
@@ -293,7 +293,7 @@ func (s *Store) ExpireAttestations(ctx context.Context, limit int) (int, error) 
 			for _, agent := range expired {
 				tx.Revoke(agent)
 			}
-			return tx.BumpACL(ctx)
+			return tx.BumpACL(ctx, expired...)
 		}); err != nil && !errors.Is(err, txn.ErrNoCommunity) {
 			failures = errors.Join(failures, fmt.Errorf("expire attestations: %w", err))
 		}

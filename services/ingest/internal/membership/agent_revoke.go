@@ -70,5 +70,5 @@ func RevokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if _, err := Kick(ctx, tx, key); err != nil {
 		return err
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, key)
 }

@@ -107,7 +107,7 @@ func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role)
 	if err != nil || !changed {
 		return err
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, pubkey)
 }
 
 // Upsert is like Put but does not bump the ACL version, for use in a community that was just
@@ -195,7 +195,7 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	if !wasMember && !inChannels {
 		return nil
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, pubkey)
 }
 
 // RevokeWithAgents makes gateways revalidate the connections of a user and of the user's agents.

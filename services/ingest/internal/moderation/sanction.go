@@ -138,7 +138,7 @@ func ban(ctx context.Context, tx *txn.Tx, s *Sanction) error {
 	if wasBanned {
 		return nil
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, s.Target)
 }
 
 func unban(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {

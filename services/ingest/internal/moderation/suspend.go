@@ -79,15 +79,15 @@ func liftBans(ctx context.Context, tx *txn.Tx, query string, args ...any) error 
 	if err != nil {
 		return fmt.Errorf("lift ban: %w", err)
 	}
-	if len(lifted) == 0 {
-		return nil
-	}
 	for _, b := range lifted {
 		if err := b.restore(ctx, tx); err != nil {
 			return err
 		}
+		if err := tx.BumpACL(ctx, nostr.PubKey(b.PubKey)); err != nil {
+			return err
+		}
 	}
-	return tx.BumpACL(ctx)
+	return nil
 }
 
 func (b liftedBan) restore(ctx context.Context, tx *txn.Tx) error {

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 
@@ -25,10 +24,6 @@ var (
 
 	// Index: archived_identities_pkey.
 	sqlCurrentKey = `SELECT ` + access.CurrentKey("$1", "$2")
-
-	// Index: communities_pkey.
-	sqlBumpACL = `
-UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
 )
 
 // Reader queries one community on behalf of an actor. On its own, as in Store.Precheck, it holds
@@ -85,8 +80,6 @@ type Tx struct {
 	State *policy.State
 	// Effects is filled by Emit, Erase, Audit and the Revoke methods.
 	Effects Effects
-
-	aclBumped bool
 }
 
 // Effects is the work that a Tx leaves for package events. It is discarded on rollback.
@@ -100,14 +93,6 @@ type Effects struct {
 	Rosters []*busv1.HuddleRoster
 	// Committed holds functions to call after the commit. They must not block.
 	Committed []func()
-}
-
-// AccessChange records where a Tx may have taken away a right to read or write.
-type AccessChange struct {
-	// Community is true if any channel may be affected.
-	Community bool
-	// Channels holds the database keys of the affected channels.
-	Channels []int64
 }
 
 // Enter takes a community's lock, binds tx to the community and loads its state.
@@ -137,28 +122,6 @@ func (tx *Tx) Exec(ctx context.Context, op, query string, args ...any) error {
 	if _, err := tx.Conn.Exec(ctx, query, args...); err != nil {
 		return fmt.Errorf("%s: %w", op, err)
 	}
-	return nil
-}
-
-// BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
-// version, which makes fan-out recheck access before delivering them.
-func (tx *Tx) BumpACL(ctx context.Context) error {
-	if tx.aclBumped {
-		return nil
-	}
-	tx.aclBumped = true
-	tx.Effects.Access.Community = true
-	var version int64
-	err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community).Scan(&version)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return ErrNoCommunity
-	}
-	if err != nil {
-		return fmt.Errorf("bump ACL version: %w", err)
-	}
-	c := tx.State.Communities[tx.Community]
-	c.ACLVersion = uint64(version)
-	tx.State.Communities[tx.Community] = c
 	return nil
 }
 
@@ -199,5 +162,9 @@ func (tx *Tx) RevokeAll() { tx.revoke(Revocation{All: true}) }
 func (tx *Tx) revoke(r Revocation) {
 	r.Community = tx.Community
 	tx.Effects.Access.Community = true
+	if r.PubKey != nil {
+		tx.Effects.Access.keys = append(tx.Effects.Access.keys, *r.PubKey)
+	}
+	tx.Effects.Access.everybody = tx.Effects.Access.everybody || r.All
 	tx.Effects.Revocations = append(tx.Effects.Revocations, r)
 }

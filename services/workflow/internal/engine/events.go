@@ -52,13 +52,14 @@ const (
 )
 
 // Moves the cursor, without waiting for the disk, unless the batch has a command ($5), a workflow may
-// listen or someone may be notified. It reads definitions because that is much cheaper than
-// live_definitions.
+// listen, or it has messages ($6) and the community has subscribers. It reads definitions because that
+// is much cheaper than live_definitions.
 const sqlPassUnheard = `
 SELECT notifies, CASE WHEN notifies OR heard THEN false
     ELSE commitlog.advance($1) AND set_config('synchronous_commit', 'off', true) = 'off' END
 FROM (
-    SELECT workflow.may_notify($2, $6, $7, $8) AS notifies, $5 OR EXISTS (SELECT FROM workflow.definitions
+    SELECT $6 AND (SELECT pubkey FROM workflow.subscribers WHERE community_id = $2 ORDER BY pubkey LIMIT 1) IS NOT NULL
+        AS notifies, $5 OR EXISTS (SELECT FROM workflow.definitions
         WHERE community_id = $2 AND channel_id = ANY ($3) AND trigger_type = ANY ($4)) AS heard
     OFFSET 0
 ) AS batch`
@@ -154,7 +155,7 @@ func (e *Engine) HandleEvents(ctx context.Context, b *commitlog.Batch) error {
 }
 
 // passUnheard moves the cursor past b if it has no commands, no workflow listens to its events and
-// they notify nobody, which is the usual case. It takes one statement.
+// there is nobody to notify. It takes one statement.
 func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed, notifies bool, err error) {
 	channels := map[int64]bool{}
 	types := map[string]bool{}
@@ -167,13 +168,13 @@ func (e *Engine) passUnheard(ctx context.Context, b *commitlog.Batch) (passed, n
 			types[string(on)] = true
 		}
 	}
-	summary := notify.Summarize(b)
-	if hasCommand && len(summary.Channels) == 0 {
+	hasMessages := notify.HasMessages(b)
+	if hasCommand && !hasMessages {
 		return false, false, nil
 	}
 	err = e.db.QueryRow(ctx, sqlPassUnheard,
 		b.Move(), b.Community, slices.Collect(maps.Keys(channels)), slices.Collect(maps.Keys(types)), hasCommand,
-		summary.Channels, summary.Mentioned, summary.Text).Scan(&notifies, &passed)
+		hasMessages).Scan(&notifies, &passed)
 	if err != nil {
 		return false, false, fmt.Errorf("check for listening workflows: %w", err)
 	}

@@ -54,7 +54,7 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET base_url = excluded.base_url`
 	sqlPreferences = `SELECT preferences FROM workflow.subscribers WHERE community_id = $1 AND pubkey = $2`
 
 	sqlSavePreferences = `
-UPDATE workflow.subscribers SET preferences = $3, keywords = coalesce($4::text[], '{}'), watched = $5
+UPDATE workflow.subscribers SET preferences = $3, keywords = coalesce($4::text[], '{}'), watched = $5, terms = $6
 WHERE community_id = $1 AND pubkey = $2`
 
 	// Another user can take over a device only with its secret, as a browser's next user has it.
@@ -136,9 +136,18 @@ func (s *Service) SetPreferences(ctx context.Context, caller httpapi.Caller, cha
 				watched = append(watched, channel)
 			}
 		}
-		_, err := tx.Exec(ctx, sqlSavePreferences, int64(caller.Community), caller.PubKey[:], p, p.Keywords, watched)
+		_, err := tx.Exec(ctx, sqlSavePreferences,
+			int64(caller.Community), caller.PubKey[:], p, p.Keywords, watched, termsOf(p.Keywords))
 		return err
 	})
+}
+
+func termsOf(keywords []string) []string {
+	terms := make([]string, len(keywords))
+	for i, keyword := range keywords {
+		terms[i] = api.KeywordTerm(keyword)
+	}
+	return terms
 }
 
 // errAgent keeps one person from multiplying the limits per user, and other authors' costs, by their

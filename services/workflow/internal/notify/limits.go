@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"context"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
@@ -19,6 +20,9 @@ const (
 	maxUserSends      = 4
 	maxEmailSends     = 4
 )
+
+// announcementWait is how long a push of an announcement waits for a slot.
+const announcementWait = 500 * time.Millisecond
 
 // viaSMTP is the Payer.Via of an email. A push uses its provider's host, which cannot have a space.
 const viaSMTP = "smtp server"
@@ -54,12 +58,32 @@ func pushPayer(job pushArgs, host string, isMember bool) limit.Payer {
 	return limit.Payer{Community: tenant.ID(job.Community), Person: job.User, Via: host, NonMember: !isMember}
 }
 
+// pushSlot returns a slot for a push, or errBusy. An announcement queues thousands of pushes at once.
+// If those without a slot were all snoozed, their backoff would leave the slots idle, so they wait
+// briefly instead.
+func (s *Service) pushSlot(ctx context.Context, job pushArgs, host string, isMember bool) (*limit.Grant, error) {
+	payer := pushPayer(job, host, isMember)
+	slot, refusal := s.sends.TryAcquire(payer, 1)
+	if refusal == nil {
+		return slot, nil
+	}
+	if job.Reasons&direct != 0 || !isMember || refusal.Scope == perRecipient.Name {
+		return nil, errBusy
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, announcementWait, errBusy)
+	defer cancel()
+	return s.sends.Acquire(ctx, payer, 1)
+}
+
 // Budgets, in recipients per second and replica.
 const (
 	authorRate     = 20
 	authorBurst    = 1000
 	communityRate  = 100
 	communityBurst = 5000
+	// bulkFactor multiplies the bursts of bulk notifications, so that one announcement reaches
+	// maxRecipients without a delay.
+	bulkFactor = maxRecipients / authorBurst
 	// maxDebt is the delay beyond which a budget's messages notify nobody.
 	maxDebt = 10 * time.Minute
 )
@@ -106,13 +130,15 @@ func newBudgets(meter metric.Meter) *budgets {
 	community := limit.Scope{Name: limit.PerCommunity.Name, Key: func(p limit.Payer) (limit.Payer, bool) {
 		return limit.Payer{Community: p.Community, NonMember: p.NonMember}, true
 	}}
-	policy := limit.Rated(
-		limit.Rate{Per: author, PerSecond: authorRate, Burst: authorBurst, MaxDebt: maxDebt},
-		limit.Rate{Per: community, PerSecond: communityRate, Burst: communityBurst, MaxDebt: maxDebt},
-	)
+	policy := func(factor int) limit.Policy {
+		return limit.Rated(
+			limit.Rate{Per: author, PerSecond: authorRate, Burst: factor * authorBurst, MaxDebt: maxDebt},
+			limit.Rate{Per: community, PerSecond: communityRate, Burst: factor * communityBurst, MaxDebt: maxDebt},
+		)
+	}
 	return &budgets{
-		direct: limit.NewShares(meter, "workflow.direct-notifications", policy),
-		bulk:   limit.NewShares(meter, "workflow.bulk-notifications", policy),
+		direct: limit.NewShares(meter, "workflow.direct-notifications", policy(1)),
+		bulk:   limit.NewShares(meter, "workflow.bulk-notifications", policy(bulkFactor)),
 	}
 }
 

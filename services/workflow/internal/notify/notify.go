@@ -1,6 +1,6 @@
 // Package notify tells users about messages while they are away, by Web Push and email (ADR 92).
 //
-// The commit log consumer queues a route job for messages that may concern someone. That job finds
+// The commit log consumer queues a route job for each batch of messages. That job finds
 // the recipients, and queues a push job per device and a digest job per address. Jobs name messages
 // by ID. The text, the recipient's access, read position and preferences are read just before
 // sending. A job can repeat after a crash, and then sends the same tag or Message-ID.

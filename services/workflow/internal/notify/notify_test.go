@@ -3,8 +3,10 @@ package notify
 import (
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -28,9 +30,9 @@ func TestBudgets_ChargeOnlyTheAuthorOfAFlood(t *testing.T) {
 		for range maxRecipients {
 			delay = b.spend(flood, now)
 		}
-		require.Greater(t, delay, time.Minute)
+		require.Equal(t, announcements > 0, delay > time.Second, "only the first announcement goes out at once")
 	}
-	require.Equal(t, 2, announcements)
+	require.Equal(t, 3, announcements)
 	for _, key := range []budget{
 		{1, flood.payer, false, false}, {1, nostr.PubKey{2}, true, false}, {2, flood.payer, true, false},
 	} {
@@ -87,6 +89,21 @@ func TestSlots_LeaveRoomForMembers(t *testing.T) {
 	require.NotEmpty(t, fillSlots(s, 1, "b", true))
 }
 
+func TestPushSlot_LetsOnlyAnAnnouncementWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &Service{sends: limit.NewShares(nil, "", sendPolicy)}
+		releases := fillSlots(s.sends, 1, "a", true)
+		acquire := func(why reasons) error {
+			_, err := s.pushSlot(t.Context(), pushArgs{Community: 1, User: nostr.PubKey{255}, Reasons: why}, "a", true)
+			return err
+		}
+		require.ErrorIs(t, acquire(inAudience), errBusy)
+		time.AfterFunc(announcementWait/2, releases[0])
+		require.ErrorIs(t, acquire(mentioned), errBusy)
+		require.NoError(t, acquire(inAudience))
+	})
+}
+
 func TestParseRetryAfter(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for value, want := range map[string]time.Duration{
@@ -131,6 +148,17 @@ func TestHasKeyword_MatchesWholeWords(t *testing.T) {
 	} {
 		require.Equal(t, want, api.HasKeyword(text, []string{"outage", "c++", "故障"}), text)
 	}
+}
+
+func FuzzTerms_IncludeThoseOfAMatchingKeyword(f *testing.F) {
+	for _, keyword := range []string{"c++", "故障", "café", "сбой", "on call", "🔥🔥", ":)"} {
+		f.Add("use c++20: 服务故障了, «сбой» au café—on call🔥🔥 :)", keyword)
+	}
+	f.Fuzz(func(t *testing.T, text, keyword string) {
+		if keyword != "" && utf8.ValidString(keyword) && api.HasKeyword(text, []string{keyword}) {
+			require.Contains(t, slices.AppendSeq([]string{""}, api.Terms(text)), api.KeywordTerm(keyword))
+		}
+	})
 }
 
 func TestHasKeyword_GivesUpOnAKeywordThatFillsTheText(t *testing.T) {

@@ -97,9 +97,9 @@ func (s *Service) push(ctx context.Context, job pushArgs) (time.Duration, error)
 		return d.Wait, nil
 	}
 	host := hostOf(d.Endpoint)
-	slot, refusal := s.sends.TryAcquire(pushPayer(job, host, d.IsMember), 1)
-	if refusal != nil {
-		return 0, errBusy
+	slot, err := s.pushSlot(ctx, job, host, d.IsMember)
+	if err != nil {
+		return 0, err
 	}
 	defer slot.Release()
 	resp, err := s.send(ctx, job, &d)

@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +24,8 @@ import (
 const (
 	sqlCommunityRole = `SELECT coalesce(workflow.community_role($1, $2), '')`
 
-	// maxSummarySize is the size of a batch's messages, in bytes, beyond which it is not summarized.
-	maxSummarySize = 16 << 10
+	// maxTerms is the number of distinct terms of a message that are looked up among the keywords.
+	maxTerms = 4096
 	// maxRecipients is the number of users whom one message notifies.
 	maxRecipients = 10_000
 	// routeTurn is the time after which a route job leaves its remaining messages to a new job.
@@ -55,10 +56,12 @@ WHERE m.committed_at > now() - $3::interval ORDER BY m.seq`
 	sqlRunPerson = `
 SELECT coalesce((SELECT nullif(person, '') FROM workflow.runs WHERE community_id = $1 AND id = $2), $3)`
 
-	// Index: subscribers_watching.
+	// Index: subscribers_terms, subscribers_pkey.
 	sqlWatchers = `
-SELECT pubkey, keywords, watched FROM workflow.reachable_subscribers
-WHERE community_id = $1 AND (keywords <> '{}' OR watched <> '{}') ORDER BY is_member DESC LIMIT $2`
+SELECT s.pubkey, s.keywords, s.watched FROM workflow.watchers($1, $2) AS w (pubkey)
+CROSS JOIN LATERAL (
+    SELECT * FROM workflow.reachable_subscribers s WHERE s.community_id = $1 AND s.pubkey = w.pubkey OFFSET 0) AS s
+ORDER BY s.is_member DESC LIMIT $3`
 
 	// Takes the reasons of the users in $3 from $4, of the channel's members from $5, of the followers
 	// of thread $6 from $8, and of the members of groups $10 from $11.
@@ -91,56 +94,21 @@ WHERE EXISTS (SELECT FROM workflow.email_addresses a WHERE a.community_id = $1 A
 ON CONFLICT DO NOTHING`
 )
 
-// Summary describes a batch to the SQL function workflow.may_notify.
-type Summary struct {
-	// Channels is empty if the batch has no messages.
-	Channels  []string
-	Mentioned [][]byte
-	// Text is nil if the other fields cannot tell whom the messages concern.
-	Text *string
+// HasMessages reports whether b has an entry that Enqueue would route.
+func HasMessages(b *commitlog.Batch) bool { return slices.ContainsFunc(b.Messages, isMessage) }
 
-	job routeArgs
-}
-
-// Summarize returns the summary of b. Its cost does not grow with the size of the messages.
-func Summarize(b *commitlog.Batch) Summary {
-	s := Summary{job: routeArgs{Community: int64(b.Community)}}
-	var text strings.Builder
-	size := 0
-	complete := true
-	for _, m := range b.Messages {
-		h := m.Envelope.GetHeader()
-		if m.Removed || !slices.Contains(messageKinds, nostr.Kind(h.GetKind())) {
-			continue
-		}
-		s.job.Seqs = append(s.job.Seqs, h.GetSeq())
-		size += len(m.Envelope.GetRaw())
-		if !complete {
-			continue
-		}
-		s.Channels = append(s.Channels, h.GetChannel())
-		complete = size <= maxSummarySize && s.add(m.Envelope.GetRaw(), &text)
-	}
-	if complete {
-		s.Text = new(strings.ToValidUTF8(strings.ReplaceAll(text.String(), "\x00", " "), " "))
-	}
-	return s
-}
-
-// add reports whether the summary can tell whom a message concerns.
-func (s *Summary) add(raw []byte, text *strings.Builder) bool {
-	ev, err := decode(raw)
-	if err != nil || ev.Tags.Count("e") > 0 || ev.Tags.Count(api.GroupTag) > 0 || mentionsChannel(ev) {
-		return false
-	}
-	s.Mentioned = append(s.Mentioned, mentions(ev)...)
-	text.WriteString(strings.ToLower(ev.Content) + "\n")
-	return true
+func isMessage(m *commitlog.Message) bool {
+	return !m.Removed && slices.Contains(messageKinds, nostr.Kind(m.Envelope.GetHeader().GetKind()))
 }
 
 // Enqueue queues the routing of b's messages, in the transaction that moves the cursor past them.
 func (s *Service) Enqueue(ctx context.Context, tx pgx.Tx, b *commitlog.Batch) error {
-	job := Summarize(b).job
+	job := routeArgs{Community: int64(b.Community)}
+	for _, m := range b.Messages {
+		if isMessage(m) {
+			job.Seqs = append(job.Seqs, m.Envelope.GetHeader().GetSeq())
+		}
+	}
 	if len(job.Seqs) == 0 {
 		return nil
 	}
@@ -198,7 +166,6 @@ type recipient struct {
 type router struct {
 	*Service
 	community int64
-	watchers  []watcher
 	members   map[nostr.PubKey]bool // caches isMember
 	inserts   []river.InsertManyParams
 	items     struct {
@@ -228,10 +195,6 @@ func (r *router) run(ctx context.Context, job routeArgs) error {
 	messages, err := pgx.CollectRows(rows, pgx.RowToAddrOfStructByPos[message])
 	if err != nil {
 		return fmt.Errorf("read messages: %w", err)
-	}
-	rows, _ = r.db.Query(ctx, sqlWatchers, r.community, maxRecipients)
-	if r.watchers, err = pgx.CollectRows(rows, pgx.RowToStructByPos[watcher]); err != nil {
-		return fmt.Errorf("read keywords: %w", err)
 	}
 	deadline := time.Now().Add(routeTurn)
 	rest := routeArgs{Community: r.community, Demoted: job.Demoted}
@@ -289,14 +252,38 @@ func directAudience(m *message, ev *nostr.Event) (a audience) {
 	return a
 }
 
-func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
+// watchers returns the users who may have a keyword in text or watch m's channel, members first.
+func (r *router) watchers(ctx context.Context, m *message, text string) ([]watcher, error) {
+	terms := map[string]bool{"": true}
+	if !m.InThread {
+		terms[m.Channel] = true
+	}
+	for term := range api.Terms(text) {
+		if len(terms) == maxTerms {
+			break
+		}
+		terms[term] = true
+	}
+	rows, _ := r.db.Query(ctx, sqlWatchers, r.community, slices.Collect(maps.Keys(terms)), maxRecipients)
+	watchers, err := pgx.CollectRows(rows, pgx.RowToStructByPos[watcher])
+	if err != nil {
+		return nil, fmt.Errorf("read keywords: %w", err)
+	}
+	return watchers, nil
+}
+
+func (r *router) bulkAudience(ctx context.Context, m *message, ev *nostr.Event) (a audience, err error) {
 	if !m.InThread && mentionsChannel(ev) {
 		a.members = inAudience
 	}
 	a.groups = api.GroupMentions(ev)
 	text := strings.ToLower(ev.Content)
+	watchers, err := r.watchers(ctx, m, text)
+	if err != nil {
+		return a, err
+	}
 	scanned := 0
-	for _, w := range r.watchers {
+	for _, w := range watchers {
 		if !m.InThread && slices.Contains(w.Watched, m.Channel) {
 			a.add(w.PubKey, watchesChannel)
 		}
@@ -305,7 +292,7 @@ func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 			a.add(w.PubKey, usedKeyword)
 		}
 	}
-	return a
+	return a, nil
 }
 
 // admit empties an audience that its budget cannot pay for.
@@ -367,7 +354,10 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 		return err
 	}
 	a := directAudience(m, ev)
-	b := r.bulkAudience(m, ev)
+	b, err := r.bulkAudience(ctx, m, ev)
+	if err != nil {
+		return err
+	}
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}

@@ -67,10 +67,10 @@ WITH users (name, key) AS (SELECT n, sha256(n::bytea) FROM unnest($2::text[]) AS
 m AS (INSERT INTO ingest.community_members SELECT $1, key, 'member' FROM users WHERE name LIKE 'member%'),
 c AS (INSERT INTO ingest.channel_members
     SELECT $1, id, key, 'member' FROM users, ingest.channels WHERE community_id = $1),
-s AS (INSERT INTO workflow.subscribers (community_id, pubkey, base_url, keywords)
-    SELECT $1, key, '', coalesce($3::text[], '{}') FROM users)
+s AS (INSERT INTO workflow.subscribers (community_id, pubkey, base_url, keywords, terms)
+    SELECT $1, key, '', coalesce($3::text[], '{}'), $4 FROM users)
 INSERT INTO workflow.devices SELECT $1, name, key, '', '', '', '' FROM users RETURNING true`,
-		f.community, names, keywords)
+		f.community, names, keywords, termsOf(keywords))
 }
 
 // post stores a message and returns its route job.
@@ -138,11 +138,35 @@ func TestRoute_BoundsTheSearchForKeywords(t *testing.T) {
 	notified := f.notified(f.post("author", strings.Repeat(" ", 60_000)+"outage"))
 	require.Contains(t, notified, "member")
 	require.Less(t, len(notified), len(strangers)/2)
+}
 
-	mayNotify := func(text string) bool {
-		return column[bool](f, `SELECT workflow.may_notify($1, '{ops}', '{}', $2)`, f.community, text)[0]
+func TestRoute_ReadsOnlyTheUsersWhoseTermsOccur(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe([]string{"outage"}, "member1")
+	f.subscribe([]string{"on call", "故障"}, "member2")
+	f.subscribe([]string{"сбой"}, "member3")
+	r := &router{Service: f.Service, community: f.community}
+	for text, want := range map[string][]string{
+		"all is well": nil, "an outage.": {"member1"}, "服务故障了": {"member2"}, "on call: «сбой»": {"member2", "member3"},
+	} {
+		watchers, err := r.watchers(t.Context(), &message{Channel: "ops"}, text)
+		require.NoError(t, err)
+		require.Len(t, watchers, len(want), text)
+		require.ElementsMatch(t, want, f.notified(f.post("author", text)), text)
 	}
-	require.True(t, mayNotify("outage"))
-	require.False(t, mayNotify("all is well"))
-	require.True(t, mayNotify(strings.Repeat(" ", maxSummarySize)), "the consumer leaves a long search to a job")
+}
+
+func TestThreadFollowers_IncludeOnlyRealMentions(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.post("author", "", "ann", "not indexed")
+	ann := keyOf("ann")
+	root := nostr.ID{1}
+	column[bool](f, `
+UPDATE ingest.events SET tag_keys = ARRAY[ingest.index_key($1, 'p', ingest.tag_key($2))] WHERE community_id = $1
+RETURNING true`, f.community, ann[:])
+	author := keyOf("author")
+	require.ElementsMatch(t, [][]byte{author[:], ann[:]},
+		column[[]byte](f, `SELECT workflow.thread_followers($1, 0, $2, 2)`, f.community, root[:]))
 }

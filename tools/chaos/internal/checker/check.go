@@ -33,8 +33,6 @@ type Report struct {
 	Missed, Duplicated, Forbidden, Stray int
 	// Excused counts the ephemeral deliveries that were lost.
 	Excused int
-	// Repeated counts the ephemeral deliveries that arrived again.
-	Repeated int
 	// UnexplainedCloses counts both CLOSED frames and disconnects.
 	UnexplainedCloses int
 	// Restarts counts connections closed by an announced gateway restart.
@@ -132,10 +130,6 @@ func (c *check) period(s *Subscription, p *Period, r access, firstArrival map[in
 			c.report.Stray++
 			c.example("stray", "%s on %s received ephemeral event %s before EOSE at %s", s.reader, s.topic, d.id,
 				formatTime(d.at))
-			continue
-		}
-		if seen[d.event] && c.log.events[d.event].ephemeral {
-			c.report.Repeated++
 			continue
 		}
 		if seen[d.event] {

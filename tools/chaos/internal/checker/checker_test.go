@@ -125,14 +125,13 @@ func TestCheck_Duplicated(t *testing.T) {
 	s.require(violations{duplicated: 3}, 20) // repeats across periods are allowed
 }
 
-func TestCheck_CountsRepeatedEphemeralEventSeparately(t *testing.T) {
+func TestCheck_DuplicatedEphemeralEvent(t *testing.T) {
 	s := newTimeline(t)
 	p := s.period(s.Subscribe("bob", "lobby", false), 1)
 	s.ephemeral(1, "lobby", 2, 3)
 	p.Event(id(1), sec(3))
 	p.Event(id(1), sec(4))
-	s.require(violations{}, 10)
-	require.Equal(t, 1, s.check(10).Repeated)
+	s.require(violations{duplicated: 1}, 10)
 }
 
 func TestCheck_Stray(t *testing.T) {

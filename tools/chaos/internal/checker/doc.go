@@ -26,13 +26,8 @@
 //
 // # Duplicated
 //
-// A stored event must not arrive twice within one period. Repeats across periods are expected,
+// An event must not arrive twice within one period. Repeats across periods are expected,
 // because clients resubscribe with an overlap.
-//
-// # Repeated
-//
-// An ephemeral event that arrives twice is counted, but is not a violation. It has no position, so a
-// retried submission or a move to a fan-out node that is behind can deliver it again.
 //
 // # Forbidden
 //

@@ -153,11 +153,7 @@ func TestCheck_RandomizedModel(t *testing.T) {
 		duplicate.at = runDuration
 		last.deliveries = append(last.deliveries, duplicate)
 		r = m.checkAt(runDuration)
-		want := []int{1, 0}
-		if m.events[m.byID[duplicate.id]].ephemeral {
-			want = []int{0, 1}
-		}
-		require.Equal(t, want, []int{r.Duplicated, r.Repeated}, "seed %d", seed)
+		require.Equal(t, 1, r.Duplicated, "seed %d", seed)
 
 		lost := m.lose(stable)
 		r = m.checkAt(runDuration)

@@ -9,12 +9,13 @@
 package busv1
 
 import (
-	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	v1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -37,7 +38,10 @@ type LogBatch struct {
 	// envelopes holds the entries to deliver, in seq order. Other entries, such as imported events,
 	// are left out, so the list can be empty. Channel state events (kind.State) appear once, although
 	// they are delivered both in their channel and on the global topic.
-	Envelopes     []*v1.Envelope `protobuf:"bytes,3,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
+	Envelopes []*v1.Envelope `protobuf:"bytes,3,rep,name=envelopes,proto3" json:"envelopes,omitempty"`
+	// access_changes describes ACL versions that the commit made. It is set only on NATS. If the
+	// commit added no entries, it is the only field.
+	AccessChanges []*AccessChange `protobuf:"bytes,4,rep,name=access_changes,json=accessChanges,proto3" json:"access_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +97,88 @@ func (x *LogBatch) GetEnvelopes() []*v1.Envelope {
 	return nil
 }
 
+func (x *LogBatch) GetAccessChanges() []*AccessChange {
+	if x != nil {
+		return x.AccessChanges
+	}
+	return nil
+}
+
+// AccessChange states that an ACL version differs from the one before it only for some keys. A
+// version without an AccessChange concerns every key. See package aclchange.
+type AccessChange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// history_id is the database history that the version belongs to.
+	HistoryId int64 `protobuf:"fixed64,1,opt,name=history_id,json=historyId,proto3" json:"history_id,omitempty"`
+	// channel_id is the surrogate key of the channel, or 0 for a version of the community.
+	ChannelId int64 `protobuf:"varint,2,opt,name=channel_id,json=channelId,proto3" json:"channel_id,omitempty"`
+	// acl_version is the new version.
+	AclVersion uint64 `protobuf:"varint,3,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
+	// pubkeys has every key whose access may have changed, including agents: at most 1,024, 32 bytes
+	// each.
+	Pubkeys       [][]byte `protobuf:"bytes,4,rep,name=pubkeys,proto3" json:"pubkeys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessChange) Reset() {
+	*x = AccessChange{}
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessChange) ProtoMessage() {}
+
+func (x *AccessChange) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessChange.ProtoReflect.Descriptor instead.
+func (*AccessChange) Descriptor() ([]byte, []int) {
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AccessChange) GetHistoryId() int64 {
+	if x != nil {
+		return x.HistoryId
+	}
+	return 0
+}
+
+func (x *AccessChange) GetChannelId() int64 {
+	if x != nil {
+		return x.ChannelId
+	}
+	return 0
+}
+
+func (x *AccessChange) GetAclVersion() uint64 {
+	if x != nil {
+		return x.AclVersion
+	}
+	return 0
+}
+
+func (x *AccessChange) GetPubkeys() [][]byte {
+	if x != nil {
+		return x.Pubkeys
+	}
+	return nil
+}
+
 // EnvelopeBatch holds ephemeral events of one community. It is the payload of
 // apiary.v1.eph.<community>. Delivery is best effort.
 type EnvelopeBatch struct {
@@ -105,7 +191,7 @@ type EnvelopeBatch struct {
 
 func (x *EnvelopeBatch) Reset() {
 	*x = EnvelopeBatch{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -117,7 +203,7 @@ func (x *EnvelopeBatch) String() string {
 func (*EnvelopeBatch) ProtoMessage() {}
 
 func (x *EnvelopeBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[1]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -130,7 +216,7 @@ func (x *EnvelopeBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvelopeBatch.ProtoReflect.Descriptor instead.
 func (*EnvelopeBatch) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{1}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EnvelopeBatch) GetEnvelopes() []*v1.Envelope {
@@ -151,7 +237,7 @@ type Committed struct {
 
 func (x *Committed) Reset() {
 	*x = Committed{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -163,7 +249,7 @@ func (x *Committed) String() string {
 func (*Committed) ProtoMessage() {}
 
 func (x *Committed) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[2]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -176,7 +262,7 @@ func (x *Committed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Committed.ProtoReflect.Descriptor instead.
 func (*Committed) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{2}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Committed) GetCommunities() []int64 {
@@ -199,6 +285,7 @@ type Revocation struct {
 	//	*Revocation_Network
 	//	*Revocation_Community
 	//	*Revocation_Reconnect
+	//	*Revocation_Change
 	Target isRevocation_Target `protobuf_oneof:"target"`
 	// acl_version is the community's first ACL version that includes the revocation.
 	AclVersion    uint64 `protobuf:"varint,3,opt,name=acl_version,json=aclVersion,proto3" json:"acl_version,omitempty"`
@@ -208,7 +295,7 @@ type Revocation struct {
 
 func (x *Revocation) Reset() {
 	*x = Revocation{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -220,7 +307,7 @@ func (x *Revocation) String() string {
 func (*Revocation) ProtoMessage() {}
 
 func (x *Revocation) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[3]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -233,7 +320,7 @@ func (x *Revocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revocation.ProtoReflect.Descriptor instead.
 func (*Revocation) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{3}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Revocation) GetTarget() isRevocation_Target {
@@ -279,6 +366,15 @@ func (x *Revocation) GetReconnect() bool {
 	return false
 }
 
+func (x *Revocation) GetChange() *AccessChange {
+	if x != nil {
+		if x, ok := x.Target.(*Revocation_Change); ok {
+			return x.Change
+		}
+	}
+	return nil
+}
+
 func (x *Revocation) GetAclVersion() uint64 {
 	if x != nil {
 		return x.AclVersion
@@ -312,6 +408,11 @@ type Revocation_Reconnect struct {
 	Reconnect bool `protobuf:"varint,5,opt,name=reconnect,proto3,oneof"`
 }
 
+type Revocation_Change struct {
+	// change revokes nothing. It lets the periodic revalidation skip the keys that it does not name.
+	Change *AccessChange `protobuf:"bytes,6,opt,name=change,proto3,oneof"`
+}
+
 func (*Revocation_Pubkey) isRevocation_Target() {}
 
 func (*Revocation_Network) isRevocation_Target() {}
@@ -319,6 +420,8 @@ func (*Revocation_Network) isRevocation_Target() {}
 func (*Revocation_Community) isRevocation_Target() {}
 
 func (*Revocation_Reconnect) isRevocation_Target() {}
+
+func (*Revocation_Change) isRevocation_Target() {}
 
 // PresenceRecord is a value in the presence bucket. It records that a user is connected to a
 // gateway.
@@ -334,7 +437,7 @@ type PresenceRecord struct {
 
 func (x *PresenceRecord) Reset() {
 	*x = PresenceRecord{}
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -346,7 +449,7 @@ func (x *PresenceRecord) String() string {
 func (*PresenceRecord) ProtoMessage() {}
 
 func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_bus_v1_bus_proto_msgTypes[4]
+	mi := &file_apiary_bus_v1_bus_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -359,7 +462,7 @@ func (x *PresenceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PresenceRecord.ProtoReflect.Descriptor instead.
 func (*PresenceRecord) Descriptor() ([]byte, []int) {
-	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{4}
+	return file_apiary_bus_v1_bus_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PresenceRecord) GetStatus() string {
@@ -380,21 +483,31 @@ var File_apiary_bus_v1_bus_proto protoreflect.FileDescriptor
 
 const file_apiary_bus_v1_bus_proto_rawDesc = "" +
 	"\n" +
-	"\x17apiary/bus/v1/bus.proto\x12\rapiary.bus.v1\x1a\x1capiary/common/v1/event.proto\"\xa6\x01\n" +
+	"\x17apiary/bus/v1/bus.proto\x12\rapiary.bus.v1\x1a\x1capiary/common/v1/event.proto\"\xea\x01\n" +
 	"\bLogBatch\x120\n" +
 	"\x05after\x18\x01 \x01(\v2\x1a.apiary.common.v1.PositionR\x05after\x12.\n" +
 	"\x04upto\x18\x02 \x01(\v2\x1a.apiary.common.v1.PositionR\x04upto\x128\n" +
-	"\tenvelopes\x18\x03 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"I\n" +
+	"\tenvelopes\x18\x03 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\x12B\n" +
+	"\x0eaccess_changes\x18\x04 \x03(\v2\x1b.apiary.bus.v1.AccessChangeR\raccessChanges\"\x87\x01\n" +
+	"\fAccessChange\x12\x1d\n" +
+	"\n" +
+	"history_id\x18\x01 \x01(\x10R\thistoryId\x12\x1d\n" +
+	"\n" +
+	"channel_id\x18\x02 \x01(\x03R\tchannelId\x12\x1f\n" +
+	"\vacl_version\x18\x03 \x01(\x04R\n" +
+	"aclVersion\x12\x18\n" +
+	"\apubkeys\x18\x04 \x03(\fR\apubkeys\"I\n" +
 	"\rEnvelopeBatch\x128\n" +
 	"\tenvelopes\x18\x01 \x03(\v2\x1a.apiary.common.v1.EnvelopeR\tenvelopes\"-\n" +
 	"\tCommitted\x12 \n" +
-	"\vcommunities\x18\x01 \x03(\x03R\vcommunities\"\xad\x01\n" +
+	"\vcommunities\x18\x01 \x03(\x03R\vcommunities\"\xe4\x01\n" +
 	"\n" +
 	"Revocation\x12\x18\n" +
 	"\x06pubkey\x18\x01 \x01(\fH\x00R\x06pubkey\x12\x1a\n" +
 	"\anetwork\x18\x02 \x01(\tH\x00R\anetwork\x12\x1e\n" +
 	"\tcommunity\x18\x04 \x01(\bH\x00R\tcommunity\x12\x1e\n" +
-	"\treconnect\x18\x05 \x01(\bH\x00R\treconnect\x12\x1f\n" +
+	"\treconnect\x18\x05 \x01(\bH\x00R\treconnect\x125\n" +
+	"\x06change\x18\x06 \x01(\v2\x1b.apiary.bus.v1.AccessChangeH\x00R\x06change\x12\x1f\n" +
 	"\vacl_version\x18\x03 \x01(\x04R\n" +
 	"aclVersionB\b\n" +
 	"\x06target\"K\n" +
@@ -414,26 +527,32 @@ func file_apiary_bus_v1_bus_proto_rawDescGZIP() []byte {
 	return file_apiary_bus_v1_bus_proto_rawDescData
 }
 
-var file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
-var file_apiary_bus_v1_bus_proto_goTypes = []any{
-	(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
-	(*EnvelopeBatch)(nil),  // 1: apiary.bus.v1.EnvelopeBatch
-	(*Committed)(nil),      // 2: apiary.bus.v1.Committed
-	(*Revocation)(nil),     // 3: apiary.bus.v1.Revocation
-	(*PresenceRecord)(nil), // 4: apiary.bus.v1.PresenceRecord
-	(*v1.Position)(nil),    // 5: apiary.common.v1.Position
-	(*v1.Envelope)(nil),    // 6: apiary.common.v1.Envelope
-}
+var (
+	file_apiary_bus_v1_bus_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+	file_apiary_bus_v1_bus_proto_goTypes  = []any{
+		(*LogBatch)(nil),       // 0: apiary.bus.v1.LogBatch
+		(*AccessChange)(nil),   // 1: apiary.bus.v1.AccessChange
+		(*EnvelopeBatch)(nil),  // 2: apiary.bus.v1.EnvelopeBatch
+		(*Committed)(nil),      // 3: apiary.bus.v1.Committed
+		(*Revocation)(nil),     // 4: apiary.bus.v1.Revocation
+		(*PresenceRecord)(nil), // 5: apiary.bus.v1.PresenceRecord
+		(*v1.Position)(nil),    // 6: apiary.common.v1.Position
+		(*v1.Envelope)(nil),    // 7: apiary.common.v1.Envelope
+	}
+)
+
 var file_apiary_bus_v1_bus_proto_depIdxs = []int32{
-	5, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
-	5, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
-	6, // 2: apiary.bus.v1.LogBatch.envelopes:type_name -> apiary.common.v1.Envelope
-	6, // 3: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: apiary.bus.v1.LogBatch.after:type_name -> apiary.common.v1.Position
+	6, // 1: apiary.bus.v1.LogBatch.upto:type_name -> apiary.common.v1.Position
+	7, // 2: apiary.bus.v1.LogBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	1, // 3: apiary.bus.v1.LogBatch.access_changes:type_name -> apiary.bus.v1.AccessChange
+	7, // 4: apiary.bus.v1.EnvelopeBatch.envelopes:type_name -> apiary.common.v1.Envelope
+	1, // 5: apiary.bus.v1.Revocation.change:type_name -> apiary.bus.v1.AccessChange
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_apiary_bus_v1_bus_proto_init() }
@@ -441,11 +560,12 @@ func file_apiary_bus_v1_bus_proto_init() {
 	if File_apiary_bus_v1_bus_proto != nil {
 		return
 	}
-	file_apiary_bus_v1_bus_proto_msgTypes[3].OneofWrappers = []any{
+	file_apiary_bus_v1_bus_proto_msgTypes[4].OneofWrappers = []any{
 		(*Revocation_Pubkey)(nil),
 		(*Revocation_Network)(nil),
 		(*Revocation_Community)(nil),
 		(*Revocation_Reconnect)(nil),
+		(*Revocation_Change)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -453,7 +573,7 @@ func file_apiary_bus_v1_bus_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_bus_v1_bus_proto_rawDesc), len(file_apiary_bus_v1_bus_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

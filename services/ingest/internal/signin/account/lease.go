@@ -142,7 +142,7 @@ func revoke(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if err := membership.RevokeWithAgents(ctx, tx, key); err != nil {
 		return err
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, key)
 }
 
 // grantLease starts or extends a key's lease.
@@ -157,7 +157,7 @@ func grantLease(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
 	if err := tx.Exec(ctx, "grant lease", sqlGrantLease, tx.Community, key[:], leaseFor(key)); err != nil {
 		return err
 	}
-	return tx.BumpACL(ctx)
+	return tx.BumpACL(ctx, key)
 }
 
 // limitUnrenewable shortens a lease that cannot be renewed, unless the provider gives nobody a refresh

@@ -1,0 +1,93 @@
+package revalidate
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/aclchange"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+// admission is a key's access to its community, as of an ACL version.
+type admission struct {
+	history int64
+	version uint64
+	// validUntil is when it expires, in Unix microseconds, or 0.
+	validUntil int64
+}
+
+// recordChange notes an ACL version that concerns only some keys.
+func (r *Revalidator) recordChange(community int64, change *busv1.AccessChange) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if log := r.changes[community]; log != nil {
+		log.Record(change)
+	}
+}
+
+// checkPeriodically checks the hosts and networks of all sessions, and the keys whose access may have
+// changed since the previous call. It does not rely on NATS: a version that was not announced makes
+// it check every key.
+func (r *Revalidator) checkPeriodically(ctx context.Context) {
+	communities := byCommunity(r.openSessions())
+	changes := make(map[int64]*aclchange.Log, len(communities))
+	r.mu.Lock()
+	for id := range communities {
+		changes[id] = r.changes[id]
+		if changes[id] == nil {
+			changes[id] = new(aclchange.Log)
+		}
+	}
+	r.changes = changes
+	r.mu.Unlock()
+	admitted := make(map[int64]map[string]admission, len(communities))
+	for id, sessions := range communities {
+		ctx := tenant.With(ctx, tenant.ID(id))
+		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, sessions), r.admitted[id])
+	}
+	r.admitted = admitted
+}
+
+// checkChanged checks the sessions that have no key whose earlier admission still holds. It returns the
+// current admissions.
+func (r *Revalidator) checkChanged(
+	ctx context.Context, community int64, sessions []Client, earlier map[string]admission,
+) map[string]admission {
+	version := r.Revocations.Version(community)
+	if len(earlier) == 0 {
+		return r.checkKeys(ctx, community, sessions, version)
+	}
+	current, err := r.fetchAccess(ctx, community, nil, version)
+	if err != nil {
+		r.Log.LogAttrs(ctx, slog.LevelWarn, "access revalidation failed, keeping sessions open",
+			slog.Any(telemetry.KeyError, err))
+		return earlier
+	}
+	// The margin covers a database clock that is ahead.
+	horizon := time.Now().Add(r.cfg.Interval).UnixMicro()
+	kept := make(map[string]admission, len(earlier))
+	holds := func(key []byte) bool {
+		a, ok := earlier[string(key)]
+		scope := aclchange.Scope{History: a.history}
+		if !ok || current.communityNotFound || a.history != current.history || a.validUntil != 0 && a.validUntil < horizon ||
+			!r.changes[community].Unchanged(scope, nostr.PubKey(key), a.version, current.version) {
+			return false
+		}
+		a.version = current.version
+		kept[string(key)] = a
+		return true
+	}
+	r.mu.Lock()
+	sessions = slices.DeleteFunc(sessions, func(sess Client) bool {
+		return slices.ContainsFunc(sess.Principal().GetPubkeys(), holds)
+	})
+	r.mu.Unlock()
+	maps.Copy(kept, r.checkKeys(ctx, community, sessions, version))
+	return kept
+}

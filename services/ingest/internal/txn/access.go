@@ -1,0 +1,104 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
+)
+
+const (
+	// Index: communities_pkey.
+	sqlBumpACL = `
+UPDATE ingest.communities SET acl_version = acl_version + 1 WHERE id = $1 RETURNING acl_version`
+
+	// Index: agents_owner.
+	sqlAgentsOf = `
+SELECT ARRAY(SELECT a.pubkey FROM unnest($2::bytea[]) AS q (key) CROSS JOIN LATERAL (
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = q.key AND a.community_id = $1 OFFSET 0) AS a)`
+
+	// maxNamedKeys is the number of keys beyond which a change counts as one of everybody's access.
+	maxNamedKeys = 1024
+)
+
+// AccessChange records where a Tx may have taken away a right to read or write.
+type AccessChange struct {
+	// Community is true if any channel may be affected.
+	Community bool
+	// Channels holds the database keys of the affected channels.
+	Channels []int64
+
+	// bumped is the version that BumpACL made, or 0. It concerns keys, or all keys if everybody is set.
+	bumped    uint64
+	keys      []nostr.PubKey
+	everybody bool
+	// named holds the changes from NameKeys.
+	named []*busv1.AccessChange
+}
+
+// BumpACL increments the community's ACL version, at most once per Tx. Later events carry the new
+// version, which makes fan-out recheck access before delivering them.
+//
+// Without keys, it rechecks everybody. Otherwise it rechecks the keys of all calls in the Tx, their
+// agents and the keys passed to Revoke, so those must be the only ones whose access the Tx changes.
+func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
+	change := &tx.Effects.Access
+	change.Community = true
+	change.everybody = change.everybody || len(keys) == 0
+	change.keys = append(change.keys, keys...)
+	if change.bumped != 0 {
+		return nil
+	}
+	err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community).Scan(&change.bumped)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return ErrNoCommunity
+	}
+	if err != nil {
+		return fmt.Errorf("bump ACL version: %w", err)
+	}
+	c := tx.State.Communities[tx.Community]
+	c.ACLVersion = change.bumped
+	tx.State.Communities[tx.Community] = c
+	return nil
+}
+
+// NameKeys states that a channel's ACL version differs from the version before it only in the
+// membership of keys, so that fan-out rechecks no others. The caller must have just incremented the
+// version, and must list agents too. Without the call or without keys, fan-out rechecks everybody.
+func (tx *Tx) NameKeys(channel int64, version uint64, keys ...nostr.PubKey) {
+	if len(keys) > 0 && len(keys) <= maxNamedKeys {
+		tx.Effects.Access.named = append(tx.Effects.Access.named,
+			&busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: keyBytes(keys)})
+	}
+}
+
+// NamedChanges returns the ACL versions of the Tx that concern only some keys. Package events calls it
+// after the last write, and sets their history.
+func (tx *Tx) NamedChanges(ctx context.Context) ([]*busv1.AccessChange, error) {
+	change := &tx.Effects.Access
+	if change.bumped == 0 || change.everybody || len(change.keys) > maxNamedKeys {
+		return change.named, nil
+	}
+	keys := keyBytes(change.keys)
+	var agents [][]byte
+	if err := tx.Conn.QueryRow(ctx, sqlAgentsOf, tx.Community, keys).Scan(&agents); err != nil {
+		return nil, fmt.Errorf("list affected agents: %w", err)
+	}
+	if len(keys)+len(agents) > maxNamedKeys {
+		return change.named, nil
+	}
+	return append(change.named, &busv1.AccessChange{AclVersion: change.bumped, Pubkeys: slices.Concat(keys, agents)}), nil
+}
+
+func keyBytes(keys []nostr.PubKey) [][]byte {
+	list := make([][]byte, len(keys))
+	for i, key := range keys {
+		list[i] = key[:]
+	}
+	return list
+}
