@@ -495,6 +495,46 @@ CREATE FUNCTION ingest.begin_backup() RETURNS void
     LANGUAGE sql
     AS $$ SELECT pg_advisory_xact_lock_shared(hashtext('ingest.backup'), 0) $$;
 
+CREATE FUNCTION ingest.count_channel_members() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    d record;
+BEGIN
+    FOR d IN SELECT community_id, channel_id, count(*) * CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END AS n
+        FROM changed GROUP BY 1, 2
+    LOOP
+        UPDATE ingest.channels c SET member_count = coalesce(c.member_count + d.n, (
+            SELECT count(*) FROM ingest.channel_members m WHERE m.community_id = c.community_id AND m.channel_id = c.id))
+        WHERE c.community_id = d.community_id AND c.id = d.channel_id;
+    END LOOP;
+    RETURN NULL;
+END
+$$;
+
+CREATE FUNCTION ingest.count_group_members() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+    d record;
+BEGIN
+    FOR d IN SELECT community_id, handle, count(*) * CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END AS n
+        FROM changed GROUP BY 1, 2
+    LOOP
+        IF TG_TABLE_NAME = 'group_members' THEN
+            UPDATE ingest.groups g SET member_count = coalesce(g.member_count + d.n, (
+                SELECT count(*) FROM ingest.group_members m WHERE m.community_id = g.community_id AND m.handle = g.handle))
+            WHERE g.community_id = d.community_id AND g.handle = d.handle;
+        ELSE
+            UPDATE ingest.groups g SET scim_count = coalesce(g.scim_count + d.n, (
+                SELECT count(*) FROM ingest.scim_members m WHERE m.community_id = g.community_id AND m.handle = g.handle))
+            WHERE g.community_id = d.community_id AND g.handle = d.handle;
+        END IF;
+    END LOOP;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION ingest.forget_thread() RETURNS trigger
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
@@ -534,6 +574,10 @@ BEGIN
         FROM ingest.communities c WHERE c.id = community);
 END
 $$;
+
+CREATE FUNCTION ingest.list_position(role text, added_at timestamp with time zone, pubkey bytea) RETURNS bytea
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN ((CASE role WHEN 'owner'::text THEN '\x00'::bytea WHEN 'admin'::text THEN '\x01'::bytea ELSE '\x02'::bytea END || timestamptz_send(added_at)) || pubkey);
 
 CREATE FUNCTION ingest.ord(created_at bigint, id bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
@@ -682,6 +726,26 @@ $$;
 CREATE FUNCTION public.apiary_oldest_version(OUT migration bigint, OUT release text) RETURNS record
     LANGUAGE sql STABLE
     AS $$ SELECT 130::bigint, '0.2.0' $$;
+
+CREATE FUNCTION search.index_name() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+    IF TG_OP <> 'INSERT' THEN
+        DELETE FROM search.names WHERE seq = OLD.seq AND community_id + 0 = OLD.community_id;
+    END IF;
+    IF TG_OP <> 'DELETE' THEN
+        INSERT INTO search.names (community_id, term, seq, pubkey, whole, previous)
+        SELECT NEW.community_id, t.term, NEW.seq, e.pubkey, t.whole, lag(t.term, 1, '') OVER (ORDER BY t.term)
+        FROM (
+            SELECT m[2] COLLATE "C" AS term, bool_or(m[1] = 'whole') AS whole
+            FROM regexp_matches(NEW.words, ' !(whole|word):([^ ]+)', 'g') AS m GROUP BY 1
+        ) AS t
+        JOIN ingest.events e ON e.community_id = NEW.community_id AND e.seq = NEW.seq;
+    END IF;
+    RETURN NULL;
+END
+$$;
 
 CREATE FUNCTION search.lock_documents(community bigint) RETURNS void
     LANGUAGE sql
@@ -937,6 +1001,7 @@ CREATE TABLE ingest.communities (
     allowed_access text[] DEFAULT '{closed,open}'::text[] NOT NULL,
     min_retention_days integer DEFAULT 30 NOT NULL,
     max_retention_days integer DEFAULT 0 NOT NULL,
+    last_listed bytea,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -1256,6 +1321,8 @@ CREATE TABLE ingest.channels (
     participants bytea,
     members_due_at timestamp with time zone,
     retention_days integer,
+    member_count integer,
+    last_listed bytea,
     CONSTRAINT channels_check CHECK (((ttl_deadline IS NULL) = (ttl_seconds IS NULL))),
     CONSTRAINT channels_created_by_check CHECK ((octet_length(created_by) = 32)),
     CONSTRAINT channels_dm_check CHECK (((participants IS NOT NULL) = (type = 'dm'::text))),
@@ -1491,7 +1558,8 @@ CREATE TABLE ingest.group_members (
 CREATE TABLE ingest.group_syncs (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
-    queued_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL
+    queued_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
+    pubkeys bytea[]
 );
 
 CREATE TABLE ingest.groups (
@@ -1503,6 +1571,8 @@ CREATE TABLE ingest.groups (
     created_at timestamp with time zone DEFAULT clock_timestamp() NOT NULL,
     scim_id uuid,
     external_id text DEFAULT ''::text NOT NULL,
+    member_count integer,
+    scim_count integer,
     CONSTRAINT groups_check CHECK (((claim <> ''::text) = (source = 'claim'::text))),
     CONSTRAINT groups_handle_check CHECK ((handle ~ '^[a-z0-9][a-z0-9_-]{0,47}$'::text)),
     CONSTRAINT groups_source_check CHECK ((source = ANY (ARRAY['manual'::text, 'claim'::text, 'scim'::text])))
@@ -1951,6 +2021,15 @@ CREATE TABLE search.documents (
     words text NOT NULL COLLATE pg_catalog."C"
 );
 ALTER TABLE ONLY search.documents ALTER COLUMN words SET STATISTICS 0;
+
+CREATE TABLE search.names (
+    community_id bigint NOT NULL,
+    term text NOT NULL COLLATE pg_catalog."C",
+    seq bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    whole boolean NOT NULL,
+    previous text NOT NULL COLLATE pg_catalog."C"
+);
 
 CREATE TABLE search.rebuilds (
     community_id bigint NOT NULL,
@@ -2656,6 +2735,9 @@ ALTER TABLE ONLY public.apiary_migrations
 ALTER TABLE ONLY search.deletions
     ADD CONSTRAINT deletions_pkey PRIMARY KEY ("position");
 
+ALTER TABLE ONLY search.names
+    ADD CONSTRAINT names_pkey PRIMARY KEY (community_id, term, pubkey, seq) INCLUDE (whole, previous);
+
 ALTER TABLE ONLY search.rebuilds
     ADD CONSTRAINT rebuilds_pkey PRIMARY KEY (community_id);
 
@@ -2754,6 +2836,8 @@ CREATE INDEX channel_invites_expiry ON ingest.channel_invites USING btree (expir
 
 CREATE INDEX channel_members_hidden ON ingest.channel_members USING btree (community_id, pubkey) WHERE (hidden_at IS NOT NULL);
 
+CREATE INDEX channel_members_order ON ingest.channel_members USING btree (((community_id + 0)), ((channel_id + 0)), ingest.list_position(role, added_at, pubkey));
+
 CREATE INDEX channel_members_pubkey ON ingest.channel_members USING btree (community_id, pubkey);
 
 CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id, created_by) WHERE (type IS NOT NULL);
@@ -2775,6 +2859,8 @@ CREATE INDEX communities_retention_due ON ingest.communities USING btree (retent
 CREATE INDEX community_deletions_open ON ingest.community_deletions USING btree (requested_at) WHERE (finished_at IS NULL);
 
 CREATE INDEX community_hosts_community ON ingest.community_hosts USING btree (community_id);
+
+CREATE INDEX community_members_order ON ingest.community_members USING btree (((community_id + 0)), ingest.list_position(role, added_at, pubkey));
 
 CREATE INDEX community_members_owner ON ingest.community_members USING btree (pubkey) WHERE (role = 'owner'::text);
 
@@ -2863,6 +2949,8 @@ CREATE UNIQUE INDEX documents_time ON search.documents USING btree (community_id
 CREATE INDEX documents_words ON search.documents USING gin (search.terms(words, community_id, channel_id, author));
 ALTER INDEX search.documents_words ALTER COLUMN 1 SET STATISTICS 0;
 
+CREATE INDEX names_profile ON search.names USING btree (seq, ((community_id + 0)));
+
 CREATE INDEX definitions_channel ON workflow.definitions USING btree (community_id, channel_id);
 
 CREATE INDEX definitions_due ON workflow.definitions USING btree (next_fire_at) WHERE (next_fire_at IS NOT NULL);
@@ -2915,6 +3003,18 @@ CREATE TRIGGER fence AFTER UPDATE ON commitlog.cursors FOR EACH ROW EXECUTE FUNC
 
 CREATE TRIGGER fence AFTER UPDATE ON commitlog.heads FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
+CREATE TRIGGER count_added AFTER INSERT ON ingest.channel_members REFERENCING NEW TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
+
+CREATE TRIGGER count_added AFTER INSERT ON ingest.group_members REFERENCING NEW TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_group_members();
+
+CREATE TRIGGER count_added AFTER INSERT ON ingest.scim_members REFERENCING NEW TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_group_members();
+
+CREATE TRIGGER count_removed AFTER DELETE ON ingest.channel_members REFERENCING OLD TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_channel_members();
+
+CREATE TRIGGER count_removed AFTER DELETE ON ingest.group_members REFERENCING OLD TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_group_members();
+
+CREATE TRIGGER count_removed AFTER DELETE ON ingest.scim_members REFERENCING OLD TABLE AS changed FOR EACH STATEMENT EXECUTE FUNCTION ingest.count_group_members();
+
 CREATE TRIGGER create_log AFTER INSERT ON ingest.communities FOR EACH ROW WHEN ((current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text)) EXECUTE FUNCTION commitlog.create_log();
 
 CREATE TRIGGER fence AFTER INSERT ON ingest.http_tokens FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
@@ -2950,6 +3050,10 @@ CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.packs FOR EACH RO
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.repositories FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON media.uploads FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
+
+CREATE TRIGGER forget_name AFTER DELETE ON search.documents FOR EACH ROW WHEN ((old.kind = 0)) EXECUTE FUNCTION search.index_name();
+
+CREATE TRIGGER index_name AFTER INSERT OR UPDATE ON search.documents FOR EACH ROW WHEN ((new.kind = 0)) EXECUTE FUNCTION search.index_name();
 
 CREATE TRIGGER fence AFTER INSERT OR DELETE OR UPDATE ON workflow.definitions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
@@ -3367,6 +3471,14 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.api_tokens TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.archived_identities TO apiary_ingest;
 
+GRANT SELECT(community_id) ON TABLE ingest.archived_identities TO apiary_search;
+
+GRANT SELECT(pubkey) ON TABLE ingest.archived_identities TO apiary_search;
+
+GRANT SELECT(imported) ON TABLE ingest.archived_identities TO apiary_search;
+
+GRANT SELECT(replaced_by) ON TABLE ingest.archived_identities TO apiary_search;
+
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.attachments TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.attachments TO apiary_media;
 
@@ -3527,6 +3639,8 @@ GRANT SELECT ON TABLE media.repository_members TO apiary_media;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.deletions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.documents TO apiary_search;
+
+GRANT SELECT,INSERT,DELETE ON TABLE search.names TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE search.rebuilds TO apiary_search;
 

@@ -57,7 +57,7 @@ var tables = slices.Concat(
 	[]table{
 		{name: communitiesTable, key: "id", omit: []string{"retention_started_at"}},
 		{name: "media.communities", key: "id"},
-		{name: "ingest.channels", key: communityID, omit: []string{"acl_version"}},
+		{name: "ingest.channels", key: communityID, omit: []string{"acl_version", "member_count"}},
 		{name: "ingest.huddles", key: communityID}, // so that a restore publishes their ends
 		{name: "ingest.events", key: communityID},
 		{name: "commitlog.heads", key: communityID, omit: []string{"history"}},
@@ -79,8 +79,9 @@ var tables = slices.Concat(
 		// refresh token from a backup could also end the session that the original relay still holds.
 		{name: "ingest.people", key: communityID, session: []string{"refresh_token", "renew_at", "sid"}},
 		{name: "ingest.leases", key: communityID, session: []string{"until"}},
+		{name: "ingest.groups", key: communityID, omit: []string{"member_count", "scim_count"}},
 	},
-	inSchema("ingest", "groups", "group_members", "group_channels", "group_grants", "group_syncs", "scim_members"),
+	inSchema("ingest", "group_members", "group_channels", "group_grants", "group_syncs", "scim_members"),
 	inSchema("audit", "logs", "checkpoints", "blocks"),
 	inSchema("media", "blobs", "uploads", "key_usage", "blocked", "repositories", "packs"),
 	inSchema("workflow", "definitions", "webhooks"),

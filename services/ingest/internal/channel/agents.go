@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -40,13 +39,6 @@ SELECT coalesce((
 
 	// The owner of user $3 if that user is an agent, and otherwise the user. Index: agents_pkey.
 	responsibleUser = `coalesce((SELECT r.owner FROM ingest.agents r WHERE r.community_id = $1 AND r.pubkey = $3), $3)`
-
-	// Indexes: channel_members_pubkey, channel_members_pkey.
-	sqlDetachChannelOwner = `
-UPDATE ingest.channel_members m SET added_by = NULL
-WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role = 'owner' AND m.added_by = $3
-    AND NOT EXISTS (SELECT FROM ingest.channel_members o
-        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`
 )
 
 // roleOrder lists the roles from lowest to highest. A bot ranks below a member because it cannot
@@ -110,41 +102,6 @@ func (ch *Channel) targetIsLastOwner() bool {
 	return ch.TargetRole == RoleOwner && others == 0
 }
 
-// demoteAgents lowers the agents that the target brought to the target's new role.
-func demoteAgents(ctx context.Context, tx *txn.Tx, ch *Channel, role Role) error {
-	for _, agent := range ch.targetAgents {
-		if !agent.Brought || !agent.Role.outranks(role) {
-			continue
-		}
-		key := nostr.PubKey(agent.PubKey)
-		if err := storeRole(ctx, tx, ch, key, role); err != nil {
-			return err
-		}
-		tx.Audit(audit.ChannelMemberSet, audit.User(key).In(ch.H).With("role", string(role)).With("cause", "owner"))
-	}
-	return nil
-}
-
-// removeAgents removes the agents that the target brought, and announces up to maxNotified of them.
-func removeAgents(ctx context.Context, tx *txn.Tx, ch *Channel) error {
-	removed := 0
-	for _, agent := range ch.targetAgents {
-		if !agent.Brought {
-			continue
-		}
-		key := nostr.PubKey(agent.PubKey)
-		if err := deleteMember(ctx, tx, ch, key); err != nil {
-			return err
-		}
-		tx.Audit(audit.ChannelMemberRemoved, audit.User(key).In(ch.H).With("cause", "owner"))
-		if removed < maxNotified {
-			announceDeparture(tx, ch, key)
-		}
-		removed++
-	}
-	return nil
-}
-
 // removalResponse names up to maxNotified of the target's agents that others added. They stay in
 // the channel, where their owner can still read through them.
 func removalResponse(ch *Channel) policy.Verdict {
@@ -158,13 +115,6 @@ func removalResponse(ch *Channel) policy.Verdict {
 		return policy.Verdict{}
 	}
 	return policy.Response(map[string]any{"remaining_agents": remaining})
-}
-
-// AdoptAgent must be called when a key becomes an agent. Where the key owns a channel and its new
-// owner does not, it stays independent. Otherwise, removing the owner would remove a channel owner,
-// and possibly the last one. It requires the community lock.
-func AdoptAgent(ctx context.Context, tx *txn.Tx, agent, owner nostr.PubKey) error {
-	return tx.Exec(ctx, "detach channel owner", sqlDetachChannelOwner, tx.Community, agent[:], owner[:])
 }
 
 // removeAgentsOnVanish removes the agents that tx.Actor brought from all channels. Store.SignMemberLists

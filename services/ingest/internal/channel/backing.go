@@ -16,21 +16,17 @@ SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND channel_id 
     AND kind NOT IN (40099, 48106) AND kind NOT BETWEEN 9000 AND 9022 AND kind NOT BETWEEN 39000 AND 39009)`
 
 // Enter makes tx.Actor a member of h, the backing channel of a huddle. The caller has authorized it.
-// Enter returns false if the channel is full.
-func Enter(ctx context.Context, tx *txn.Tx, h string) (bool, error) {
+func Enter(ctx context.Context, tx *txn.Tx, h string) error {
 	tx.Channel = h
 	ch, err := loadForMember(ctx, tx, tx.Actor)
 	if err != nil || ch.ActorRole != "" {
-		return true, err
-	}
-	if ch.Members >= MaxMembers {
-		return false, nil
+		return err
 	}
 	tx.Audit(audit.ChannelJoined, audit.User(tx.Actor).In(h).With("cause", "huddle"))
 	if err := assignRole(ctx, tx, ch, tx.Actor, ch.capRole(RoleMember)); err != nil {
-		return false, err
+		return err
 	}
-	return true, announceMembers(ctx, tx, ch)
+	return announceMembers(ctx, tx, ch)
 }
 
 // Retire archives h, the backing channel of a finished huddle. It deletes the channel instead if nobody

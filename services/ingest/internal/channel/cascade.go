@@ -3,6 +3,8 @@ package channel
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -14,85 +16,45 @@ import (
 )
 
 var (
-	// Removes users $2, and the agents that users $4 brought, from all channels except conversations,
-	// and deletes their invites. For each affected channel, it bumps the ACL version, schedules a new
-	// member list, and returns its keys.
-	// Indexes: agents_owner, channel_members_pubkey, channel_invites_pkey, channels_pkey.
-	sqlLeaveChannels = `
+	// Returns the memberships of users $2, and of the agents that users $3 brought, except in conversations.
+	// Indexes: agents_owner, channel_members_pubkey, channels_pkey.
+	sqlSeatsOf = `
 WITH agents AS (
-    SELECT a.pubkey, a.owner FROM ingest.agents a WHERE a.owner = ANY ($4::bytea[]) AND a.community_id = $1
-), deleted AS (
-    DELETE FROM ingest.channel_members m
-    USING ingest.channels c
-    WHERE m.community_id = $1 AND m.pubkey = ANY ($2::bytea[] || ARRAY(SELECT pubkey FROM agents))
-        AND (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
-        AND c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
-    RETURNING m.channel_id, m.pubkey
-), invites AS (
-    DELETE FROM ingest.channel_invites i
-    USING deleted d WHERE i.community_id = $1 AND i.channel_id = d.channel_id AND i.created_by = d.pubkey
-), left_channels AS (
-    SELECT channel_id FROM deleted GROUP BY channel_id
-), bumped AS (
-    UPDATE ingest.channels c SET acl_version = acl_version + 1,
-        members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
-    FROM left_channels l WHERE c.community_id = $1 AND c.id = l.channel_id
-    RETURNING c.id, c.h
+    SELECT a.pubkey, a.owner FROM ingest.agents a WHERE a.owner = ANY ($3::bytea[]) AND a.community_id = $1
 )
-SELECT id, h FROM bumped ORDER BY id`
+SELECT m.channel_id, m.pubkey FROM unnest($2::bytea[] || ARRAY(SELECT pubkey FROM agents)) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members WHERE community_id = $1 AND pubkey = q.pubkey OFFSET 0) AS m
+WHERE (m.pubkey = ANY ($2) OR (m.pubkey, m.added_by) IN (SELECT pubkey, owner FROM agents))
+    AND (SELECT c.type FROM ingest.channels c WHERE c.community_id = $1 AND c.id = m.channel_id) <> 'dm'`
 
-	// In each ownerless channel, promotes the longest-serving admin, or else the longest-serving
-	// member. It passes over agents whose owners brought them and are in the channel.
+	// Selects the admins and members m who can inherit channel c. It passes over agents whose owners brought
+	// them and are in the channel.
+	selectHeirs = `SELECT m.pubkey ` + membersOf("c.id") + ` AND m.role IN ('admin', 'member')
+        AND NOT EXISTS (SELECT FROM ingest.agents a WHERE a.community_id = $1 AND a.pubkey = m.pubkey
+            AND a.owner = m.added_by AND ` + access.InChannel("$1", "c.id", "a.owner") + ` OFFSET 0)`
+
+	// For each of channels $2 that has no owner, returns whether it is private and empty, and its next
+	// owner, if any. That is the longest-serving admin, or else the longest-serving member, or else a
+	// community owner who is not in $3.
 	//
 	// A guest of the community inherits only a private channel, and only if nobody else can. If that
 	// channel went to a community owner instead, demoting its members would be a way to get in. An
 	// imported author comes last.
-	// Indexes: channel_members_pkey, agents_pkey, community_members_pkey, channels_pkey.
-	sqlInheritChannels = `
-UPDATE ingest.channel_members m SET role = 'owner', added_by = NULL
-FROM unnest($2::bigint[]) AS q (channel_id)
-CROSS JOIN LATERAL (
-    SELECT successor.pubkey FROM ingest.channel_members successor
-    WHERE successor.community_id = $1 AND successor.channel_id = q.channel_id AND successor.role IN ('admin', 'member')
-        AND NOT EXISTS (SELECT FROM ingest.channel_members o
-            WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.role = 'owner')
-        AND NOT EXISTS (SELECT FROM ingest.agents a
-            JOIN ingest.channel_members o ON o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = a.owner
-            WHERE a.community_id = $1 AND a.pubkey = successor.pubkey AND a.owner = successor.added_by)
-        AND (NOT ` + access.Guest("$1", "successor.pubkey") + ` OR EXISTS (SELECT FROM ingest.channels c
-            WHERE c.community_id = $1 AND c.id = q.channel_id AND c.visibility = 'private' OFFSET 0))
-    ORDER BY ` + access.Retired("$1", "successor.pubkey") + `, ` + access.Guest("$1", "successor.pubkey") + `,
-        successor.role, successor.added_at, successor.pubkey LIMIT 1
-) AS next
-WHERE m.community_id = $1 AND m.channel_id = q.channel_id AND m.pubkey = next.pubkey
-RETURNING m.channel_id, m.pubkey`
-
-	// Gives the channels that are still ownerless to a community owner not in $3. Skips empty private
-	// channels.
-	// Indexes: community_members_pkey, channels_pkey, channel_members_pkey.
-	sqlAdoptChannels = `
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-SELECT $1, c.id, o.pubkey, 'owner'
-FROM unnest($2::bigint[]) AS q (channel_id)
-JOIN ingest.channels c ON c.community_id = $1 AND c.id = q.channel_id
-CROSS JOIN LATERAL (
-    SELECT pubkey FROM ingest.community_members
-    WHERE community_id = $1 AND role = 'owner' AND pubkey <> ALL ($3::bytea[]) ORDER BY pubkey LIMIT 1) AS o
-WHERE NOT EXISTS (
-        SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id AND m.role = 'owner')
-    AND (c.visibility = 'open'
-        OR EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id))
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = NULL
-RETURNING channel_id, pubkey`
-
-	// Returns the private channels in $2 that have no members.
-	// Indexes: channels_pkey, channel_members_pkey.
-	sqlAbandonedChannels = `
-SELECT c.id, c.h
-FROM unnest($2::bigint[]) AS q (channel_id)
-JOIN ingest.channels c ON c.community_id = $1 AND c.id = q.channel_id AND c.visibility = 'private'
-WHERE NOT EXISTS (SELECT FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id)
-ORDER BY c.id`
+	// Indexes: channel_members_order, agents_pkey, community_members_order, channels_pkey.
+	sqlOwnerless = `
+SELECT c.id, c.visibility = 'private' AND NOT EXISTS (SELECT ` + membersOf("c.id") + ` OFFSET 0), coalesce(
+    (` + selectHeirs + ` AND NOT ` + access.Guest("$1", "m.pubkey") + `
+        AND NOT ` + access.Retired("$1", "m.pubkey") + `
+    ORDER BY ` + position + ` LIMIT 1),
+    (` + selectHeirs + ` AND (c.visibility = 'private' OR NOT ` + access.Guest("$1", "m.pubkey") + `)
+    ORDER BY ` + access.Retired("$1", "m.pubkey") + `, ` + access.Guest("$1", "m.pubkey") + `,
+        ` + position + ` LIMIT 1),
+    (SELECT m.pubkey FROM ingest.community_members m
+    WHERE m.community_id + 0 = $1 AND ` + position + ` < '\x01' AND m.pubkey <> ALL ($3::bytea[])
+    ORDER BY m.pubkey LIMIT 1))
+FROM unnest($2::bigint[]) AS q (id)
+CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
+WHERE NOT EXISTS (SELECT ` + ownersOf("c.id") + ` OFFSET 0)`
 )
 
 const (
@@ -137,77 +99,65 @@ func keyBytes(keys []nostr.PubKey) [][]byte {
 // leaveChannels removes pubkeys, and the agents that owners brought, and returns the h values of
 // the affected channels.
 func leaveChannels(ctx context.Context, tx *txn.Tx, pubkeys, owners [][]byte) ([]string, error) {
-	rows, err := tx.Conn.Query(ctx, sqlLeaveChannels, tx.Community, pubkeys, policy.MemberListDelay.Seconds(), owners)
-	if err != nil {
-		return nil, fmt.Errorf("leave channels: %w", err)
-	}
-	var ids []int64
-	var hs []string
-	hByID := map[int64]string{}
+	var seats []seat
 	var id int64
-	var h string
-	_, err = pgx.ForEachRow(rows, []any{&id, &h}, func() error {
-		hs = append(hs, h)
-		ids = append(ids, id)
-		hByID[id] = h
+	var key []byte
+	rows, _ := tx.Conn.Query(ctx, sqlSeatsOf, tx.Community, pubkeys, owners) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&id, &key}, func() error {
+		seats = append(seats, seat{id, Member{Key: nostr.PubKey(key)}})
 		return nil
-	})
+	}); err != nil {
+		return nil, fmt.Errorf("read channel memberships: %w", err)
+	}
+	changes, err := deleteMembers(ctx, tx, seats)
+	if err != nil || len(changes) == 0 {
+		return nil, err
+	}
+	affected, err := recordChanges(ctx, tx, changes)
 	if err != nil {
-		return nil, fmt.Errorf("leave channels: %w", err)
+		return nil, err
 	}
-	if len(ids) > 0 {
-		// An imported channel may never have had an owner, so it does not matter who left.
-		if err := assignOwners(ctx, tx, hByID, sqlInheritChannels, tx.Community, ids); err != nil {
-			return nil, fmt.Errorf("promote new channel owners: %w", err)
-		}
-		if err := assignOwners(ctx, tx, hByID, sqlAdoptChannels, tx.Community, ids, pubkeys); err != nil {
-			return nil, fmt.Errorf("assign channels to community owner: %w", err)
-		}
-		if err := dropAbandoned(ctx, tx, ids); err != nil {
-			return nil, err
-		}
+	var hs []string
+	for _, id := range slices.Sorted(maps.Keys(affected)) {
+		hs = append(hs, affected[id])
 	}
-	return hs, nil
+	// An imported channel may never have had an owner, so it does not matter who left.
+	return hs, settleOwnerless(ctx, tx, affected, pubkeys)
 }
 
-// assignOwners runs a statement that returns (channel_id, pubkey) for each new owner, and audits
-// the promotions.
-func assignOwners(ctx context.Context, tx *txn.Tx, hByID map[int64]string, query string, args ...any) error {
-	rows, err := tx.Conn.Query(ctx, query, args...)
+// settleOwnerless gives each of channels that has no owner a new one who is not among leaving. It deletes
+// the empty private ones instead.
+func settleOwnerless(ctx context.Context, tx *txn.Tx, channels map[int64]string, leaving [][]byte) error {
+	type ownerless struct {
+		ID        int64
+		Abandoned bool
+		Heir      []byte
+	}
+	rows, _ := tx.Conn.Query(ctx, sqlOwnerless, tx.Community, slices.Sorted(maps.Keys(channels)), leaving)
+	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[ownerless]) // also reports the query's error
+	if err != nil {
+		return fmt.Errorf("find ownerless channels: %w", err)
+	}
+	var heirs []seat
+	for _, c := range list {
+		switch {
+		case c.Abandoned:
+			if err := dropChannel(ctx, tx, c.ID); err != nil {
+				return err
+			}
+			tx.Audit(audit.ChannelDeleted, audit.Channel(channels[c.ID]).With("cause", "abandoned"))
+		case c.Heir != nil:
+			heir := Member{Key: nostr.PubKey(c.Heir), Role: RoleOwner}
+			heirs = append(heirs, seat{c.ID, heir})
+			auditMember(tx, channels[c.ID], heir, "succession")
+		}
+	}
+	changes, err := putMembers(ctx, tx, heirs, true)
 	if err != nil {
 		return err
 	}
-	var id int64
-	var pubkey []byte
-	_, err = pgx.ForEachRow(rows, []any{&id, &pubkey}, func() error {
-		owner := audit.User(nostr.PubKey(pubkey)).In(hByID[id])
-		tx.Audit(audit.ChannelMemberSet, owner.With("role", string(RoleOwner)).With("cause", "succession"))
-		return nil
-	})
+	_, err = recordChanges(ctx, tx, changes)
 	return err
-}
-
-// dropAbandoned deletes the empty private channels among channels.
-func dropAbandoned(ctx context.Context, tx *txn.Tx, channels []int64) error {
-	type abandoned struct {
-		ID int64
-		H  string
-	}
-	rows, err := tx.Conn.Query(ctx, sqlAbandonedChannels, tx.Community, channels)
-	if err != nil {
-		return fmt.Errorf("find abandoned channels: %w", err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowToStructByPos[abandoned])
-	if err != nil {
-		return fmt.Errorf("find abandoned channels: %w", err)
-	}
-	for _, c := range list {
-		if err := dropChannel(ctx, tx, c.ID); err != nil {
-			return err
-		}
-		tx.Audit(audit.ChannelDeleted, audit.Channel(c.H).With("cause", "abandoned"))
-	}
-	return nil
 }
 
 // emitMemberLists emits the channels' member lists until the budget runs out. It skips long lists.

@@ -25,16 +25,17 @@ FROM ingest.channels WHERE community_id = $1 AND h = $2`
 
 	// Returns the roles of actor $3 and target $4, the owner and member counts, whether one of the
 	// actor's agents owns the channel, whether the target is the actor's agent, and the actor's
-	// community role. Indexes: channel_members_pkey, agents_pkey, agents_owner, community_members_pkey.
+	// community role. Indexes: channel_members_pkey, channel_members_order, channels_pkey, agents_pkey,
+	// agents_owner, community_members_pkey.
 	sqlRoles = `
-SELECT coalesce(max(role) FILTER (WHERE pubkey = $3), ''), coalesce(max(role) FILTER (WHERE pubkey = $4), ''),
-    count(*) FILTER (WHERE role = 'owner'), count(*),
-    EXISTS (SELECT FROM ingest.agents a JOIN ingest.channel_members o
-            ON o.community_id = a.community_id AND o.channel_id = $2 AND o.pubkey = a.pubkey AND o.role = 'owner'
-        WHERE a.owner = $3 AND a.community_id = $1 AND NOT a.provisional),
+SELECT ` + access.ChannelRole("$1", "$2", "$3") + `, ` + access.ChannelRole("$1", "$2", "$4") + `,
+    (SELECT count(*) ` + ownersOf("$2") + `),
+    coalesce((SELECT member_count FROM ingest.channels WHERE community_id = $1 AND id = $2),
+        (SELECT count(*) ` + membersOf("$2") + `)),
+    EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $3 AND a.community_id = $1 AND NOT a.provisional
+        AND ` + access.ChannelRole("$1", "$2", "a.pubkey") + ` = 'owner'),
     ` + access.Owns("$1", "$3", "$4") + ` AS owns_target,
-    ` + access.RoleOf("$1", "$3") + ` AS community_role
-FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2`
+    ` + access.RoleOf("$1", "$3") + ` AS community_role`
 
 	// Index: channels_pkey.
 	sqlBumpACL = `
@@ -94,7 +95,7 @@ type Channel struct {
 	Archived bool
 	// ActorRole and TargetRole are empty for non-members.
 	ActorRole, TargetRole Role
-	// Owners and Members are counts. Members includes owners.
+	// Owners and Members are the counts when the channel was loaded. Members includes owners.
 	Owners, Members int
 	// OwnsOwner reports whether one of the actor's agents (NIP-OA) owns the channel.
 	OwnsOwner bool
@@ -156,8 +157,8 @@ func updateState(tx *txn.Tx, ch *Channel) {
 	}
 }
 
-// bumpACL increments the channel's ACL version, which makes fan-out recheck access before it
-// delivers later events.
+// bumpACL increments the channel's ACL version after a change of the channel itself, which makes fan-out
+// recheck access before it delivers later events.
 func bumpACL(ctx context.Context, tx *txn.Tx, ch *Channel) error {
 	if err := tx.Conn.QueryRow(ctx, sqlBumpACL, tx.Community, ch.ID).Scan(&ch.aclVersion); err != nil {
 		return fmt.Errorf("bump channel ACL version: %w", err)

@@ -13,20 +13,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
-// Inserts the channel and its owner. The community lock rules out a conflict.
-// Index: channels_h_key.
+// The community lock rules out a conflict. Index: channels_h_key.
 const sqlCreateChannel = `
-WITH created AS (
-    INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
-        ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
-    VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, CASE WHEN $10 THEN 'private' ELSE 'open' END,
-        nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14, $15, $16)
-    RETURNING id, acl_version, ttl_deadline
-), owner AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-    SELECT $1, created.id, $14, 'owner' FROM created
-)
-SELECT id, acl_version, ttl_deadline FROM created`
+INSERT INTO ingest.channels (community_id, h, name, about, picture, banner, topic, purpose, type, visibility,
+    ttl_seconds, ttl_deadline, previous_required, snapshot_due, created_by, restricted, closed)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, CASE WHEN $10 THEN 'private' ELSE 'open' END,
+    nullif($11, 0), now() + make_interval(secs => nullif($11, 0)), $12, $13, $14, $15, $16)
+RETURNING id, acl_version, ttl_deadline`
 
 // AlreadyExists rejects the creation of a channel whose ID is taken.
 var AlreadyExists = policy.Verdict{Reason: fault.Exists, Message: "channel already exists"}
@@ -99,6 +92,9 @@ func (s *Store) create(ctx context.Context, tx *txn.Tx, c *Create) (policy.Verdi
 	).Scan(&ch.ID, &ch.aclVersion, &ch.deadline)
 	if err != nil {
 		return policy.Verdict{}, fmt.Errorf("create channel: %w", err)
+	}
+	if _, err := putMembers(ctx, tx, ch.seats(Member{Key: tx.Actor, Role: RoleOwner}), false); err != nil {
+		return policy.Verdict{}, err
 	}
 	ch.Exists = true
 	ch.Spec = c.Spec

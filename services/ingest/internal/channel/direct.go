@@ -18,18 +18,11 @@ const (
 	// Index: channels_participants.
 	sqlConversation = `SELECT h FROM ingest.channels WHERE community_id = $1 AND participants = $2`
 
-	// Inserts a conversation and its participants. The community lock rules out a conflict.
-	// Index: channels_participants.
+	// The community lock rules out a conflict. Index: channels_participants.
 	sqlCreateConversation = `
-WITH created AS (
-    INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
-    VALUES ($1, $2, 'dm', 'private', $3, $4, $5)
-    RETURNING id, acl_version
-), joined AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-    SELECT $1, created.id, q.pubkey, 'member' FROM created, unnest($6::bytea[]) AS q (pubkey)
-)
-SELECT id, acl_version FROM created`
+INSERT INTO ingest.channels (community_id, h, type, visibility, participants, snapshot_due, created_by)
+VALUES ($1, $2, 'dm', 'private', $3, $4, $5)
+RETURNING id, acl_version`
 )
 
 // MaxParticipants is the maximum number of users in a Direct channel.
@@ -58,17 +51,20 @@ func FindDirect(ctx context.Context, tx *txn.Tx, keys []nostr.PubKey) (h string,
 // that keys have no conversation yet.
 func CreateDirect(ctx context.Context, tx *txn.Tx, h string, keys []nostr.PubKey) error {
 	ch := &Channel{Spec: Spec{Type: Direct, Private: true}, H: h, Exists: true}
-	members := make([][]byte, len(keys))
+	members := make([]Member, len(keys))
 	hexKeys := make([]string, len(keys))
 	for i, key := range keys {
-		members[i] = key[:]
+		members[i] = Member{Key: key, Role: RoleMember}
 		hexKeys[i] = key.String()
 	}
 	err := tx.Conn.QueryRow(ctx, sqlCreateConversation,
-		tx.Community, h, participantsHash(keys), tx.Key == nil, tx.Actor[:], members,
+		tx.Community, h, participantsHash(keys), tx.Key == nil, tx.Actor[:],
 	).Scan(&ch.ID, &ch.aclVersion)
 	if err != nil {
 		return fmt.Errorf("create conversation: %w", err)
+	}
+	if _, err := putMembers(ctx, tx, ch.seats(members...), false); err != nil {
+		return err
 	}
 	updateState(tx, ch)
 	EmitNotice(tx, ch, notice{Type: "dm_created", Actor: tx.Actor.String(), Participants: hexKeys})

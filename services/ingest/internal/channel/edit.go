@@ -27,6 +27,13 @@ UPDATE ingest.channels SET name = $3, about = $4, picture = $5, banner = $6, top
 WHERE community_id = $1 AND id = $2
 RETURNING ttl_deadline`
 
+// Makes package groups compare a channel with all of its linked groups. Indexes: group_channels_pkey,
+// group_syncs_pkey.
+const sqlQueueGroupSync = `
+INSERT INTO ingest.group_syncs (community_id, channel_id)
+SELECT $1, $2 WHERE EXISTS (SELECT FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2)
+ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = NULL`
+
 // Values of the visibility tag.
 const (
 	visibilityOpen    = "open"
@@ -312,6 +319,10 @@ func editChannel(ctx context.Context, tx *txn.Tx, edit *Edit) (policy.Verdict, e
 	}
 	if ch.Private != before.Private || ch.Archived != before.Archived {
 		if err := bumpACL(ctx, tx, ch); err != nil {
+			return policy.Verdict{}, err
+		}
+		// Whom a link adds depends on both settings.
+		if err := tx.Exec(ctx, "queue linked groups", sqlQueueGroupSync, tx.Community, ch.ID); err != nil {
 			return policy.Verdict{}, err
 		}
 	}

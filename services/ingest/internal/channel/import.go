@@ -15,12 +15,8 @@ import (
 const (
 	// Inserts nothing if the participants already have a conversation. Index: channels_participants.
 	sqlImportChannel = `
-WITH created AS (
-    INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES ($1, $2, $3, $4, $5)
-    ON CONFLICT DO NOTHING RETURNING id
-)
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-SELECT $1, created.id, q.* FROM created, unnest($6::bytea[], $7::text[]) AS q`
+INSERT INTO ingest.channels (community_id, h, type, participants, created_by) VALUES ($1, $2, $3, $4, $5)
+ON CONFLICT DO NOTHING`
 
 	// Index: channel_members_pkey.
 	sqlHasOtherMembers = `
@@ -111,10 +107,10 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 		return 0, false, err
 	}
 	keys := [][]byte{}
-	roles := []string{}
+	var listed []Member
 	for key, role := range members {
 		keys = append(keys, key[:])
-		roles = append(roles, string(role))
+		listed = append(listed, Member{Key: key, Role: role})
 	}
 	ch, err := Read(ctx, tx.Reader, s.h)
 	if err != nil {
@@ -139,7 +135,7 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 		}
 	}
 	if err := tx.Exec(ctx, "import channel", sqlImportChannel,
-		tx.Community, s.h, s.spec.Type, participants, Origin(s.signer), keys, roles); err != nil {
+		tx.Community, s.h, s.spec.Type, participants, Origin(s.signer)); err != nil {
 		return 0, false, err
 	}
 	if ch, err = Load(ctx, tx, s.h, tx.Actor); err != nil {
@@ -148,6 +144,10 @@ func (s *Source) Import(ctx context.Context, tx *txn.Tx) (id int64, created bool
 	if !ch.Exists {
 		return 0, false, &txn.RejectedError{Verdict: policy.Restricted("the participants already have another DM")}
 	}
+	if _, err := putMembers(ctx, tx, ch.seats(listed...), false); err != nil {
+		return 0, false, err
+	}
+	ch.Members = len(listed)
 	ch.Spec = s.spec
 	ch.Archived = s.archived
 	if err := save(ctx, tx, ch); err != nil {

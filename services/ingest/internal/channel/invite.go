@@ -38,10 +38,6 @@ WHERE i.community_id = $1 AND i.channel_id = $2 AND i.code_hash = $3
     AND NOT ` + access.Banned("$1", "i.created_by") + `
     AND NOT ` + access.Guest("$1", "i.created_by")
 
-	// Scans at most maxInvites rows. Index: channel_invites_pkey.
-	sqlDeleteInvitesBy = `
-DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 AND created_by = $3`
-
 	// Indexes: channel_invites_expiry, channel_invites_pkey.
 	sqlPruneInvites = `
 DELETE FROM ingest.channel_invites i
@@ -141,12 +137,6 @@ func isValidInvite(ctx context.Context, tx *txn.Tx, ch *Channel, code string) (b
 		return false, fmt.Errorf("look up channel invite: %w", err)
 	}
 	return valid, nil
-}
-
-// deleteInvitesBy deletes a former manager's invites, so that they do not become valid again after
-// a later promotion.
-func deleteInvitesBy(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
-	return tx.Exec(ctx, "delete member's channel invites", sqlDeleteInvitesBy, tx.Community, ch.ID, key[:])
 }
 
 // PruneInvites deletes up to limit invites that expired before the given time and returns the

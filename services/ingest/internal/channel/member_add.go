@@ -21,19 +21,17 @@ import (
 )
 
 var (
-	// Gives user $4 the role $5 on behalf of actor $3. A manager whose added_by is not in the channel
-	// becomes independent of that user, who could otherwise demote the manager by joining.
+	// Returns Member.AddedBy for user $4 if actor $3 gives it the role $5. A manager whose added_by is not in
+	// the channel becomes independent of that user, who could otherwise demote the manager by joining.
 	// Indexes: channel_members_pkey, agents_pkey.
-	sqlPutMember = `
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, added_by)
-SELECT $1, $2, $4, $5, CASE WHEN $5 NOT IN ('owner', 'admin') OR EXISTS (SELECT FROM ingest.channel_members o
-    WHERE o.community_id = $1 AND o.channel_id = $2 AND o.pubkey = source.pubkey) THEN source.pubkey END
+	sqlAddedBy = `
+SELECT CASE WHEN $5::text NOT IN ('owner', 'admin') OR ` + access.InChannel("$1", "$2", "source.pubkey") + `
+    THEN source.pubkey END
 FROM (
     SELECT CASE WHEN m.pubkey IS NULL THEN ` + responsibleUser + ` ELSE m.added_by END AS pubkey
     FROM (SELECT) AS one
     LEFT JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = $4
-) AS source
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by`
+) AS source`
 
 	// Returns whether a user has access to the community or only needs to sign in, the user's owner if it
 	// is an agent, and its agent profile (kind 10100).
@@ -48,16 +46,11 @@ SELECT ` + access.Admits("c", "$2") + ` OR ` + access.Lapsed("c.id", "$2") + ` A
 FROM ingest.communities c WHERE c.id = $1`
 )
 
-// MaxMembers is the maximum number of members per channel.
-const MaxMembers = 10_000
-
 var (
 	// JoinDenied rejects a request to join a private or missing channel without revealing which it is.
 	JoinDenied = policy.Restricted("channel not found or invite code required").WithCode(errcode.ChannelInviteRequired)
 	// AlreadyMember rejects a join request from a member.
 	AlreadyMember = policy.Verdict{Reason: fault.Exists, Message: "you are already a member of this channel"}
-
-	channelFull = policy.Restricted(fmt.Sprintf("channel member limit reached (maximum %d)", MaxMembers))
 )
 
 const (
@@ -155,8 +148,6 @@ func (p *PutUser) Authorize(ch *Channel) policy.Verdict {
 		return policy.Invalid("a bot can add only bots and guests to this channel")
 	case ch.TargetRole == "" && p.Role.Manages() && !actor.Manages():
 		return policy.Invalid("only owners/admins may make others owners/admins")
-	case ch.TargetRole == "" && ch.Members >= MaxMembers:
-		return channelFull
 	case ch.TargetRole == "":
 		return p.authorizeRole(ch)
 	case !p.changes(ch):
@@ -320,8 +311,6 @@ func (*Join) Authorize(ch *Channel, validCode bool) policy.Verdict {
 		return policy.ChannelArchived
 	case ch.Type == Direct:
 		return fixedMembership
-	case ch.Members >= MaxMembers:
-		return channelFull
 	}
 	return policy.Verdict{}
 }
@@ -353,20 +342,18 @@ func join(ctx context.Context, tx *txn.Tx, j *Join) (policy.Verdict, error) {
 	return policy.Verdict{}, nil
 }
 
-// assignRole inserts or updates the target of loadForMember, and demotes the agents that would outrank
-// it. The caller must then call announceMembers.
+// assignRole gives key a role on behalf of tx.Actor. The caller must then call announceMembers.
 func assignRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
-	if err := storeRole(ctx, tx, ch, key, role); err != nil {
-		return err
+	m := Member{Key: key, Role: role}
+	err := tx.Conn.QueryRow(ctx, sqlAddedBy, tx.Community, ch.ID, tx.Actor[:], key[:], role).Scan(&m.AddedBy)
+	if err != nil {
+		return fmt.Errorf("read who added the member: %w", err)
 	}
-	return demoteAgents(ctx, tx, ch, role)
+	return Set(ctx, tx, ch, "", m)
 }
 
 // announceMembers publishes a change of the member list, and announces the members that it added.
 func announceMembers(ctx context.Context, tx *txn.Tx, ch *Channel, added ...nostr.PubKey) error {
-	if err := bumpACL(ctx, tx, ch); err != nil {
-		return err
-	}
 	if err := emitSnapshot(ctx, tx, ch, membersPart); err != nil {
 		return err
 	}
@@ -375,12 +362,4 @@ func announceMembers(ctx context.Context, tx *txn.Tx, ch *Channel, added ...nost
 		notify(tx, ch, nostr.KindMemberAdded, key)
 	}
 	return nil
-}
-
-func storeRole(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey, role Role) error {
-	err := tx.Exec(ctx, "store channel member", sqlPutMember, tx.Community, ch.ID, tx.Actor[:], key[:], role)
-	if err != nil || role.Manages() {
-		return err
-	}
-	return deleteInvitesBy(ctx, tx, ch, key)
 }

@@ -2,6 +2,7 @@ package channel
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
@@ -10,10 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
-
-// Index: channel_members_pkey.
-const sqlRemoveMember = `
-DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
 
 // RemoveUser is the payload of kind 9001.
 type RemoveUser struct{ Target nostr.PubKey }
@@ -116,27 +113,18 @@ func leave(ctx context.Context, tx *txn.Tx, l *Leave) (policy.Verdict, error) {
 	return policy.Verdict{}, nil
 }
 
-// removeMember removes the target of loadForMember and the agents that it brought, and announces
-// it. The new ACL version keeps later events from reaching them.
+// removeMember removes a member and the agents that it brought, and announces up to maxNotified of those.
 func removeMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
-	if err := deleteMember(ctx, tx, ch, key); err != nil {
-		return err
-	}
-	if err := bumpACL(ctx, tx, ch); err != nil {
+	left, err := Remove(ctx, tx, ch, "", key)
+	if err != nil {
 		return err
 	}
 	announceDeparture(tx, ch, key)
-	if err := removeAgents(ctx, tx, ch); err != nil {
-		return err
+	agents := slices.DeleteFunc(left, func(other nostr.PubKey) bool { return other == key })
+	for _, agent := range agents[:min(len(agents), maxNotified)] {
+		announceDeparture(tx, ch, agent)
 	}
 	return emitSnapshot(ctx, tx, ch, membersPart)
-}
-
-func deleteMember(ctx context.Context, tx *txn.Tx, ch *Channel, key nostr.PubKey) error {
-	if err := tx.Exec(ctx, "remove channel member", sqlRemoveMember, tx.Community, ch.ID, key[:]); err != nil {
-		return err
-	}
-	return deleteInvitesBy(ctx, tx, ch, key)
 }
 
 func announceDeparture(tx *txn.Tx, ch *Channel, key nostr.PubKey) {

@@ -7,8 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -20,22 +18,11 @@ FROM ingest.channel_members m
 JOIN ingest.channels c ON c.community_id = $1 AND c.id = m.channel_id AND c.type <> 'dm'
 WHERE m.community_id = $1 AND m.pubkey = $2 AND NOT m.from_group`
 
-	// Adds user $2 to channels $3. For each, it bumps the ACL version and schedules a new member list.
-	// Indexes: channels_pkey, channel_members_pkey.
-	sqlRejoin = `
-WITH added AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
-    SELECT $1, c.id, $2, q.role
-    FROM jsonb_to_recordset($3::jsonb) AS q (id bigint, role text, private boolean)
-    CROSS JOIN LATERAL (SELECT id, visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
-    WHERE (q.private OR c.visibility = 'open')
-        AND (SELECT count(*) FROM ingest.channel_members m WHERE m.community_id = $1 AND m.channel_id = c.id) < $4
-    ON CONFLICT DO NOTHING RETURNING channel_id, role
-)
-UPDATE ingest.channels c SET acl_version = acl_version + 1,
-    members_due_at = coalesce(members_due_at, now() + make_interval(secs => $5))
-FROM added a WHERE c.community_id = $1 AND c.id = a.channel_id
-RETURNING c.h, a.role`
+	// Returns those of memberships $2 that can be restored. Index: channels_pkey.
+	sqlRestorable = `
+SELECT q.id, q.role, q.private FROM jsonb_to_recordset($2::jsonb) AS q (id bigint, role text, private boolean)
+CROSS JOIN LATERAL (SELECT visibility FROM ingest.channels WHERE community_id = $1 AND id = q.id OFFSET 0) AS c
+WHERE q.private OR c.visibility = 'open'`
 )
 
 // Former is a channel membership that Rejoin can restore.
@@ -58,7 +45,7 @@ func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, e
 	return list, nil
 }
 
-// Rejoin restores a user's memberships. It skips the channels that are deleted or full, and those
+// Rejoin restores a user's memberships. It skips the channels that are deleted, and those
 // that have become private, whose owners made that choice without the user on the member list. It
 // requires the community lock, and the caller must bump the community's ACL version.
 // Store.SignMemberLists signs the new member lists.
@@ -66,14 +53,22 @@ func Rejoin(ctx context.Context, tx *txn.Tx, key nostr.PubKey, channels []Former
 	if len(channels) == 0 {
 		return nil
 	}
-	rows, _ := tx.Conn.Query(ctx, sqlRejoin, // rows reports the error
-		tx.Community, key[:], channels, MaxMembers, policy.MemberListDelay.Seconds())
-	var h, role string
-	if _, err := pgx.ForEachRow(rows, []any{&h, &role}, func() error {
-		tx.Audit(audit.ChannelMemberSet, audit.User(key).In(h).With("role", role).With("cause", "unban"))
-		return nil
-	}); err != nil {
-		return fmt.Errorf("restore channel memberships: %w", err)
+	rows, _ := tx.Conn.Query(ctx, sqlRestorable, tx.Community, channels) // rows reports the error
+	channels, err := pgx.CollectRows(rows, pgx.RowToStructByPos[Former])
+	if err != nil {
+		return fmt.Errorf("read former channels: %w", err)
 	}
-	return nil
+	seats := make([]seat, len(channels))
+	for i, c := range channels {
+		seats[i] = seat{c.ID, Member{Key: key, Role: c.Role}}
+	}
+	changes, err := putMembers(ctx, tx, seats, false)
+	if err != nil {
+		return err
+	}
+	affected, err := recordChanges(ctx, tx, changes)
+	for _, c := range changes {
+		auditMember(tx, affected[c.channel], c.Member, "unban")
+	}
+	return err
 }

@@ -18,9 +18,8 @@ import (
 )
 
 var (
-	// For each channel of key $2 or in $6, queues a notice, deletes the key's invites, bumps the ACL
-	// version and makes the member list due. Returns the IDs of the conversations among them.
-	// Indexes: channel_members_pubkey, channel_invites_pkey, channels_pkey.
+	// For each channel of key $2 or in $6, queues a notice and makes the member list due now. Returns the IDs
+	// of those channels, and of the conversations among them. Indexes: channel_members_pubkey, channels_pkey.
 	sqlQueueKeyNotices = `
 WITH queued AS (
     INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported)
@@ -28,37 +27,12 @@ WITH queued AS (
     WHERE c.community_id = $1 AND c.id = ANY ($6::bigint[] || ARRAY(
         SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2))
     RETURNING channel_id
-), invites AS (
-    DELETE FROM ingest.channel_invites i
-    USING queued q WHERE i.community_id = $1 AND i.channel_id = q.channel_id AND i.created_by = $2
-), bumped AS (
-    UPDATE ingest.channels c SET acl_version = acl_version + 1, members_due_at = least(members_due_at, now())
+), due AS (
+    UPDATE ingest.channels c SET members_due_at = least(members_due_at, now())
     FROM queued q WHERE c.community_id = $1 AND c.id = q.channel_id
     RETURNING c.id, c.type
 )
-SELECT ARRAY(SELECT id FROM bumped WHERE type = 'dm')`
-
-	// Where both keys are members, removes key $2 and gives key $3 the role that is later in $4.
-	// Indexes: channel_members_pubkey, channel_members_pkey.
-	sqlMergeMembers = `
-WITH merged AS (
-    DELETE FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2
-        AND ` + access.InChannel("$1", "m.channel_id", "$3") + `
-    RETURNING m.channel_id, m.role
-)
-UPDATE ingest.channel_members m SET role = merged.role FROM merged
-WHERE m.community_id = $1 AND m.channel_id = merged.channel_id AND m.pubkey = $3
-    AND array_position($4::text[], merged.role) > array_position($4::text[], m.role)`
-
-	// Index: channel_members_pubkey.
-	sqlMoveMembers = `
-UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`
-
-	// Indexes: agents_owner, channel_members_pubkey.
-	sqlMoveBroughtAgents = `
-UPDATE ingest.channel_members SET added_by = $3
-WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
-    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`
+SELECT ARRAY(SELECT id FROM due), ARRAY(SELECT id FROM due WHERE type = 'dm')`
 
 	// Recomputes participantsHash for conversations $2. One keeps its old hash if its participants
 	// already have another conversation, and remains usable by its ID.
@@ -99,21 +73,16 @@ const maxKeyNotices = 32
 //
 // It requires the community lock, and the old key must still own its agents.
 func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
-	var conversations []int64
+	var channels, conversations []int64
 	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices, tx.Community, k.Old[:], k.New[:], k.Moderator[:], k.Imported, former).
-		Scan(&conversations)
+		Scan(&channels, &conversations)
 	if err != nil {
 		return fmt.Errorf("queue key notices: %w", err)
 	}
-	b := &pgx.Batch{}
-	b.Queue(sqlMergeMembers, tx.Community, k.Old[:], k.New[:], roleOrder)
-	b.Queue(sqlMoveMembers, tx.Community, k.Old[:], k.New[:])
-	b.Queue(sqlMoveBroughtAgents, tx.Community, k.Old[:], k.New[:])
-	b.Queue(sqlRehashConversations, tx.Community, conversations)
-	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
-		return fmt.Errorf("move channel memberships: %w", err)
+	if err := moveMember(ctx, tx, k.Old, k.New, channels); err != nil {
+		return err
 	}
-	return nil
+	return tx.Exec(ctx, "rehash conversations", sqlRehashConversations, tx.Community, conversations)
 }
 
 // emitKeyNotices posts the notices that ReplaceMember queued, and reports whether there were any.

@@ -16,12 +16,15 @@ import (
 
 var (
 	// Lists owners, then admins, then other members, each in order of joining. It includes imported
-	// authors only if $4 is true. Indexes: channel_members_pkey, archived_identities_pkey.
+	// authors only if $4 is true. Indexes: channel_members_order, archived_identities_pkey.
 	sqlListMembers = `
-SELECT pubkey, role FROM ingest.channel_members m WHERE community_id = $1 AND channel_id = $2
+SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("$2") + `
     AND ($4 OR NOT ` + access.Retired("$1", "m.pubkey") + `)
-ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
-LIMIT $3`
+ORDER BY ` + position + ` LIMIT $3`
+
+	// Index: channels_pkey.
+	sqlSetLastListed = `
+UPDATE ingest.channels SET last_listed = $3 WHERE community_id = $1 AND id = $2 AND last_listed IS DISTINCT FROM $3`
 
 	// Index: channels_pkey.
 	sqlMarkSnapshotDue = `
@@ -36,11 +39,9 @@ SET snapshot_due = snapshot_due AND NOT $3, members_due_at = CASE
     THEN members_due_at END
 WHERE community_id = $1 AND id = $2 AND (snapshot_due AND $3 OR members_due_at IS NOT NULL AND $4)`
 
-	// Only the first change sets the due time, so later changes are signed together with it.
 	// Index: channels_pkey.
 	sqlDeferMembers = `
-UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3)
-WHERE community_id = $1 AND id = $2 AND members_due_at IS NULL`
+UPDATE ingest.channels SET members_due_at = now() + make_interval(secs => $3) WHERE community_id = $1 AND id = $2`
 )
 
 // These limits keep one change within policy.MaxEmitBytes, even if every byte of the metadata needs
@@ -73,21 +74,24 @@ var roleDescriptions = []struct {
 	{RoleBot, "Reads and writes, and is marked as a bot."},
 }
 
-// emitSnapshot emits the channel's state events. It defers long member lists to
-// Store.SignMemberLists. Without a relay key, it defers everything to Store.SignSnapshots.
+// emitSnapshot emits the channel's state events. It leaves a long member list to Store.SignMemberLists,
+// which signs it if recordChanges has made it due. Without a relay key, it defers everything to
+// Store.SignSnapshots.
 func emitSnapshot(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapshotParts) error {
 	if tx.Key == nil {
 		return tx.Exec(ctx, "defer channel snapshot", sqlMarkSnapshotDue, tx.Community, ch.ID)
 	}
-	if parts&membersPart != 0 && ch.Members > policy.MaxInlineMembers {
+	if ch.Members <= policy.MaxInlineMembers {
+		return emitSnapshotNow(ctx, tx, ch, parts)
+	}
+	if parts == allParts { // a new channel has no list yet
 		err := tx.Exec(ctx, "defer channel member list", sqlDeferMembers,
 			tx.Community, ch.ID, policy.MemberListDelay.Seconds())
 		if err != nil {
 			return err
 		}
-		parts &^= membersPart
 	}
-	return emitSnapshotNow(ctx, tx, ch, parts)
+	return emitSnapshotNow(ctx, tx, ch, parts&^membersPart)
 }
 
 // emitSnapshotNow emits the channel's state events regardless of the member count.
@@ -110,15 +114,21 @@ func emitSnapshotNow(ctx context.Context, tx *txn.Tx, ch *Channel, parts snapsho
 	if parts&metadataPart != 0 {
 		tx.Emit(ch.metadata(list))
 	}
-	if parts&membersPart != 0 {
-		emitMembers(tx, ch, list)
+	if parts&membersPart == 0 {
+		return nil
 	}
-	return nil
+	emitMembers(tx, ch, list)
+	var last []byte
+	if len(list) == maxMembersListed {
+		last = list[len(list)-1].position
+	}
+	return tx.Exec(ctx, "record end of member list", sqlSetLastListed, tx.Community, ch.ID, last)
 }
 
 type member struct {
-	key  nostr.PubKey
-	role Role
+	key      nostr.PubKey
+	role     Role
+	position []byte
 }
 
 func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]member, error) {
@@ -127,10 +137,10 @@ func listMembers(ctx context.Context, tx *txn.Tx, ch *Channel, limit int) ([]mem
 		return nil, fmt.Errorf("read channel members: %w", err)
 	}
 	var list []member
-	var key []byte
+	var key, at []byte
 	var role Role
-	if _, err := pgx.ForEachRow(rows, []any{&key, &role}, func() error {
-		list = append(list, member{nostr.PubKey(key), role})
+	if _, err := pgx.ForEachRow(rows, []any{&key, &role, &at}, func() error {
+		list = append(list, member{nostr.PubKey(key), role, at})
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read channel members: %w", err)

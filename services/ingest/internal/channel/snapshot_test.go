@@ -35,7 +35,7 @@ func TestSnapshot_TruncatesLongLists(t *testing.T) {
 	h := newChannelFixture(t)
 	_, err := h.Admin.Exec(t.Context(), `INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role)
 SELECT c.community_id, c.id, sha256(n::text::bytea), CASE WHEN n <= 300 THEN 'admin' ELSE 'member' END
-FROM ingest.channels c, generate_series(1, $1) AS n`, channel.MaxMembers-2)
+FROM ingest.channels c, generate_series(1, $1) AS n`, 10_000)
 	require.NoError(t, err)
 	h.mustSend("bob", nostr.KindJoinRequest)
 	h.MakeListsDue()
@@ -43,8 +43,6 @@ FROM ingest.channels c, generate_series(1, $1) AS n`, channel.MaxMembers-2)
 	require.NoError(t, err)
 	require.Equal(t, channel.MaxMembersListed, stateEvent(h.Fixture, "hall", nostr.KindGroupMembers).Tags.Count("p"))
 	require.Equal(t, channel.MaxAdminsListed, stateEvent(h.Fixture, "hall", nostr.KindGroupAdmins).Tags.Count("p"))
-	h.mustReject("channel member limit reached (maximum 10000)", "carol", nostr.KindJoinRequest)
-	h.mustReject("channel member limit reached (maximum 10000)", "bob", nostr.KindPutUser, storetest.P("carol"))
 	h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "true"),
 		nostrtest.Tag("about", strings.Repeat("x", 4096)))
 	row := h.mustSend("alice", nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))

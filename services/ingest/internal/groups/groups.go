@@ -23,6 +23,10 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
+// memberCount is the number of members of group g. Index: group_members_pkey.
+const memberCount = `coalesce(g.member_count,
+    (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle))`
+
 var (
 	// Index: groups_pkey.
 	sqlCountGroups = `SELECT count(*) FROM ingest.groups WHERE community_id = $1`
@@ -52,19 +56,20 @@ LIMIT $5
 ON CONFLICT DO NOTHING
 RETURNING pubkey`
 
-	// Index: group_members_pkey.
-	sqlCountMembers = `SELECT count(*) FROM ingest.group_members WHERE community_id = $1 AND handle = $2`
+	// Index: groups_pkey.
+	sqlCountMembers = `SELECT ` + memberCount + ` FROM ingest.groups g WHERE g.community_id = $1 AND g.handle = $2`
 
 	// Index: group_members_pkey.
 	sqlRemoveMembers = `
 DELETE FROM ingest.group_members WHERE community_id = $1 AND handle = $2 AND pubkey = ANY ($3::bytea[])
 RETURNING pubkey`
 
-	// Queues the channels that a group is linked to. Indexes: group_channels_handle, group_syncs_pkey.
+	// Queues users $3, or everybody if that is NULL, in the channels that a group is linked to.
+	// Indexes: group_channels_handle, group_syncs_pkey.
 	sqlQueueLinked = `
-INSERT INTO ingest.group_syncs (community_id, channel_id)
-SELECT community_id, channel_id FROM ingest.group_channels WHERE handle = $2 AND community_id = $1
-ON CONFLICT DO NOTHING`
+INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys)
+SELECT community_id, channel_id, $3::bytea[] FROM ingest.group_channels WHERE handle = $2 AND community_id = $1
+` + mergeQueued
 
 	// Gives the rows of user $2 to user $3, except where that user already has one.
 	// Indexes: group_members_pubkey, group_members_pkey, group_grants_pubkey, group_grants_pkey.
@@ -74,6 +79,8 @@ WITH members AS (
     SELECT $1, handle, $3, CASE WHEN added_by = $2 THEN $3::bytea ELSE added_by END, added_at
     FROM ingest.group_members WHERE pubkey = $2 AND community_id = $1
     ON CONFLICT DO NOTHING
+), queued AS (
+    UPDATE ingest.group_syncs SET pubkeys = pubkeys || $3::bytea WHERE community_id = $1 AND $2 = ANY (pubkeys)
 )
 INSERT INTO ingest.group_grants (community_id, channel_id, pubkey)
 SELECT $1, channel_id, $3 FROM ingest.group_grants WHERE pubkey = $2 AND community_id = $1
@@ -138,7 +145,7 @@ func Rename(ctx context.Context, tx *txn.Tx, handle, name string) error {
 
 // Drop deletes a group and its links.
 func Drop(ctx context.Context, tx *txn.Tx, handle string) error {
-	if err := queueLinked(ctx, tx, handle); err != nil {
+	if err := queueLinked(ctx, tx, handle, nil); err != nil {
 		return err
 	}
 	tx.Audit(audit.GroupDeleted, object(handle))
@@ -196,11 +203,15 @@ func recordChange(ctx context.Context, tx *txn.Tx, action audit.Action, handle s
 			tx.Audit(action, audit.User(key).With("group", handle))
 		}
 	}
-	return queueLinked(ctx, tx, handle)
+	return queueLinked(ctx, tx, handle, keyBytes(keys))
 }
 
-func queueLinked(ctx context.Context, tx *txn.Tx, handle string) error {
-	return tx.Exec(ctx, "queue linked channels", sqlQueueLinked, tx.Community, handle)
+// queueLinked queues users, or everybody if keys is nil, in the channels that a group is linked to.
+func queueLinked(ctx context.Context, tx *txn.Tx, handle string, keys [][]byte) error {
+	if len(keys) > maxQueuedKeys {
+		keys = nil
+	}
+	return tx.Exec(ctx, "queue linked channels", sqlQueueLinked, tx.Community, handle, keys, maxQueuedKeys)
 }
 
 // Register makes a replacement key inherit the old key's groups. The old key's rows go away with its

@@ -33,8 +33,10 @@ ON CONFLICT DO NOTHING`
 	// Index: group_channels_pkey.
 	sqlUnlink = `DELETE FROM ingest.group_channels WHERE community_id = $1 AND channel_id = $2 AND handle = $3`
 
-	// Index: group_syncs_pkey.
-	sqlQueueChannel = `INSERT INTO ingest.group_syncs (community_id, channel_id) VALUES ($1, $2) ON CONFLICT DO NOTHING`
+	// Queues users $3, or everybody if that is NULL. Index: group_syncs_pkey.
+	sqlQueueChannel = `
+INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys) VALUES ($1, $2, $3)
+` + mergeQueued
 )
 
 var (
@@ -106,7 +108,7 @@ func (s *Store) manage(
 		if err := fn(tx, ch); err != nil {
 			return err
 		}
-		return tx.Exec(ctx, "queue channel", sqlQueueChannel, tx.Community, ch.ID)
+		return tx.Exec(ctx, "queue channel", sqlQueueChannel, tx.Community, ch.ID, nil, maxQueuedKeys)
 	})
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ FROM jsonb_to_recordset($3::jsonb)
     AS q (handle text, created_at timestamptz, self_added boolean, added_by text, added_at timestamptz)
 JOIN ingest.groups g ON g.community_id = $1 AND g.handle = q.handle AND g.created_at = q.created_at
 WHERE ` + access.RoleOf("$1", "$2") + ` <> ''
-    AND (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle) < $4
+    AND ` + memberCount + ` < $4
 ON CONFLICT DO NOTHING
 RETURNING handle`
 
@@ -51,7 +51,9 @@ WITH granted AS (
     WHERE ` + access.RoleOf("$1", "$2") + ` <> ''
     ON CONFLICT DO NOTHING RETURNING channel_id
 )
-INSERT INTO ingest.group_syncs (community_id, channel_id) SELECT $1, channel_id FROM granted ON CONFLICT DO NOTHING`
+INSERT INTO ingest.group_syncs AS s (community_id, channel_id, pubkeys)
+SELECT $1, channel_id, ARRAY[$2::bytea] FROM granted
+` + mergeQueued
 )
 
 // Former is a membership of a manual group that Rejoin can restore.
@@ -90,7 +92,8 @@ func Memberships(ctx context.Context, tx *txn.Tx, key nostr.PubKey) ([]Former, e
 // provider now names. The next run of Store.Sweep updates the channels.
 func Rejoin(ctx context.Context, tx *txn.Tx, key nostr.PubKey, former []Former) error {
 	former = append([]Former{}, former...) // nil would be NULL
-	if err := tx.Exec(ctx, "keep out of left channels", sqlKeepOut, tx.Community, key[:], former); err != nil {
+	err := tx.Exec(ctx, "keep out of left channels", sqlKeepOut, tx.Community, key[:], former, maxQueuedKeys)
+	if err != nil {
 		return err
 	}
 	rows, _ := tx.Conn.Query(ctx, sqlRejoin, // CollectRows returns the error

@@ -24,8 +24,7 @@ var (
 	// Indexes: groups_pkey, group_members_pkey, channels_h_key, group_channels_pkey.
 	sqlList = `
 SELECT g.handle, g.name, g.source, CASE WHEN viewer.guest THEN '' ELSE g.claim END,
-    CASE WHEN viewer.guest THEN 0
-        ELSE (SELECT count(*) FROM ingest.group_members m WHERE m.community_id = $1 AND m.handle = g.handle) END,
+    CASE WHEN viewer.guest THEN 0 ELSE ` + memberCount + ` END,
     own.joined
 FROM ingest.groups g
 CROSS JOIN (SELECT ` + access.Guest("$1", "$2") + ` AS guest) AS viewer

@@ -14,7 +14,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -23,17 +22,28 @@ const (
 	// syncPage is the maximum number of users that one transaction adds to a channel, and separately
 	// of those that it removes.
 	syncPage = 50
+	// maxQueuedKeys is the maximum number of users who are queued in a channel. Beyond it, all are compared.
+	maxQueuedKeys = 1000
 	// settleTime is how long a request keeps updating channels before it leaves the rest to Sweep.
 	settleTime = 3 * time.Second
 )
 
 const (
-	// Joins the links l of channel $2 with the members m that they call for. $3 is whether the channel
-	// is private. A moderator cannot enter a private channel by joining a group that is linked to it.
+	// Joins the links l of channel $2 with the memberships m of user q that they call for. $3 is whether the
+	// channel is private. A moderator cannot enter a private channel by joining a group that is linked to it.
 	// Indexes: group_channels_pkey, group_members_pkey.
-	fromEntitled = `FROM ingest.group_channels l JOIN ingest.group_members m ON m.community_id = $1 AND m.handle = l.handle
+	fromEntitled = `FROM ingest.group_channels l CROSS JOIN LATERAL (SELECT * FROM ingest.group_members m
+        WHERE m.community_id = $1 AND m.handle = l.handle AND m.pubkey = q.pubkey OFFSET 0) AS m
     WHERE l.community_id = $1 AND l.channel_id = $2
         AND NOT ($3 AND m.added_by IS NOT DISTINCT FROM m.pubkey AND m.added_at > l.created_at)`
+
+	// Is true if the links of channel $2 have been applied to user q. Index: group_grants_pkey.
+	isGranted = `EXISTS (SELECT FROM ingest.group_grants g
+        WHERE g.community_id = $1 AND g.channel_id = $2 AND g.pubkey = q.pubkey OFFSET 0)`
+
+	// Adds to a queued row s. More than $4 users stand for everybody.
+	mergeQueued = `ON CONFLICT (community_id, channel_id) DO UPDATE SET pubkeys = CASE
+    WHEN cardinality(s.pubkeys) + cardinality(excluded.pubkeys) <= $4 THEN s.pubkeys || excluded.pubkeys END`
 
 	// Skips communities that are being deleted. Indexes: group_syncs_pkey, communities_pkey.
 	sqlQueuedCommunities = `
@@ -49,60 +59,53 @@ GROUP BY s.community_id ORDER BY min(s.queued_at) LIMIT $1`
 DELETE FROM ingest.group_syncs s
 WHERE s.community_id = $1
     AND s.channel_id = (SELECT channel_id FROM ingest.group_syncs WHERE community_id = $1 ORDER BY queued_at LIMIT 1)
-RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id)`
+RETURNING (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = $1 AND ch.id = s.channel_id), s.pubkeys`
 
-	// Deletes up to $4 grants that no link calls for. Index: group_grants_pkey.
+	// Among users $5, or everybody if that is NULL, deletes up to $4 grants that no link calls for.
+	// Index: group_grants_pkey.
 	sqlEndGrants = `
 DELETE FROM ingest.group_grants WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
-    SELECT g.pubkey FROM ingest.group_grants g
-    WHERE g.community_id = $1 AND g.channel_id = $2
-        AND NOT EXISTS (SELECT ` + fromEntitled + ` AND m.pubkey = g.pubkey OFFSET 0)
+    SELECT q.pubkey FROM (
+        SELECT DISTINCT q.pubkey FROM unnest($5::bytea[]) AS q (pubkey) WHERE ` + isGranted + `
+        UNION ALL SELECT pubkey FROM ingest.group_grants WHERE community_id = $1 AND channel_id = $2 AND $5 IS NULL
+    ) AS q
+    WHERE NOT EXISTS (SELECT ` + fromEntitled + ` OFFSET 0)
     LIMIT $4))
 RETURNING pubkey`
 
-	// Removes those of users $3 whom a link added, with their invites and the agents that they brought.
-	// An owner stays unless another one does. Indexes: channel_members_pkey, agents_owner, channel_invites_pkey.
-	sqlLeave = `
-WITH brought AS (
-    SELECT a.pubkey, a.owner FROM ingest.agents a
-    WHERE a.owner = ANY ($3::bytea[]) AND a.community_id = $1 AND EXISTS (SELECT FROM ingest.channel_members m
-        WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = a.pubkey AND m.added_by = a.owner OFFSET 0)
-), leaving AS (
-    SELECT m.pubkey FROM ingest.channel_members m
-    WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = ANY ($3) AND m.from_group
-        AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_members o
-            WHERE o.community_id = $1 AND o.channel_id = $2 AND o.role = 'owner'
-                AND NOT (o.from_group AND o.pubkey = ANY ($3)) AND o.pubkey NOT IN (SELECT pubkey FROM brought)))
-), deleted AS (
-    DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
-        SELECT pubkey FROM leaving
-        UNION ALL SELECT pubkey FROM brought WHERE owner IN (SELECT pubkey FROM leaving)))
-    RETURNING pubkey
-), invites AS (
-    DELETE FROM ingest.channel_invites
-    WHERE community_id = $1 AND channel_id = $2 AND created_by IN (SELECT pubkey FROM deleted)
-)
-SELECT pubkey FROM deleted`
+	// Returns those of users $3 whom a link added. An owner stays unless another one does.
+	// Indexes: channel_members_pkey, channel_members_order, agents_pkey.
+	sqlLeaving = `
+SELECT m.pubkey FROM unnest($3::bytea[]) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT * FROM ingest.channel_members m
+    WHERE m.community_id = $1 AND m.channel_id = $2 AND m.pubkey = q.pubkey OFFSET 0) AS m
+WHERE m.from_group AND (m.role <> 'owner' OR EXISTS (SELECT FROM ingest.channel_members o
+    WHERE o.community_id + 0 = $1 AND o.channel_id + 0 = $2
+        AND ingest.list_position(o.role, o.added_at, o.pubkey) < '\x01' AND NOT (o.from_group AND o.pubkey = ANY ($3))
+        AND NOT EXISTS (SELECT FROM ingest.agents a
+            WHERE a.community_id = $1 AND a.pubkey = o.pubkey AND a.owner = o.added_by AND a.owner = ANY ($3))))`
 
-	// Applies the links to up to $4 more users. Returns for each the group, whoever caused it, and
-	// whether the user is new to the channel. Indexes: group_grants_pkey, channel_members_pkey.
+	// Applies the links to up to $4 more of users $5, or of everybody if that is NULL. Returns for each the
+	// group and whoever caused it. Indexes: group_channels_pkey, group_members_pkey, group_grants_pkey.
 	sqlGrant = `
 WITH fresh AS (
-    SELECT DISTINCT ON (m.pubkey) m.pubkey, m.handle,
-        CASE WHEN m.added_at > l.created_at THEN m.added_by ELSE l.created_by END AS actor
-    ` + fromEntitled + `
-        AND NOT EXISTS (SELECT FROM ingest.group_grants g
-            WHERE g.community_id = $1 AND g.channel_id = $2 AND g.pubkey = m.pubkey OFFSET 0)
-    ORDER BY m.pubkey, m.handle LIMIT $4
+    SELECT q.pubkey, cause.handle, cause.actor FROM (
+        SELECT unnest($5::bytea[])
+        UNION SELECT m.pubkey FROM ingest.group_channels l
+        JOIN ingest.group_members m ON m.community_id = $1 AND m.handle = l.handle
+        WHERE l.community_id = $1 AND l.channel_id = $2 AND $5 IS NULL
+        ORDER BY 1 OFFSET 0
+    ) AS q (pubkey)
+    CROSS JOIN LATERAL (
+        SELECT m.handle, CASE WHEN m.added_at > l.created_at THEN m.added_by ELSE l.created_by END AS actor
+        ` + fromEntitled + ` ORDER BY m.handle LIMIT 1
+    ) AS cause
+    WHERE NOT ` + isGranted + `
+    LIMIT $4
 ), granted AS (
     INSERT INTO ingest.group_grants (community_id, channel_id, pubkey) SELECT $1, $2, pubkey FROM fresh
-), added AS (
-    INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, from_group)
-    SELECT $1, $2, pubkey, 'member', true FROM fresh
-    ON CONFLICT DO NOTHING
-    RETURNING pubkey
 )
-SELECT f.pubkey, f.handle, f.actor, f.pubkey IN (SELECT pubkey FROM added) FROM fresh f`
+SELECT pubkey, handle, actor FROM fresh`
 )
 
 // Settle updates a community's queued channels. They take turns, so a large addition does not delay
@@ -142,18 +145,19 @@ func (s *Store) syncNext(ctx context.Context, community int64) error {
 	var added, removed int
 	_, err := s.DB.Modify(ctx, community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		var h string
-		if err := tx.Conn.QueryRow(ctx, sqlDequeue, community).Scan(&h); err != nil {
+		var keys [][]byte
+		if err := tx.Conn.QueryRow(ctx, sqlDequeue, community).Scan(&h, &keys); err != nil {
 			return err
 		}
 		ch, err := channel.Load(ctx, tx, h, nostr.PubKey{})
 		if err != nil {
 			return err
 		}
-		left, moreLeave, err := leave(ctx, tx, ch)
+		left, moreLeave, err := leave(ctx, tx, ch, keys)
 		if err != nil {
 			return err
 		}
-		joined, moreJoin, err := join(ctx, tx, ch, channel.MaxMembers-ch.Members+len(left))
+		joined, moreJoin, err := join(ctx, tx, ch, keys)
 		if err != nil {
 			return err
 		}
@@ -162,7 +166,7 @@ func (s *Store) syncNext(ctx context.Context, community int64) error {
 		if err := announce(ctx, tx, ch, joined, left); err != nil || !moreLeave && !moreJoin {
 			return err
 		}
-		return tx.Exec(ctx, "queue channel", sqlQueueChannel, community, ch.ID)
+		return tx.Exec(ctx, "queue channel", sqlQueueChannel, community, ch.ID, keys, maxQueuedKeys)
 	})
 	switch {
 	case errors.Is(err, pgx.ErrNoRows), errors.Is(err, txn.ErrNoCommunity):
@@ -176,7 +180,9 @@ func (s *Store) syncNext(ctx context.Context, community int64) error {
 
 // announce publishes a page of changes. A private channel also gets an ordinary message about its
 // new members, because not every client shows system messages.
-func announce(ctx context.Context, tx *txn.Tx, ch *channel.Channel, joined, left []channel.Change) error {
+func announce(
+	ctx context.Context, tx *txn.Tx, ch *channel.Channel, joined []channel.Member, left []nostr.PubKey,
+) error {
 	if len(joined)+len(left) == 0 {
 		return nil
 	}
@@ -186,11 +192,11 @@ func announce(ctx context.Context, tx *txn.Tx, ch *channel.Channel, joined, left
 			Tags: nostr.Tags{{"h", ch.H}, {kind.NoticeTag, "member_joined"}},
 		})
 	}
-	return channel.Announce(ctx, tx, ch, slices.Concat(joined, left))
+	return channel.Announce(ctx, tx, ch, joined, left)
 }
 
 // describe returns one sentence for each group and actor. NIP-27 links without p tags notify nobody.
-func describe(joined []channel.Change) string {
+func describe(joined []channel.Member) string {
 	var causes []string
 	names := map[string][]string{}
 	for _, c := range joined {
@@ -215,41 +221,43 @@ func profileLink(key nostr.PubKey) string {
 	return "nostr:" + npub
 }
 
-// leave ends one page of the memberships that the channel's links no longer call for.
-func leave(ctx context.Context, tx *txn.Tx, ch *channel.Channel) (changes []channel.Change, more bool, err error) {
-	ended, err := queryKeys(ctx, tx.Reader, sqlEndGrants, tx.Community, ch.ID, ch.Private, syncPage)
+// leave ends one page of the memberships that the channel's links no longer call for. It considers the
+// users with the given keys, or everybody if keys is nil.
+func leave(
+	ctx context.Context, tx *txn.Tx, ch *channel.Channel, keys [][]byte,
+) (left []nostr.PubKey, more bool, err error) {
+	ended, err := queryKeys(ctx, tx.Reader, sqlEndGrants, tx.Community, ch.ID, ch.Private, syncPage, keys)
 	if err != nil || len(ended) == 0 {
 		return nil, false, err
 	}
-	keys, err := queryKeys(ctx, tx.Reader, sqlLeave, tx.Community, ch.ID, keyBytes(ended))
-	for _, key := range keys {
-		changes = append(changes, channel.Change{Key: key})
-		tx.Audit(audit.ChannelMemberRemoved, audit.User(key).In(ch.H).With("cause", "group"))
+	leaving, err := queryKeys(ctx, tx.Reader, sqlLeaving, tx.Community, ch.ID, keyBytes(ended))
+	if err != nil {
+		return nil, false, err
 	}
-	return changes, len(ended) == syncPage, err
+	left, err = channel.Remove(ctx, tx, ch, "group", leaving...)
+	return left, len(ended) == syncPage, err
 }
 
-// join adds one page of the members that the channel's links call for, up to room. It adds nobody to
-// an archived channel, where nobody would notice.
+// join is like leave for the members that the links call for. It adds nobody to an archived channel, where
+// nobody would notice. Unarchiving queues the channel again.
 func join(
-	ctx context.Context, tx *txn.Tx, ch *channel.Channel, room int,
-) (changes []channel.Change, more bool, err error) {
-	limit := min(room, syncPage)
-	if ch.Archived || limit <= 0 {
+	ctx context.Context, tx *txn.Tx, ch *channel.Channel, keys [][]byte,
+) (joined []channel.Member, more bool, err error) {
+	if ch.Archived {
 		return nil, false, nil
 	}
 	var key, actor []byte
 	var handle string
-	var isNew bool
-	rows, _ := tx.Conn.Query(ctx, sqlGrant, tx.Community, ch.ID, ch.Private, limit) // ForEachRow returns the error
-	tag, err := pgx.ForEachRow(rows, []any{&key, &handle, &actor, &isNew}, func() error {
-		if isNew {
-			c := channel.Change{Key: nostr.PubKey(key), Group: handle, Actor: hex.EncodeToString(actor)}
-			changes = append(changes, c)
-			tx.Audit(audit.ChannelMemberSet, audit.User(c.Key).In(ch.H).
-				With("role", string(channel.RoleMember)).With("cause", "group").With("group", handle).With("by", c.Actor))
-		}
+	rows, _ := tx.Conn.Query(ctx, sqlGrant, tx.Community, ch.ID, ch.Private, syncPage, keys)
+	if _, err := pgx.ForEachRow(rows, []any{&key, &handle, &actor}, func() error { // also reports the query's error
+		joined = append(joined, channel.Member{
+			Key: nostr.PubKey(key), Role: channel.RoleMember, Group: handle, Actor: hex.EncodeToString(actor),
+		})
 		return nil
-	})
-	return changes, tag.RowsAffected() == int64(limit), err
+	}); err != nil {
+		return nil, false, err
+	}
+	more = len(joined) == syncPage
+	added, err := channel.Add(ctx, tx, ch, "group", joined...)
+	return slices.DeleteFunc(joined, func(m channel.Member) bool { return !slices.Contains(added, m.Key) }), more, err
 }

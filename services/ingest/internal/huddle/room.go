@@ -16,7 +16,6 @@ import (
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
-	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -42,22 +41,14 @@ ORDER BY s.joined_revision`
 SELECT id FROM ingest.huddles
 WHERE community_id = $1 AND ($2 OR channel_id = ANY ($3::bigint[]) OR parent_id = ANY ($3::bigint[]))`
 
-	// Removes the members of the backing channel who may not take part, however they became members.
+	// Returns the members of the backing channel who may not take part, however they became members.
 	// They could otherwise go on reading the huddle's chat and transcript.
 	// Indexes: huddles_pkey, channels_pkey, channel_members_pkey, agents_pkey.
-	sqlDropMembers = `
-WITH dropped AS (
-    DELETE FROM ingest.channel_members m
-    USING ingest.huddles r JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
-    WHERE r.community_id = $1 AND r.id = $2 AND m.community_id = $1 AND m.channel_id = r.channel_id
-        AND NOT ` + entitled("m.pubkey") + `
-    RETURNING m.channel_id, m.pubkey
-), bumped AS (
-    UPDATE ingest.channels c SET acl_version = acl_version + 1,
-        members_due_at = coalesce(members_due_at, now() + make_interval(secs => $3))
-    WHERE c.community_id = $1 AND c.id IN (SELECT channel_id FROM dropped)
-)
-SELECT pubkey FROM dropped`
+	sqlUnentitled = `
+SELECT m.pubkey FROM ingest.huddles r
+JOIN ingest.channels p ON p.community_id = $1 AND p.id = r.parent_id
+JOIN ingest.channel_members m ON m.community_id = $1 AND m.channel_id = r.channel_id
+WHERE r.community_id = $1 AND r.id = $2 AND NOT ` + entitled("m.pubkey")
 )
 
 // Indexes: huddles_pkey, huddle_peers_pkey.
@@ -341,18 +332,27 @@ func enforce(ctx context.Context, tx *txn.Tx) error {
 	return nil
 }
 
+// dropMembers removes those who may not take part from the backing channel.
 func (r *room) dropMembers(ctx context.Context, tx *txn.Tx) error {
-	rows, err := tx.Conn.Query(ctx, sqlDropMembers, r.community, r.id, policy.MemberListDelay.Seconds())
-	if err != nil {
-		return fmt.Errorf("remove huddle members: %w", err)
-	}
+	var keys []nostr.PubKey
 	var key []byte
-	_, err = pgx.ForEachRow(rows, []any{&key}, func() error {
-		tx.Audit(audit.ChannelMemberRemoved, audit.User(nostr.PubKey(key)).In(r.backing).With("cause", "huddle"))
+	rows, _ := tx.Conn.Query(ctx, sqlUnentitled, r.community, r.id) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&key}, func() error {
+		keys = append(keys, nostr.PubKey(key))
 		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("remove huddle members: %w", err)
+	}); err != nil {
+		return fmt.Errorf("check huddle members: %w", err)
 	}
-	return nil
+	if len(keys) == 0 {
+		return nil
+	}
+	ch, err := channel.Load(ctx, tx, r.backing, nostr.PubKey{})
+	if err != nil {
+		return err
+	}
+	left, err := channel.Remove(ctx, tx, ch, "huddle", keys...)
+	for _, p := range r.peers {
+		p.allowed = p.allowed && !slices.Contains(left, p.key) // an agent has left with its owner
+	}
+	return err
 }

@@ -134,13 +134,8 @@ func join(
 		r.protocol = req.GetProtocol()
 		newcomer = r.add(admission, tx.Actor)
 	}
-	entered, err := channel.Enter(ctx, tx, r.backing)
-	if err != nil {
+	if err := channel.Enter(ctx, tx, r.backing); err != nil {
 		return err
-	}
-	if !entered {
-		resp.Refusal = ingestv1.HuddleRefusal_HUDDLE_REFUSAL_FULL
-		return errRefused
 	}
 	resp.Roster = r.roster()
 	return r.settle(ctx, tx, newcomer)

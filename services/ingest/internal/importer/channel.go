@@ -11,7 +11,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
-	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
 	"github.com/apiary-relay/apiary/services/ingest/internal/workflows"
@@ -20,25 +19,11 @@ import (
 const (
 	// Indexes: channels_h_key, channel_members_pkey.
 	sqlChannel = `
-SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', c.visibility = 'private',
-    coalesce((SELECT m.role FROM ingest.channel_members m
-        WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4), '')
-FROM ingest.channels c WHERE c.community_id = $1 AND c.h = $2`
-
-	// Index: channel_members_pkey.
-	sqlPutChannelMember = `
-INSERT INTO ingest.channel_members (community_id, channel_id, pubkey, role, added_by) VALUES ($1, $2, $3, $4, $5)
-ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role`
-
-	// Indexes: channel_members_pkey, channel_invites_pkey.
-	sqlDeleteChannelMember = `
-WITH invites AS (DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = $2 AND created_by = $3)
-DELETE FROM ingest.channel_members WHERE community_id = $1 AND channel_id = $2 AND pubkey = $3`
-
-	// Makes fan-out recheck access, and schedules a new member list. Index: channels_pkey.
-	sqlMembersChanged = `
-UPDATE ingest.channels SET acl_version = acl_version + 1, members_due_at = coalesce(members_due_at, now())
-WHERE community_id = $1 AND id = $2`
+SELECT c.id, c.created_by = ANY ($3::bytea[]), c.type = 'dm', c.visibility = 'private', coalesce(m.role, ''), m.added_by
+FROM ingest.channels c
+LEFT JOIN LATERAL (SELECT m.role, m.added_by FROM ingest.channel_members m
+    WHERE m.community_id = $1 AND m.channel_id = c.id AND m.pubkey = $4 OFFSET 0) AS m ON true
+WHERE c.community_id = $1 AND c.h = $2`
 
 	// Index: events_id.
 	sqlStored = `SELECT EXISTS (SELECT FROM ingest.events WHERE community_id = $1 AND id = $2)`
@@ -57,14 +42,16 @@ var channelRoles = []channel.Role{
 type sourceChannel struct {
 	id              int64
 	direct, private bool
-	role            channel.Role // of the record's key
+	// These describe the record's key.
+	role    channel.Role
+	addedBy []byte
 }
 
 // channel finds channel h. It returns errNoChannel or errForeignChannel unless h came from the source.
 func (c *change) channel(ctx context.Context, h string) (ch sourceChannel, err error) {
 	var imported bool
 	err = c.tx.Conn.QueryRow(ctx, sqlChannel, c.tx.Community, h, c.from.origins, c.key[:]).
-		Scan(&ch.id, &imported, &ch.direct, &ch.private, &ch.role)
+		Scan(&ch.id, &imported, &ch.direct, &ch.private, &ch.role, &ch.addedBy)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return ch, errNoChannel
@@ -140,12 +127,9 @@ func applyChannel(ctx context.Context, c *change) error {
 	return err
 }
 
-// applyChannelMember changes one membership and nothing else. Unlike a command, it appoints no
-// successor for an owner, which could let someone into a private channel.
+// applyChannelMember changes one membership. The agents that the member brought follow it.
 func applyChannelMember(ctx context.Context, c *change) error {
-	tx := c.tx
 	role := channel.Role(c.GetRole())
-	object := audit.User(c.key).In(c.GetChannel())
 	ch, err := c.channel(ctx, c.GetChannel())
 	switch {
 	case c.removed() && errors.As(err, new(rejection)):
@@ -155,8 +139,7 @@ func applyChannelMember(ctx context.Context, c *change) error {
 	case c.removed() && ch.role == "", !c.removed() && ch.role != "" && (ch.direct || ch.role == role):
 		return nil
 	case c.removed():
-		tx.Audit(audit.ChannelMemberRemoved, object)
-		err = tx.Exec(ctx, "remove channel member", sqlDeleteChannelMember, tx.Community, ch.id, c.key[:])
+		return removeChannelMember(ctx, c)
 	case ch.direct:
 		return rejection("DM participants cannot be added")
 	case c.known && ch.role == "":
@@ -165,20 +148,24 @@ func applyChannelMember(ctx context.Context, c *change) error {
 		return rejection("the channel is private here, but anyone can join it at the source")
 	case !slices.Contains(channelRoles, role), len(c.GetUser()) != 0 && len(c.GetUser()) != len(c.key):
 		return errMalformed
-	default:
-		err = putChannelMember(ctx, c, ch.id, object)
 	}
+	m := channel.Member{Key: c.key, Role: role, AddedBy: ch.addedBy}
+	if ch.role == "" && len(c.GetUser()) != 0 {
+		m.AddedBy = c.GetUser()
+	}
+	return putChannelMember(ctx, c, m)
+}
+
+func removeChannelMember(ctx context.Context, c *change) error {
+	ch, err := channel.Load(ctx, c.tx, c.GetChannel(), c.key)
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(tx.Effects.Access.Channels, ch.id) {
-		tx.Effects.Access.Channels = append(tx.Effects.Access.Channels, ch.id)
-		err = tx.Exec(ctx, "bump channel ACL version", sqlMembersChanged, tx.Community, ch.id)
-	}
+	_, err = channel.Remove(ctx, c.tx, ch, "import", c.key)
 	return err
 }
 
-func putChannelMember(ctx context.Context, c *change, id int64, object audit.Object) error {
+func putChannelMember(ctx context.Context, c *change, m channel.Member) error {
 	switch banned, err := c.tx.IsBanned(ctx, c.key); {
 	case err != nil:
 		return err
@@ -191,9 +178,11 @@ func putChannelMember(ctx context.Context, c *change, id int64, object audit.Obj
 	case removed:
 		return rejection("the user was removed from the community here")
 	}
-	c.tx.Audit(audit.ChannelMemberSet, object.With("role", c.GetRole()))
-	return c.tx.Exec(ctx, "store channel member", sqlPutChannelMember,
-		c.tx.Community, id, c.key[:], c.GetRole(), c.GetUser())
+	ch, err := channel.Load(ctx, c.tx, c.GetChannel(), c.key)
+	if err != nil {
+		return err
+	}
+	return channel.Set(ctx, c.tx, ch, "import", m)
 }
 
 func applyHidden(ctx context.Context, c *change) error {

@@ -12,13 +12,15 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
+// position orders a member in the list. See ingest.list_position.
+const position = `ingest.list_position(role, added_at, pubkey)`
+
 const (
 	// Lists owners, then admins, then members, each in order of joining.
-	// Index: community_members_pkey.
+	// Index: community_members_order.
 	sqlListMembers = `
-SELECT pubkey, role FROM ingest.community_members WHERE community_id = $1
-ORDER BY CASE role WHEN 'owner' THEN 0 WHEN 'admin' THEN 1 ELSE 2 END, added_at, pubkey
-LIMIT $2`
+SELECT pubkey, role, ` + position + ` FROM ingest.community_members WHERE community_id + 0 = $1
+ORDER BY ` + position + ` LIMIT $2`
 
 	// Index: communities_members_due.
 	sqlListsDue = `SELECT id FROM ingest.communities WHERE members_due_at <= now() ORDER BY members_due_at LIMIT $1`
@@ -27,14 +29,16 @@ LIMIT $2`
 	// Index: communities_pkey.
 	sqlClaimList = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at <= now()`
 
-	// Only the first change sets the due time, so later changes are signed together with it.
-	// Index: communities_pkey.
+	// Makes the list due if it shows position $3. Only the first change sets the due time, so later changes
+	// are signed together with it. Index: communities_pkey.
 	sqlDeferList = `
 UPDATE ingest.communities SET members_due_at = now() + make_interval(secs => $2)
-WHERE id = $1 AND members_due_at IS NULL`
+WHERE id = $1 AND members_due_at IS NULL AND (last_listed IS NULL OR $3 <= last_listed)`
 
-	// Index: communities_pkey.
-	sqlClearDue = `UPDATE ingest.communities SET members_due_at = NULL WHERE id = $1 AND members_due_at IS NOT NULL`
+	// Records that the list is current and was cut at position $2. Index: communities_pkey.
+	sqlClearDue = `
+UPDATE ingest.communities SET members_due_at = NULL, last_listed = $2
+WHERE id = $1 AND (members_due_at IS NOT NULL OR last_listed IS DISTINCT FROM $2)`
 )
 
 // maxListed keeps the member list, at up to 90 bytes per entry, within policy.MaxEmitBytes. NIP-43
@@ -52,41 +56,39 @@ var roleDescriptions = []struct {
 	{policy.RoleGuest, "Guest", "Reads and writes only in the channels that they were added to."},
 }
 
-// updateList emits the member list, or defers it to Store.SignMemberLists if it is long.
-func updateList(ctx context.Context, tx *txn.Tx) error {
+// updateList emits the member list after a change at the given position. It defers a long list to
+// Store.SignMemberLists, unless the change is beyond its end.
+func updateList(ctx context.Context, tx *txn.Tx, changed []byte) error {
 	if tx.Key == nil {
 		return nil
 	}
-	list, err := memberTags(ctx, tx, policy.MaxInlineMembers+1)
+	list, last, err := memberTags(ctx, tx, policy.MaxInlineMembers+1)
 	if err != nil {
 		return err
 	}
-	if len(list) > policy.MaxInlineMembers {
-		return tx.Exec(ctx, "defer member list", sqlDeferList, tx.Community, policy.MemberListDelay.Seconds())
-	}
-	if err := tx.Exec(ctx, "clear pending member list", sqlClearDue, tx.Community); err != nil {
-		return err
+	if last != nil {
+		return tx.Exec(ctx, "defer member list", sqlDeferList, tx.Community, policy.MemberListDelay.Seconds(), changed)
 	}
 	emitList(tx, list)
-	return nil
+	return tx.Exec(ctx, "clear pending member list", sqlClearDue, tx.Community, nil)
 }
 
-// memberTags returns a member tag for each of up to limit members.
-func memberTags(ctx context.Context, tx *txn.Tx, limit int) (nostr.Tags, error) {
-	rows, err := tx.Conn.Query(ctx, sqlListMembers, tx.Community, limit)
-	if err != nil {
-		return nil, fmt.Errorf("list members: %w", err)
-	}
-	var list nostr.Tags
+// memberTags returns a member tag for each of up to limit members. If it reaches the limit, it also returns
+// the last one's position.
+func memberTags(ctx context.Context, tx *txn.Tx, limit int) (list nostr.Tags, last []byte, err error) {
 	var pubkey []byte
 	var role string
-	if _, err := pgx.ForEachRow(rows, []any{&pubkey, &role}, func() error {
+	rows, _ := tx.Conn.Query(ctx, sqlListMembers, tx.Community, limit) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&pubkey, &role, &last}, func() error {
 		list = append(list, nostr.Tag{"member", nostr.PubKey(pubkey).String(), role})
 		return nil
 	}); err != nil {
-		return nil, fmt.Errorf("list members: %w", err)
+		return nil, nil, fmt.Errorf("list members: %w", err)
 	}
-	return list, nil
+	if len(list) < limit {
+		return list, nil, nil
+	}
+	return list, last, nil
 }
 
 // emitList emits the member list (kind 13534) and, once per community, the role descriptions.
@@ -110,7 +112,7 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 		err = errors.Join(err, s.db.Transact(ctx, func(tx *txn.Tx) error {
 			switch err := tx.Enter(ctx, community); {
 			case errors.Is(err, txn.ErrNoCommunity):
-				return tx.Exec(ctx, "cancel member list", sqlClearDue, community)
+				return tx.Exec(ctx, "cancel member list", sqlClearDue, community, nil)
 			case err != nil:
 				return err
 			}
@@ -118,12 +120,12 @@ func (s *Store) SignMemberLists(ctx context.Context, limit int) (int, error) {
 			if err != nil || tag.RowsAffected() == 0 {
 				return err
 			}
-			list, err := memberTags(ctx, tx, maxListed)
+			list, last, err := memberTags(ctx, tx, maxListed)
 			if err != nil {
 				return err
 			}
 			emitList(tx, list)
-			return nil
+			return tx.Exec(ctx, "record end of member list", sqlClearDue, community, last)
 		}))
 	}
 	if err != nil {

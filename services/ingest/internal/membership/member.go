@@ -18,16 +18,17 @@ import (
 )
 
 var (
-	// Returns true for an insert, false for a role change, and no row if nothing changed.
-	// Index: community_members_pkey.
+	// Returns true for an insert or false for a role change, and the lower of the old and the new position.
+	// Returns no row if nothing changed. Index: community_members_pkey.
 	sqlPutMember = `
 INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
 ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role
 WHERE community_members.role <> excluded.role
-RETURNING xmax = 0`
+RETURNING xmax = 0, least(` + position + `,
+    (SELECT ` + position + ` FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2))`
 
 	// Index: community_members_pkey.
-	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2`
+	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 RETURNING ` + position
 
 	// Index: banned_pubkeys_pkey.
 	sqlForgetFormerAccess = `
@@ -114,7 +115,8 @@ func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role)
 // created. It reports whether anything changed.
 func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) (bool, error) {
 	var added bool
-	err := tx.Conn.QueryRow(ctx, sqlPutMember, tx.Community, pubkey[:], role).Scan(&added)
+	var changed []byte
+	err := tx.Conn.QueryRow(ctx, sqlPutMember, tx.Community, pubkey[:], role).Scan(&added, &changed)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return false, nil
@@ -127,8 +129,11 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 		if err != nil {
 			return false, err
 		}
-		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
 	}
+	// Clients that do not read the whole list learn of a new role from this event too.
+	tx.Emit(txn.Draft{
+		Kind: nostr.KindRelayMemberAdded, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}, {"role", string(role)}},
+	})
 	if !added && !role.Moderates() {
 		if err := deleteInvitesBy(ctx, tx, pubkey); err != nil {
 			return false, err
@@ -139,7 +144,7 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 			return false, err
 		}
 	}
-	return true, updateList(ctx, tx)
+	return true, updateList(ctx, tx, changed)
 }
 
 // dismissAgents removes the agents that depend on a new guest from their channels, and revokes
@@ -181,14 +186,15 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	for _, agent := range agents {
 		tx.Revoke(agent)
 	}
-	tag, err := tx.Conn.Exec(ctx, sqlRemoveMember, tx.Community, pubkey[:])
-	if err != nil {
+	var changed []byte
+	err = tx.Conn.QueryRow(ctx, sqlRemoveMember, tx.Community, pubkey[:]).Scan(&changed)
+	wasMember := err == nil
+	if !wasMember && !errors.Is(err, pgx.ErrNoRows) {
 		return fmt.Errorf("remove member: %w", err)
 	}
-	wasMember := tag.RowsAffected() > 0
 	if wasMember {
 		tx.Emit(txn.Draft{Kind: nostr.KindRelayMemberRemoved, Tags: nostr.Tags{{"-"}, {"p", pubkey.String()}}})
-		if err := updateList(ctx, tx); err != nil {
+		if err := updateList(ctx, tx, changed); err != nil {
 			return err
 		}
 	}

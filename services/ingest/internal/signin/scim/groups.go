@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/elimity-com/scim"
 	scimerrors "github.com/elimity-com/scim/errors"
 	"github.com/jackc/pgx/v5"
 
@@ -22,6 +23,17 @@ import (
 const maxListedMembers = 3 * api.MaxGroupMembers
 
 const (
+	// Joins the person p of user q.id. Index: people_scim_id.
+	joinPerson = `CROSS JOIN LATERAL (
+    SELECT p.id FROM ingest.people p WHERE p.community_id = $1 AND p.scim_id = q.id AND p.user_name IS NOT NULL OFFSET 0
+) AS p`
+
+	// Returns the keys of the people in the relation changed. Index: people_pkey.
+	selectChangedKeys = `
+SELECT ARRAY(SELECT p.pubkey FROM changed CROSS JOIN LATERAL (
+    SELECT p.pubkey FROM ingest.people p WHERE p.community_id = $1 AND p.id = changed.person OFFSET 0
+) AS p WHERE p.pubkey IS NOT NULL)`
+
 	// Returns the groups whose attribute $2 equals $3, or all if $2 is empty. A community has few.
 	// Index: groups_pkey.
 	sqlGroups = `
@@ -39,6 +51,12 @@ CROSS JOIN LATERAL (
     WHERE p.community_id = $1 AND p.id = m.person AND p.user_name IS NOT NULL OFFSET 0) AS p
 WHERE m.community_id = $1 AND m.handle = $2 ORDER BY m.person`
 
+	// Is like sqlGroupMembers for users $3. Indexes: people_scim_id, scim_members_pkey.
+	sqlNamedMembers = `
+SELECT q.id::text FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
+WHERE EXISTS (SELECT FROM ingest.scim_members m WHERE m.community_id = $1 AND m.handle = $2
+    AND m.person = p.id OFFSET 0)`
+
 	// Returns the groups of user $2. Indexes: people_scim_id, scim_members_person.
 	sqlGroupsOfUser = `
 SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $1 AND m.person = (
@@ -47,28 +65,33 @@ SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $
 	// Index: groups_pkey.
 	sqlSaveGroup = `UPDATE ingest.groups SET scim_id = $3, external_id = $4 WHERE community_id = $1 AND handle = $2`
 
-	// Makes users $3 the members, and returns the keys of the people who joined and of those who left.
-	// Indexes: people_scim_id, scim_members_pkey, people_pkey.
-	sqlSetMembers = `
-WITH wanted AS MATERIALIZED (
-    SELECT p.id FROM unnest($3::uuid[]) AS q (id) CROSS JOIN LATERAL (
-        SELECT p.id FROM ingest.people p
-        WHERE p.community_id = $1 AND p.scim_id = q.id AND p.user_name IS NOT NULL OFFSET 0) AS p
-), joined AS (
-    INSERT INTO ingest.scim_members (community_id, handle, person) SELECT $1, $2, id FROM wanted
+	// Indexes: people_scim_id, scim_members_pkey.
+	sqlAddMembers = `
+WITH changed AS (
+    INSERT INTO ingest.scim_members (community_id, handle, person)
+    SELECT $1, $2, p.id FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
     ON CONFLICT DO NOTHING RETURNING person
-), departed AS (
-    DELETE FROM ingest.scim_members
-    WHERE community_id = $1 AND handle = $2 AND person NOT IN (SELECT id FROM wanted) RETURNING person
-)
-SELECT ARRAY(SELECT p.pubkey FROM ingest.people p
-        WHERE p.community_id = $1 AND p.id = ANY (ARRAY(SELECT person FROM joined)) AND p.pubkey IS NOT NULL),
-    ARRAY(SELECT p.pubkey FROM ingest.people p
-        WHERE p.community_id = $1 AND p.id = ANY (ARRAY(SELECT person FROM departed)) AND p.pubkey IS NOT NULL)`
+)` + selectChangedKeys
+
+	// Among users $4, or everybody if that is NULL, removes the members who are not in $3.
+	// Indexes: people_scim_id, scim_members_pkey.
+	sqlKeepMembers = `
+WITH changed AS (
+    DELETE FROM ingest.scim_members WHERE community_id = $1 AND handle = $2 AND person = ANY (ARRAY(
+        SELECT p.id FROM unnest($4::uuid[]) AS q (id) ` + joinPerson + `
+        UNION ALL SELECT person FROM ingest.scim_members WHERE community_id = $1 AND handle = $2 AND $4 IS NULL
+        EXCEPT SELECT p.id FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `))
+    RETURNING person
+)` + selectChangedKeys
+
+	// The count is known once a member has been added. Index: groups_pkey.
+	sqlCountMembers = `SELECT coalesce(scim_count, 0) FROM ingest.groups WHERE community_id = $1 AND handle = $2`
 )
 
 var (
-	errGroupExists = fault.New(fault.Exists, "another group has this displayName")
+	errGroupExists    = fault.New(fault.Exists, "another group has this displayName")
+	errTooManyMembers = badRequest(scimerrors.ScimTypeInvalidValue,
+		fmt.Sprintf("too many members (maximum %d)", api.MaxGroupMembers))
 
 	notInHandle = regexp.MustCompile(`[^a-z0-9]+`)
 )
@@ -79,6 +102,38 @@ type scimGroups struct {
 	base string
 	// listMembers is false if the request has excluded the members, which saves reading them.
 	listMembers bool
+	// only, unless it is nil, holds the IDs of the users who are read and written. The other members stay.
+	only []string
+}
+
+// narrow returns g limited to the users whom operations name, so that a patch costs what it changes. It
+// returns g itself if an operation affects other members too.
+func (g scimGroups) narrow(operations []scim.PatchOperation) scimGroups {
+	named := []string{}
+	for _, op := range operations {
+		if op.Path == nil || !strings.EqualFold(op.Path.AttributePath.AttributeName, "members") {
+			continue
+		}
+		var q query
+		switch {
+		case op.Path.AttributePath.SubAttributeName() != "" || op.Path.SubAttributeName() != "":
+			return g
+		case op.Path.ValueExpression == nil:
+			if op.Op == scim.PatchOperationReplace || op.Value == nil {
+				return g
+			}
+		case q.add(op.Path.ValueExpression, "") != nil || q.attribute != "value":
+			return g
+		}
+		named = append(named, q.value)
+		for _, item := range items(op.Value) {
+			user, _ := item["value"].(string)
+			named = append(named, user)
+		}
+	}
+	slices.Sort(named)
+	g.only = slices.DeleteFunc(slices.Compact(named), func(id string) bool { return !validID(id) })
+	return g
 }
 
 // groupRow is a row of sqlGroups.
@@ -154,7 +209,13 @@ func (g scimGroups) document(ctx context.Context, r txn.Reader, row groupRow, wi
 	}
 	var members []any
 	var id string
-	rows, _ := r.Conn.Query(ctx, sqlGroupMembers, r.Community, row.Handle) // ForEachRow returns the error
+	statement := sqlGroupMembers
+	args := []any{r.Community, row.Handle}
+	if g.only != nil {
+		statement = sqlNamedMembers
+		args = append(args, g.only)
+	}
+	rows, _ := r.Conn.Query(ctx, statement, args...) // ForEachRow returns the error
 	_, err := pgx.ForEachRow(rows, []any{&id}, func() error {
 		members = append(members, document{"value": id, "$ref": g.base + "/Users/" + id})
 		return nil
@@ -178,7 +239,7 @@ func (g scimGroups) load(ctx context.Context, r txn.Reader, id string) (document
 
 // save ignores members that are not users, such as nested groups, so that the other changes in the
 // request apply.
-func (scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc document) error {
+func (g scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc document) error {
 	name, externalID, err := takeNames(doc, "displayName")
 	if err != nil {
 		return err
@@ -190,7 +251,7 @@ func (scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc document)
 		}
 	}
 	if len(members) > api.MaxGroupMembers {
-		return badRequest(scimerrors.ScimTypeInvalidValue, fmt.Sprintf("too many members (maximum %d)", api.MaxGroupMembers))
+		return errTooManyMembers
 	}
 	switch namesakes, err := findGroups(ctx, tx.Reader, "displayname", name); {
 	case err != nil:
@@ -211,15 +272,27 @@ func (scimGroups) save(ctx context.Context, tx *txn.Tx, id string, doc document)
 	if err := tx.Exec(ctx, "store group", sqlSaveGroup, tx.Community, row.Handle, id, externalID); err != nil {
 		return err
 	}
+	return g.setMembers(ctx, tx, row.Handle, members)
+}
+
+func (g scimGroups) setMembers(ctx context.Context, tx *txn.Tx, handle string, members []string) error {
 	var joined, departed [][]byte
-	err = tx.Conn.QueryRow(ctx, sqlSetMembers, tx.Community, row.Handle, members).Scan(&joined, &departed)
-	if err != nil {
+	var count int
+	b := &pgx.Batch{}
+	b.Queue(sqlKeepMembers, tx.Community, handle, members, g.only).
+		QueryRow(func(row pgx.Row) error { return row.Scan(&departed) })
+	b.Queue(sqlAddMembers, tx.Community, handle, members).QueryRow(func(row pgx.Row) error { return row.Scan(&joined) })
+	b.Queue(sqlCountMembers, tx.Community, handle).QueryRow(func(row pgx.Row) error { return row.Scan(&count) })
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("store group members: %w", err)
 	}
-	if err := groups.Remove(ctx, tx, row.Handle, departed); err != nil {
+	if count > api.MaxGroupMembers {
+		return errTooManyMembers
+	}
+	if err := groups.Remove(ctx, tx, handle, departed); err != nil {
 		return err
 	}
-	return groups.Add(ctx, tx, row.Handle, joined)
+	return groups.Add(ctx, tx, handle, joined)
 }
 
 // insertGroup creates a group and returns its handle. It never takes over an existing group, whose

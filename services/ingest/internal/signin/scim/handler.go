@@ -134,6 +134,9 @@ func (h handler) Replace(r *http.Request, id string, attributes scim.ResourceAtt
 
 // Patch implements scim.ResourceHandler. A group's response is empty, because it can be large.
 func (h handler) Patch(r *http.Request, id string, operations []scim.PatchOperation) (scim.Resource, error) {
+	if g, ok := h.store.(scimGroups); ok {
+		h.store = g.narrow(operations)
+	}
 	out, err := h.update(r, id, func(doc document) (document, error) { return doc, patch(h.schema, doc, operations) })
 	if h.schema.ID == schema.GroupSchema {
 		out.Attributes = nil

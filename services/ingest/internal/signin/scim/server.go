@@ -105,7 +105,8 @@ func (s *Server) prepare(r *http.Request) (scim.Server, error) {
 	}
 	base := httpapi.CallerFrom(r.Context()).BaseURL() + api.SCIMPath
 	userHandler := handler{s, users{s.Groups}, userSchema, selected}
-	groupHandler := handler{s, scimGroups{base, selected.has(groupSchema, "members")}, groupSchema, selected}
+	groupStore := scimGroups{base: base, listMembers: selected.has(groupSchema, "members")}
+	groupHandler := handler{s, groupStore, groupSchema, selected}
 	return scim.NewServer(&scim.ServerArgs{
 		ServiceProviderConfig: &scim.ServiceProviderConfig{
 			DocumentationURI: optional.NewString(specification),

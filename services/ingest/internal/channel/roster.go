@@ -1,0 +1,375 @@
+package channel
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// This file is the only writer of channel membership, whatever the cause (ADR 109). It authorizes nobody.
+// It keeps these rules, without reading a channel's other members:
+//
+//   - An agent leaves with the owner who brought it, and never outranks that owner.
+//   - Only managers have invites, so that none becomes valid again after a later promotion.
+//   - A change raises the channel's ACL version, and makes its member list due if the list shows it.
+
+// position orders member m in a list. See ingest.list_position.
+const position = `ingest.list_position(m.role, m.added_at, m.pubkey)`
+
+// membersOf returns the FROM and WHERE clauses that read a channel's members m by position.
+// Index: channel_members_order.
+func membersOf(channel string) string {
+	return `FROM ingest.channel_members m WHERE m.community_id + 0 = $1 AND m.channel_id + 0 = ` + channel
+}
+
+// ownersOf is like membersOf for the owners.
+func ownersOf(channel string) string { return membersOf(channel) + ` AND ` + position + ` < '\x01'` }
+
+var (
+	// Adds members. If $7 is true, it also changes existing ones. For each change, it returns the lower of
+	// the old and the new position. Indexes: channel_members_pkey, channel_invites_pkey.
+	sqlPutMembers = `
+WITH stored AS (
+    INSERT INTO ingest.channel_members AS m (community_id, channel_id, pubkey, role, added_by, from_group)
+    SELECT $1, q.* FROM unnest($2::bigint[], $3::bytea[], $4::text[], $5::bytea[], $6::boolean[]) AS q
+    ON CONFLICT (community_id, channel_id, pubkey) DO UPDATE SET role = excluded.role, added_by = excluded.added_by
+    WHERE $7::boolean
+    RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
+), invites AS (
+    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
+        AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM stored WHERE role NOT IN ('owner', 'admin'))
+)
+SELECT s.channel_id, s.pubkey, s.role, least(s.position, (SELECT ` + position + ` FROM ingest.channel_members m
+    WHERE m.community_id = $1 AND m.channel_id = s.channel_id AND m.pubkey = s.pubkey))
+FROM stored s`
+
+	// Returns the agents that users $3 brought into channels $2, with the owner's index in those arrays.
+	// Indexes: agents_owner, channel_members_pkey.
+	sqlBroughtAgents = `
+SELECT q.n - 1, a.pubkey, m.role FROM unnest($2::bigint[], $3::bytea[]) WITH ORDINALITY AS q (channel_id, owner, n)
+CROSS JOIN LATERAL (SELECT pubkey FROM ingest.agents WHERE owner = q.owner AND community_id = $1 OFFSET 0) AS a
+CROSS JOIN LATERAL (
+    SELECT role, added_by FROM ingest.channel_members
+    WHERE community_id = $1 AND channel_id = q.channel_id AND pubkey = a.pubkey OFFSET 0) AS m
+WHERE m.added_by = q.owner
+ORDER BY q.n, a.pubkey`
+
+	// Indexes: channel_members_pkey, channel_invites_pkey.
+	sqlDeleteMembers = `
+WITH deleted AS (
+    DELETE FROM ingest.channel_members m WHERE m.ctid = ANY (ARRAY(
+        SELECT (SELECT o.ctid FROM ingest.channel_members o
+            WHERE o.community_id = $1 AND o.channel_id = q.channel_id AND o.pubkey = q.pubkey)
+        FROM unnest($2::bigint[], $3::bytea[]) AS q (channel_id, pubkey)))
+    RETURNING m.channel_id, m.pubkey, m.role, ` + position + ` AS position
+), invites AS (
+    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($2)
+        AND (channel_id, created_by) IN (SELECT channel_id, pubkey FROM deleted)
+)
+SELECT * FROM deleted ORDER BY channel_id, pubkey`
+
+	// $3 holds the lowest changed position in each of channels $2. Those in $4 have a new ACL version
+	// already. Only the first change sets the due time, so that later ones are signed with it.
+	// Index: channels_pkey.
+	sqlRecordChanges = `
+UPDATE ingest.channels SET acl_version = acl_version + (id <> ALL (coalesce($4::bigint[], '{}')))::integer,
+    members_due_at = CASE WHEN last_listed < ($3::bytea[])[array_position($2::bigint[], id)] THEN members_due_at
+        ELSE coalesce(members_due_at, now() + make_interval(secs => $5)) END
+WHERE community_id = $1 AND id = ANY ($2)
+RETURNING id, h, acl_version`
+
+	// Deletes the invites of key $2 in channels $5. Where both keys are members, removes key $2 and gives
+	// key $3 the role that is later in $4. Indexes: channel_invites_pkey, channel_members_pubkey, channel_members_pkey.
+	sqlMergeMembers = `
+WITH invites AS (
+    DELETE FROM ingest.channel_invites WHERE community_id = $1 AND channel_id = ANY ($5::bigint[]) AND created_by = $2
+), merged AS (
+    DELETE FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2
+        AND ` + access.InChannel("$1", "m.channel_id", "$3") + `
+    RETURNING m.channel_id, m.role
+)
+UPDATE ingest.channel_members m SET role = merged.role FROM merged
+WHERE m.community_id = $1 AND m.channel_id = merged.channel_id AND m.pubkey = $3
+    AND array_position($4::text[], merged.role) > array_position($4::text[], m.role)`
+
+	// Index: channel_members_pubkey.
+	sqlMoveMembers = `
+UPDATE ingest.channel_members SET pubkey = $3, hidden_at = NULL WHERE community_id = $1 AND pubkey = $2`
+
+	// Indexes: agents_owner, channel_members_pubkey.
+	sqlMoveBroughtAgents = `
+UPDATE ingest.channel_members SET added_by = $3
+WHERE community_id = $1 AND added_by = $2 AND pubkey = ANY (ARRAY(
+    SELECT a.pubkey FROM ingest.agents a WHERE a.owner = $2 AND a.community_id = $1 AND NOT a.provisional))`
+
+	// Indexes: channel_members_pubkey, channel_members_pkey.
+	sqlDetachChannelOwner = `
+UPDATE ingest.channel_members m SET added_by = NULL
+WHERE m.community_id = $1 AND m.pubkey = $2 AND m.role = 'owner' AND m.added_by = $3
+    AND NOT EXISTS (SELECT FROM ingest.channel_members o
+        WHERE o.community_id = $1 AND o.channel_id = m.channel_id AND o.pubkey = $3 AND o.role = 'owner')`
+)
+
+// Member is a membership to store.
+type Member struct {
+	Key  nostr.PubKey
+	Role Role
+	// AddedBy is the key of the user who answers for the member, or nil. If it is the member's owner, that
+	// owner has brought the member.
+	AddedBy []byte
+	// Group is the handle of the group that gives the membership, if any, and Actor is the hex key of the
+	// user who caused that. The membership then ends with the group's.
+	Group, Actor string
+}
+
+// Add adds those of members who are not in ch yet, and returns their keys. cause is for the audit log.
+// Call Announce to tell the channel and the new members.
+func Add(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, members ...Member) ([]nostr.PubKey, error) {
+	changes, err := putMembers(ctx, tx, ch.seats(members...), false)
+	if err != nil {
+		return nil, err
+	}
+	added := keysOf(changes)
+	for _, m := range members {
+		if slices.Contains(added, m.Key) {
+			auditMember(tx, ch.H, m, cause)
+		}
+	}
+	return added, ch.record(ctx, tx, changes)
+}
+
+// Set adds a member or changes a member's role, and demotes the agents that would outrank the member. cause
+// is for the audit log. It is empty if the caller audits the member's own change.
+func Set(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, m Member) error {
+	seats := ch.seats(m)
+	agents, err := broughtAgents(ctx, tx, seats)
+	if err != nil {
+		return err
+	}
+	if cause != "" {
+		auditMember(tx, ch.H, m, cause)
+	}
+	for _, agent := range agents {
+		if agent.Role.outranks(m.Role) {
+			agent.Role = m.Role
+			seats = append(seats, agent)
+			auditMember(tx, ch.H, agent.Member, "owner")
+		}
+	}
+	changes, err := putMembers(ctx, tx, seats, true)
+	if err != nil {
+		return err
+	}
+	return ch.record(ctx, tx, changes)
+}
+
+// Remove removes users from ch, with the agents that they brought, and returns the keys of all who left.
+// cause is as for Set. Remove appoints no successor for an owner, which could let someone into a private
+// channel.
+func Remove(ctx context.Context, tx *txn.Tx, ch *Channel, cause string, keys ...nostr.PubKey) ([]nostr.PubKey, error) {
+	seats := make([]seat, len(keys))
+	for i, key := range keys {
+		seats[i] = seat{ch.ID, Member{Key: key}}
+	}
+	changes, err := deleteMembers(ctx, tx, seats)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range changes {
+		if cause != "" || !slices.Contains(keys, c.Key) {
+			tx.Audit(audit.ChannelMemberRemoved, audit.User(c.Key).In(ch.H).With("cause", cmp.Or(cause, "owner")))
+		}
+	}
+	return keysOf(changes), ch.record(ctx, tx, changes)
+}
+
+// AdoptAgent must be called when a key becomes an agent. Where the key owns a channel and its new
+// owner does not, it stays independent. Otherwise, removing the owner would remove a channel owner,
+// and possibly the last one. It requires the community lock.
+func AdoptAgent(ctx context.Context, tx *txn.Tx, agent, owner nostr.PubKey) error {
+	return tx.Exec(ctx, "detach channel owner", sqlDetachChannelOwner, tx.Community, agent[:], owner[:])
+}
+
+// seat is a member of the channel with the given database key.
+type seat struct {
+	channel int64
+	Member
+}
+
+func (ch *Channel) seats(members ...Member) []seat {
+	seats := make([]seat, len(members))
+	for i, m := range members {
+		seats[i] = seat{ch.ID, m}
+	}
+	return seats
+}
+
+// changedMember is a membership that has begun, changed or ended. An empty position precedes all others.
+type changedMember struct {
+	seat
+	position []byte
+}
+
+func keysOf(changes []changedMember) []nostr.PubKey {
+	keys := make([]nostr.PubKey, len(changes))
+	for i, c := range changes {
+		keys[i] = c.Key
+	}
+	return keys
+}
+
+func auditMember(tx *txn.Tx, h string, m Member, cause string) {
+	object := audit.User(m.Key).In(h).With("role", string(m.Role)).With("cause", cause)
+	if m.Group != "" {
+		object = object.With("group", m.Group).With("by", m.Actor)
+	}
+	tx.Audit(audit.ChannelMemberSet, object)
+}
+
+func seatColumns(seats []seat) (channels []int64, keys [][]byte) {
+	for _, s := range seats {
+		channels = append(channels, s.channel)
+		keys = append(keys, s.Key[:])
+	}
+	return channels, keys
+}
+
+// putMembers stores distinct seats. Unless overwrite is set, it skips existing members. The caller must pass
+// the result to recordChanges, unless this transaction has created the channel.
+func putMembers(ctx context.Context, tx *txn.Tx, seats []seat, overwrite bool) ([]changedMember, error) {
+	if len(seats) == 0 {
+		return nil, nil
+	}
+	channels, keys := seatColumns(seats)
+	var roles []string
+	var addedBy [][]byte
+	var fromGroup []bool
+	for _, s := range seats {
+		roles = append(roles, string(s.Role))
+		addedBy = append(addedBy, s.AddedBy)
+		fromGroup = append(fromGroup, s.Group != "")
+	}
+	return writeMembers(ctx, tx, sqlPutMembers, tx.Community, channels, keys, roles, addedBy, fromGroup, overwrite)
+}
+
+// deleteMembers deletes seats, and those of the agents that their holders brought. The caller must pass the
+// result to recordChanges.
+func deleteMembers(ctx context.Context, tx *txn.Tx, seats []seat) ([]changedMember, error) {
+	if len(seats) == 0 {
+		return nil, nil
+	}
+	agents, err := broughtAgents(ctx, tx, seats)
+	if err != nil {
+		return nil, err
+	}
+	channels, keys := seatColumns(slices.Concat(seats, agents))
+	return writeMembers(ctx, tx, sqlDeleteMembers, tx.Community, channels, keys)
+}
+
+func writeMembers(ctx context.Context, tx *txn.Tx, query string, args ...any) ([]changedMember, error) {
+	rows, _ := tx.Conn.Query(ctx, query, args...) // CollectRows returns the error
+	changes, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (c changedMember, err error) {
+		var key []byte
+		err = row.Scan(&c.channel, &key, &c.Role, &c.position)
+		copy(c.Key[:], key)
+		return c, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("write channel members: %w", err)
+	}
+	return changes, nil
+}
+
+func broughtAgents(ctx context.Context, tx *txn.Tx, owners []seat) ([]seat, error) {
+	channels, keys := seatColumns(owners)
+	rows, _ := tx.Conn.Query(ctx, sqlBroughtAgents, tx.Community, channels, keys) // CollectRows returns the error
+	agents, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (s seat, err error) {
+		var owner int
+		var key []byte
+		err = row.Scan(&owner, &key, &s.Role)
+		copy(s.Key[:], key)
+		s.channel = channels[owner]
+		s.AddedBy = keys[owner]
+		return s, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read brought agents: %w", err)
+	}
+	return agents, nil
+}
+
+// moveMember gives key next the place of key old, in all of its channels. Those must be among channels.
+func moveMember(ctx context.Context, tx *txn.Tx, old, next nostr.PubKey, channels []int64) error {
+	b := &pgx.Batch{}
+	b.Queue(sqlMergeMembers, tx.Community, old[:], next[:], roleOrder, channels)
+	b.Queue(sqlMoveMembers, tx.Community, old[:], next[:])
+	b.Queue(sqlMoveBroughtAgents, tx.Community, old[:], next[:])
+	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
+		return fmt.Errorf("move channel memberships: %w", err)
+	}
+	var changes []changedMember
+	for _, id := range channels {
+		for _, key := range []nostr.PubKey{old, next} {
+			changes = append(changes, changedMember{seat: seat{id, Member{Key: key}}})
+		}
+	}
+	_, err := recordChanges(ctx, tx, changes)
+	return err
+}
+
+// record calls recordChanges, and keeps ch up to date. ch must come from Load.
+func (ch *Channel) record(ctx context.Context, tx *txn.Tx, changes []changedMember) error {
+	_, err := recordChanges(ctx, tx, changes)
+	ch.aclVersion = tx.State.Channels[policy.ChannelKey{Community: tx.Community, H: ch.H}].ACLVersion
+	return err
+}
+
+// recordChanges raises the ACL version of each affected channel, once per Tx, which makes fan-out recheck
+// access. It makes the member lists due that show a change. It returns the channels' IDs by database key.
+func recordChanges(ctx context.Context, tx *txn.Tx, changes []changedMember) (map[int64]string, error) {
+	affected := map[int64]string{}
+	if len(changes) == 0 {
+		return affected, nil
+	}
+	var channels []int64
+	var lowest [][]byte
+	for _, c := range changes {
+		switch i := slices.Index(channels, c.channel); {
+		case i < 0:
+			channels = append(channels, c.channel)
+			lowest = append(lowest, c.position)
+		case bytes.Compare(c.position, lowest[i]) < 0:
+			lowest[i] = c.position
+		}
+	}
+	bumped := &tx.Effects.Access.Channels
+	rows, _ := tx.Conn.Query(ctx, sqlRecordChanges, // ForEachRow returns the error
+		tx.Community, channels, lowest, *bumped, policy.MemberListDelay.Seconds())
+	var id int64
+	var version uint64
+	key := policy.ChannelKey{Community: tx.Community}
+	if _, err := pgx.ForEachRow(rows, []any{&id, &key.H, &version}, func() error {
+		affected[id] = key.H
+		if !slices.Contains(*bumped, id) {
+			*bumped = append(*bumped, id)
+		}
+		if state, ok := tx.State.Channels[key]; ok && state.ID == id {
+			state.ACLVersion = version
+			tx.State.Channels[key] = state
+		}
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("record member changes: %w", err)
+	}
+	return affected, nil
+}
