@@ -131,8 +131,10 @@ func parseChannel(e Event) Channel {
 		ID: e.DTag(), Name: tag("name"), Type: tag("t"), About: tag("about"), Topic: tag("topic"),
 		Purpose: tag("purpose"), Private: e.Tags.Count("private") > 0, Archived: tag("archived") == "true",
 	}
-	for _, m := range parseMembers(e) {
-		ch.Participants = append(ch.Participants, m.PubKey)
+	for tag := range e.Tags.All("p") {
+		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
+			ch.Participants = append(ch.Participants, key)
+		}
 	}
 	return ch
 }
@@ -163,51 +165,14 @@ func (c *Client) addressedToUser(kinds ...nostr.Kind) nostr.Filter {
 
 // Channel returns one channel, or ErrNotFound.
 func (c *Client) Channel(ctx context.Context, id string) (Channel, error) {
-	event, err := c.channelState(ctx, id, nostr.KindGroupMetadata)
-	if err != nil {
+	event, found, err := c.latest(ctx, Tagged('d', []string{id}, nostr.KindGroupMetadata))
+	switch {
+	case err != nil:
 		return Channel{}, err
+	case !found:
+		return Channel{}, c.notFound("channel", id)
 	}
 	return parseChannel(event), nil
-}
-
-func (c *Client) channelState(ctx context.Context, id string, k nostr.Kind) (Event, error) {
-	event, found, err := c.latest(ctx, Tagged('d', []string{id}, k))
-	if err == nil && !found {
-		err = c.notFound("channel", id)
-	}
-	return event, err
-}
-
-// Member is a member of a channel.
-type Member struct {
-	PubKey nostr.PubKey `json:"pubkey"`
-	// Name is empty if the user has no profile.
-	Name string `json:"name,omitempty"`
-	Role string `json:"role"`
-}
-
-func parseMembers(e Event) []Member {
-	members := []Member{}
-	for tag := range e.Tags.All("p") {
-		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
-			members = append(members, Member{PubKey: key, Role: tag[len(tag)-1]})
-		}
-	}
-	return members
-}
-
-// Members returns up to 1,500 members of a channel, or ErrNotFound.
-func (c *Client) Members(ctx context.Context, channel string) ([]Member, error) {
-	event, err := c.channelState(ctx, channel, nostr.KindGroupMembers)
-	if err != nil {
-		return nil, err
-	}
-	members := parseMembers(event)
-	names, err := c.Names(ctx, convert(members, func(m Member) nostr.PubKey { return m.PubKey })...)
-	for i := range members {
-		members[i].Name = names[members[i].PubKey]
-	}
-	return members, err
 }
 
 // Canvas returns a channel's shared Markdown document, which is initially empty, or ErrNotFound.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
@@ -102,7 +103,7 @@ func (m *mentions) do(ctx context.Context, step func() error) {
 func (m *mentions) followMemberships(ctx context.Context) {
 	opts := SubscribeOptions{OnReady: func(resumed bool) {
 		if !resumed {
-			m.do(ctx, func() error { return m.watchJoined(ctx, m.client.addressedToUser(nostr.KindGroupMembers)) })
+			m.do(ctx, func() error { return m.watchJoined(ctx) })
 		}
 	}}
 	notices := m.client.addressedToUser(nostr.KindMemberAdded, nostr.KindMemberRemoved)
@@ -118,21 +119,19 @@ func (m *mentions) followMemberships(ctx context.Context) {
 				return nil
 			}
 			// Notices can arrive out of order, so the user may have been added again.
-			list := m.client.addressedToUser(nostr.KindGroupMembers)
-			list.Tags = append(list.Tags, nostr.TagCondition{Name: 'd', Values: []string{channel}})
-			return m.watchJoined(ctx, list)
+			return m.watchJoined(ctx, channel)
 		})
 	}
 }
 
-// watchJoined watches each channel whose member list matches the filter.
-func (m *mentions) watchJoined(ctx context.Context, lists nostr.Filter) error {
-	for list, err := range m.client.Events(ctx, lists) {
+// watchJoined watches the user's channels, or those of them that are among ids.
+func (m *mentions) watchJoined(ctx context.Context, ids ...string) error {
+	for channel, err := range m.client.ListChannels(ctx, api.ChannelQuery{Joined: true, IDs: ids}) {
 		if err != nil {
 			return err
 		}
-		if m.watched[list.DTag()] == nil {
-			m.watch(ctx, list.DTag())
+		if m.watched[channel.ID] == nil {
+			m.watch(ctx, channel.ID)
 		}
 	}
 	return nil

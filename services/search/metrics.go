@@ -25,6 +25,7 @@ const (
 	callName       = "name"
 	callAccess     = "access"
 	callModeration = "moderation"
+	callListing    = "listing"
 	callHeads      = "heads"
 	callLog        = "log"
 	callList       = "list"
@@ -76,7 +77,7 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 	}
 	for _, call := range []string{
 		callQuery, callText, callGraph, callCount, callIDs, callTimeline, callUnread,
-		callResolve, callName, callAccess, callModeration, callHeads, callLog, callList,
+		callResolve, callName, callAccess, callModeration, callHeads, callLog, callList, callListing,
 	} {
 		for n := range commonv1.Reason_name {
 			r := fault.Reason(n)

@@ -17,6 +17,7 @@ var matrixRows = slices.Concat(
 	signInRows,
 	socketReadRows, socketWriteRows, eventRows, fileRows, gitRows, workflowRows, webhookRows, adminRows,
 	groupRows,
+	directoryRows,
 	settingsRows,
 	notificationRows,
 )

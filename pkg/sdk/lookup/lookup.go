@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	// maxDirectory is the number of channels or profiles above which a name cannot be looked up.
+	// maxDirectory is the number of channels above which a name cannot be looked up.
 	maxDirectory = 10_000
 	// maxCandidates is the number of matches that the error for an ambiguous name lists.
 	maxCandidates = 5
@@ -59,11 +60,12 @@ func only[K comparable](noun, text string, matches map[K]string) (match K, err e
 	return match, classError{sdk.ErrInvalid, message}
 }
 
-// directory returns all events of a kind. A partial list could make an ambiguous name look unique.
-func directory(ctx context.Context, c *sdk.Client, k nostr.Kind) ([]sdk.Event, error) {
-	events, err := sdk.Collect(c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{k}, Limit: new(maxDirectory + 1)}))
+// allChannels returns the metadata of all channels. A partial list could make an ambiguous name look unique.
+func allChannels(ctx context.Context, c *sdk.Client) ([]sdk.Event, error) {
+	filter := nostr.Filter{Kinds: []nostr.Kind{nostr.KindGroupMetadata}, Limit: new(maxDirectory + 1)}
+	events, err := sdk.Collect(c.Events(ctx, filter))
 	if len(events) > maxDirectory {
-		return nil, classError{sdk.ErrInvalid, "there are too many names to search; use a full key, or id:ID for a channel"}
+		return nil, classError{sdk.ErrInvalid, "there are too many channels to search; use id:ID"}
 	}
 	return events, err
 }
@@ -82,7 +84,7 @@ func Channel(ctx context.Context, c *sdk.Client, text string) (string, error) {
 		_, err := c.Channel(ctx, text)
 		return text, err
 	}
-	events, err := directory(ctx, c, nostr.KindGroupMetadata)
+	events, err := allChannels(ctx, c)
 	if err != nil {
 		return "", err
 	}
@@ -122,21 +124,17 @@ func ChannelNames(ctx context.Context, c *sdk.Client, ids ...string) (map[string
 // profiles, the member list and the latest events. The errors are those of [Channel]. Users choose
 // their own names, so a name proves nothing about who has it.
 func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error) {
-	events, err := directory(ctx, c, nostr.KindMetadata)
+	wanted := strings.TrimPrefix(text, "@")
+	users, err := candidates(ctx, c, wanted)
 	if err != nil {
 		return nostr.PubKey{}, err
 	}
 	matches := map[nostr.PubKey]string{}
 	var keys []nostr.PubKey
-	wanted := strings.TrimPrefix(text, "@")
-	for _, e := range events {
-		var p sdk.Profile
-		_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
-		p.PubKey = e.PubKey
-		keys = append(keys, p.PubKey)
-		name := strings.TrimSpace(p.Label())
-		if name != "" && strings.EqualFold(name, wanted) && !IsShortID(text) {
-			matches[p.PubKey] = p.PubKey.String()
+	for _, u := range users {
+		keys = append(keys, u.PubKey)
+		if u.Name != "" && strings.EqualFold(u.Name, wanted) && !IsShortID(text) {
+			matches[u.PubKey] = u.PubKey.String()
 		}
 	}
 	if matches, err = current(ctx, c, matches); err != nil {
@@ -154,6 +152,31 @@ func User(ctx context.Context, c *sdk.Client, text string) (nostr.PubKey, error)
 		}
 	}
 	return only("user", text, matches)
+}
+
+// candidates returns at least the users who have the name. While all profiles fit in one request, it returns
+// those, which adds banned users and names that the relay has not indexed yet.
+func candidates(ctx context.Context, c *sdk.Client, name string) (users []api.User, err error) {
+	events, err := sdk.Collect(c.Events(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindMetadata}, Limit: new(pageSize)}))
+	if err != nil {
+		return nil, err
+	}
+	if len(events) < pageSize {
+		for _, e := range events {
+			var p sdk.Profile
+			_ = json.Unmarshal([]byte(e.Content), &p) // keep the fields that are valid
+			p.PubKey = e.PubKey
+			users = append(users, api.User{PubKey: e.PubKey, Name: strings.TrimSpace(p.Label())})
+		}
+		return users, nil
+	}
+	for u, err := range c.FindUsers(ctx, api.Paging{Search: name}) {
+		if err != nil {
+			return nil, err
+		}
+		users = append(users, u)
+	}
+	return users, nil
 }
 
 // current exchanges the replaced keys among matches for their replacements. It drops unclaimed
@@ -183,13 +206,16 @@ func activeKeys(ctx context.Context, c *sdk.Client) ([]nostr.PubKey, error) {
 	for _, e := range events {
 		keys = append(keys, e.PubKey)
 	}
-	lists, err := c.Query(ctx, nostr.Filter{Kinds: []nostr.Kind{nostr.KindRelayMembers}, Limit: new(1)})
-	if len(lists) == 0 {
-		return keys, err
+	if c.PubKey().IsZero() {
+		return keys, nil
 	}
-	for tag := range lists[0].Tags.All("member") {
-		if key, err := nostr.ParsePubKey(tag.Value()); err == nil {
-			keys = append(keys, key)
+	for u, err := range c.ListMembers(ctx, api.UserQuery{}) {
+		switch {
+		case errors.Is(err, sdk.ErrDenied): // a token can be limited to channels
+		case err != nil:
+			return nil, err
+		default:
+			keys = append(keys, u.PubKey)
 		}
 	}
 	return keys, nil

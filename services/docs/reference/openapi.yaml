@@ -43,6 +43,69 @@ paths:
       responses:
         "200": {content: {application/json: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
+  /api/channels:
+    get:
+      operationId: ListChannels
+      tags: [directory]
+      summary: Lists the channels and conversations that the caller can see, by name
+      description: 'Names that start with q come first. Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      parameters:
+        - name: q
+          in: query
+          description: q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation.
+          schema: {type: string}
+        - name: cursor
+          in: query
+          description: cursor is the value of next in the previous page of the same query.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+        - name: joined
+          in: query
+          description: joined selects the caller's own channels and conversations. Without it or id, conversations are omitted.
+          schema: {type: boolean}
+        - name: id
+          in: query
+          description: id selects up to 100 channels.
+          schema: {items: {type: string}, type: array}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/ChannelPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/channels/{channel}/members:
+    get:
+      operationId: ListChannelMembers
+      tags: [directory]
+      summary: Lists a channel's owners, admins and other members, each in order of joining
+      description: 'With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      parameters:
+        - {name: channel, in: path, required: true, schema: {type: string}}
+        - name: q
+          in: query
+          description: q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation.
+          schema: {type: string}
+        - name: cursor
+          in: query
+          description: cursor is the value of next in the previous page of the same query.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+        - name: pubkey
+          in: query
+          description: pubkey selects up to 100 users by their hex keys.
+          schema: {items: {type: string}, type: array}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/groups:
     get:
       operationId: ListGroups
@@ -330,6 +393,35 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Usage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/members:
+    get:
+      operationId: ListMembers
+      tags: [directory]
+      summary: Is like ListChannelMembers for the community
+      description: 'A guest finds only themselves. Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      parameters:
+        - name: q
+          in: query
+          description: q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation.
+          schema: {type: string}
+        - name: cursor
+          in: query
+          description: cursor is the value of next in the previous page of the same query.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+        - name: pubkey
+          in: query
+          description: pubkey selects up to 100 users by their hex keys.
+          schema: {items: {type: string}, type: array}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/notifications:
@@ -694,6 +786,31 @@ paths:
         "200":
           content:
             application/json: {schema: {$ref: '#/components/schemas/UnreadSummary'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/users:
+    get:
+      operationId: FindUsers
+      tags: [directory]
+      summary: Lists everybody who has access and a name, including agents, by name
+      description: 'A guest finds those who share a channel with them. Caller: member.'
+      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      parameters:
+        - name: q
+          in: query
+          description: q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation.
+          schema: {type: string}
+        - name: cursor
+          in: query
+          description: cursor is the value of next in the previous page of the same query.
+          schema: {type: string}
+        - name: limit
+          in: query
+          description: limit is 1 to 500. The default is 100.
+          schema: {type: integer}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/webhooks:
@@ -2103,6 +2220,44 @@ components:
       type: object
       required: [blocked]
       description: Blocked is the state of a file.
+    Channel:
+      properties:
+        id: {type: string}
+        name: {type: string}
+        type: {type: string, description: 'type is stream, forum, workflow or dm.'}
+        about: {type: string}
+        topic: {type: string}
+        private: {type: boolean}
+        archived: {type: boolean}
+        closed:
+          type: boolean
+          description: closed means that joining needs an invite, and restricted that only members can post.
+        restricted: {type: boolean}
+        ttl:
+          type: integer
+          description: ttl is the idle time in seconds after which the channel is archived.
+        role:
+          type: string
+          description: role is the caller's role in the channel. It is absent for a non-member.
+        member_count:
+          type: integer
+          description: member_count includes imported authors whom nobody has claimed.
+        participants:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: participants is set only for conversations.
+      type: object
+      required: [id, name, type, member_count]
+      description: Channel describes a channel or a conversation to the caller.
+    ChannelPage:
+      properties:
+        channels: {items: {$ref: '#/components/schemas/Channel'}, type: array}
+        next:
+          type: string
+          description: next is the cursor of the next page. It is absent on the last one.
+      type: object
+      required: [channels]
+      description: ChannelPage is a page of channels.
     Claim:
       properties:
         code: {type: string}
@@ -3622,6 +3777,30 @@ components:
       type: object
       required: [blobs, bytes, quota]
       description: Usage is the storage that a community or one of its keys uses.
+    User:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name:
+          type: string
+          description: name is the profile's display name, cut at 256 bytes. Names are not unique.
+        role:
+          type: string
+          description: role is the role in the channel for a channel's members, and otherwise that in the community. Guests see only their own role in the community.
+      type: object
+      required: [pubkey]
+      description: User is an entry of a list of people.
+    UserPage:
+      properties:
+        users: {items: {$ref: '#/components/schemas/User'}, type: array}
+        total:
+          type: integer
+          description: total is the community's number of members. Only the first page of an unfiltered ListMembers has it.
+        next:
+          type: string
+          description: next is the cursor of the next page. It is absent on the last one.
+      type: object
+      required: [users]
+      description: UserPage is a page of people.
     Validation:
       properties: {problems: {items: {$ref: '#/components/schemas/Problem'}, type: array}}
       type: object

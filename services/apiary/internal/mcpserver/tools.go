@@ -3,6 +3,7 @@ package mcpserver
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 )
@@ -68,17 +69,23 @@ func (s *server) listChannels(ctx context.Context, _ struct{}) (channelList, err
 
 type channelDetails struct {
 	sdk.Channel
-	Members []sdk.Member `json:"members"`
-	Canvas  string       `json:"canvas"`
+	Members     []api.User `json:"members"`
+	MoreMembers bool       `json:"more_members,omitempty" jsonschema:"Set if only the first 500 members are listed."`
+	Canvas      string     `json:"canvas"`
 }
 
 func (s *server) getChannel(ctx context.Context, in channelArg) (d channelDetails, err error) {
 	if d.Channel, err = s.relay.Channel(ctx, in.Channel); err != nil {
 		return d, err
 	}
-	if d.Members, err = s.relay.Members(ctx, in.Channel); err != nil {
+	q := api.ChannelMemberQuery{Channel: in.Channel}
+	q.Limit = api.MaxDirectoryLimit
+	page, err := api.ListChannelMembers.Call(ctx, s.relay, q)
+	if err != nil {
 		return d, err
 	}
+	d.Members = page.Users
+	d.MoreMembers = page.Next != ""
 	d.Canvas, err = s.relay.Canvas(ctx, in.Channel)
 	return d, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
@@ -113,6 +114,7 @@ func (c *channelDeleteCmd) Run(ctx context.Context, env command.Env) error {
 
 type channelListCmd struct {
 	command.RequestFlags `embed:""`
+	Joined               bool `help:"List only the channels that you have joined." env:"-"`
 }
 
 func (c *channelListCmd) Run(ctx context.Context, env command.Env) error {
@@ -120,6 +122,16 @@ func (c *channelListCmd) Run(ctx context.Context, env command.Env) error {
 		channels, err := relay.Channels(ctx)
 		if err != nil {
 			return err
+		}
+		if c.Joined {
+			joined := map[string]bool{}
+			for ch, err := range relay.ListChannels(ctx, api.ChannelQuery{Joined: true}) {
+				if err != nil {
+					return err
+				}
+				joined[ch.ID] = true
+			}
+			channels = slices.DeleteFunc(channels, func(ch sdk.Channel) bool { return !joined[ch.ID] })
 		}
 		header := []any{"ID", "NAME", "TYPE", "PRIVATE", "ARCHIVED", "TOPIC"}
 		return command.List(env, slices.DeleteFunc(channels, sdk.Channel.IsDM), header, func(ch sdk.Channel) []any {
@@ -130,15 +142,21 @@ func (c *channelListCmd) Run(ctx context.Context, env command.Env) error {
 
 type channelMembersCmd struct {
 	channelFlags `embed:""`
+	Search       string `help:"List only the members with a word in their name that starts with this text." env:"-" placeholder:"TEXT"`
 }
 
 func (c *channelMembersCmd) Run(ctx context.Context, env command.Env) error {
 	return c.Do(ctx, env, "list members", func(ctx context.Context, relay *sdk.Client) error {
-		members, err := relay.Members(ctx, c.Channel.ID)
-		if err != nil {
-			return err
+		q := api.ChannelMemberQuery{Channel: c.Channel.ID}
+		q.Search = c.Search
+		members := []api.User{}
+		for m, err := range relay.ListChannelMembers(ctx, q) {
+			if err != nil {
+				return err
+			}
+			members = append(members, m)
 		}
-		return command.List(env, members, []any{"PUBKEY", "ROLE", "NAME"}, func(m sdk.Member) []any {
+		return command.List(env, members, []any{"PUBKEY", "ROLE", "NAME"}, func(m api.User) []any {
 			return []any{m.PubKey, m.Role, m.Name}
 		})
 	})

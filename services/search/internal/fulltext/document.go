@@ -1,6 +1,7 @@
 package fulltext
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -78,7 +79,7 @@ func extract(e *nostr.Event) (text string, attributes []string) {
 }
 
 func profileFields(e *nostr.Event) (lines, attributes []string) {
-	attributes = []string{ProfileTerm}
+	attributes = append(nameTerms(DisplayName(e)), ProfileTerm)
 	var profile map[string]any
 	if json.Unmarshal([]byte(e.Content), &profile) != nil {
 		return []string{e.Content}, attributes
@@ -96,6 +97,40 @@ func profileFields(e *nostr.Event) (lines, attributes []string) {
 		}
 	}
 	return lines, attributes
+}
+
+// Limits on a profile's name.
+const (
+	maxNameBytes = 256
+	maxNameWords = 8
+)
+
+// DisplayName returns the name that clients show for a profile, cut at 256 bytes, or "" if it has none.
+func DisplayName(profile *nostr.Event) string {
+	var fields map[string]any
+	_ = json.Unmarshal([]byte(profile.Content), &fields) // a malformed profile has no name
+	for _, key := range []string{"display_name", "name"} {
+		value, _ := fields[key].(string)
+		if name := strings.TrimSpace(value); name != "" {
+			return truncate(name, maxNameBytes)
+		}
+	}
+	return ""
+}
+
+// nameTerms returns the attributes from which a trigger fills search.names: the whole name, and its
+// remainder from each later word on. "~" stands for a name that is all punctuation.
+func nameTerms(name string) []string {
+	if name == "" {
+		return nil
+	}
+	terms := []string{"!whole:" + cmp.Or(NameKey(name), "~")}
+	for _, t := range tokenize(name) {
+		if key := NameKey(name[t.start:]); t.start > 0 && key != "" && len(terms) < maxNameWords {
+			terms = append(terms, "!word:"+key)
+		}
+	}
+	return terms
 }
 
 // hasValues lists the values of the has: operator.

@@ -48,6 +48,46 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/channels": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists the channels and conversations that the caller can see, by name
+         * @description Names that start with q come first. Caller: member.
+         */
+        get: operations["ListChannels"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/channels/{channel}/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists a channel's owners, admins and other members, each in order of joining
+         * @description With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.
+         */
+        get: operations["ListChannelMembers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/groups": {
         parameters: {
             query?: never;
@@ -344,6 +384,26 @@ export interface paths {
          * @description Caller: moderator.
          */
         get: operations["GetMediaUsage"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/members": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Is like ListChannelMembers for the community
+         * @description A guest finds only themselves. Caller: member.
+         */
+        get: operations["ListMembers"];
         put?: never;
         post?: never;
         delete?: never;
@@ -764,6 +824,26 @@ export interface paths {
          * @description Caller: member.
          */
         get: operations["GetUnread"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/users": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists everybody who has access and a name, including agents, by name
+         * @description A guest finds those who share a channel with them. Caller: member.
+         */
+        get: operations["FindUsers"];
         put?: never;
         post?: never;
         delete?: never;
@@ -2242,6 +2322,34 @@ export interface components {
         Blocked: {
             blocked: boolean;
         };
+        /** @description Channel describes a channel or a conversation to the caller. */
+        Channel: {
+            id: string;
+            name: string;
+            /** @description type is stream, forum, workflow or dm. */
+            type: string;
+            about?: string;
+            topic?: string;
+            private?: boolean;
+            archived?: boolean;
+            /** @description closed means that joining needs an invite, and restricted that only members can post. */
+            closed?: boolean;
+            restricted?: boolean;
+            /** @description ttl is the idle time in seconds after which the channel is archived. */
+            ttl?: number;
+            /** @description role is the caller's role in the channel. It is absent for a non-member. */
+            role?: string;
+            /** @description member_count includes imported authors whom nobody has claimed. */
+            member_count: number;
+            /** @description participants is set only for conversations. */
+            participants?: string[];
+        };
+        /** @description ChannelPage is a page of channels. */
+        ChannelPage: {
+            channels: components["schemas"]["Channel"][];
+            /** @description next is the cursor of the next page. It is absent on the last one. */
+            next?: string;
+        };
         /** @description Claim redeems an invite. */
         Claim: {
             code: string;
@@ -3294,6 +3402,22 @@ export interface components {
             quota: number;
             keys?: components["schemas"]["Usage"][];
         };
+        /** @description User is an entry of a list of people. */
+        User: {
+            pubkey: string;
+            /** @description name is the profile's display name, cut at 256 bytes. Names are not unique. */
+            name?: string;
+            /** @description role is the role in the channel for a channel's members, and otherwise that in the community. Guests see only their own role in the community. */
+            role?: string;
+        };
+        /** @description UserPage is a page of people. */
+        UserPage: {
+            users: components["schemas"]["User"][];
+            /** @description total is the community's number of members. Only the first page of an unfiltered ListMembers has it. */
+            total?: number;
+            /** @description next is the cursor of the next page. It is absent on the last one. */
+            next?: string;
+        };
         /** @description Validation lists the first problem of a definition, if it has one. */
         Validation: {
             problems: components["schemas"]["Problem"][];
@@ -3373,6 +3497,8 @@ export type AuditPage = components['schemas']['AuditPage'];
 export type AuditProof = components['schemas']['AuditProof'];
 export type Availability = components['schemas']['Availability'];
 export type Blocked = components['schemas']['Blocked'];
+export type Channel = components['schemas']['Channel'];
+export type ChannelPage = components['schemas']['ChannelPage'];
 export type Claim = components['schemas']['Claim'];
 export type Claimed = components['schemas']['Claimed'];
 export type Code = components['schemas']['Code'];
@@ -3478,6 +3604,8 @@ export type Triggered = components['schemas']['Triggered'];
 export type Unread = components['schemas']['Unread'];
 export type UnreadSummary = components['schemas']['UnreadSummary'];
 export type Usage = components['schemas']['Usage'];
+export type User = components['schemas']['User'];
+export type UserPage = components['schemas']['UserPage'];
 export type Validation = components['schemas']['Validation'];
 export type Webhook = components['schemas']['Webhook'];
 export type WebhookList = components['schemas']['WebhookList'];
@@ -3551,6 +3679,70 @@ export interface operations {
                 };
                 content: {
                     "application/json": unknown;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListChannels: {
+        parameters: {
+            query?: {
+                /** @description q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation. */
+                q?: string;
+                /** @description cursor is the value of next in the previous page of the same query. */
+                cursor?: string;
+                /** @description limit is 1 to 500. The default is 100. */
+                limit?: number;
+                /** @description joined selects the caller's own channels and conversations. Without it or id, conversations are omitted. */
+                joined?: boolean;
+                /** @description id selects up to 100 channels. */
+                id?: string[];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChannelPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListChannelMembers: {
+        parameters: {
+            query?: {
+                /** @description q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation. */
+                q?: string;
+                /** @description cursor is the value of next in the previous page of the same query. */
+                cursor?: string;
+                /** @description limit is 1 to 500. The default is 100. */
+                limit?: number;
+                /** @description pubkey selects up to 100 users by their hex keys. */
+                pubkey?: string[];
+            };
+            header?: never;
+            path: {
+                channel: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserPage"];
                 };
             };
             default: components["responses"]["Error"];
@@ -4021,6 +4213,36 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Usage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListMembers: {
+        parameters: {
+            query?: {
+                /** @description q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation. */
+                q?: string;
+                /** @description cursor is the value of next in the previous page of the same query. */
+                cursor?: string;
+                /** @description limit is 1 to 500. The default is 100. */
+                limit?: number;
+                /** @description pubkey selects up to 100 users by their hex keys. */
+                pubkey?: string[];
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserPage"];
                 };
             };
             default: components["responses"]["Error"];
@@ -4605,6 +4827,34 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["UnreadSummary"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    FindUsers: {
+        parameters: {
+            query?: {
+                /** @description q is any part of a channel's name, or the start of any word of a person's name. It ignores case. For people, it also ignores accents, spaces and punctuation. */
+                q?: string;
+                /** @description cursor is the value of next in the previous page of the same query. */
+                cursor?: string;
+                /** @description limit is 1 to 500. The default is 100. */
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UserPage"];
                 };
             };
             default: components["responses"]["Error"];

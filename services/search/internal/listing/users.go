@@ -1,0 +1,230 @@
+package listing
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/search/internal/fulltext"
+)
+
+const (
+	isGuest = `(SELECT is_guest FROM reader)`
+	// position orders member m in a list. See ingest.list_position.
+	position = `ingest.list_position(m.role, m.added_at, m.pubkey)`
+	// maxProfileBytes is the size above which a profile's name is not returned.
+	maxProfileBytes = "65536"
+)
+
+var (
+	// Index: channels_h_key.
+	sqlChannel = access.ReaderCTE + `
+SELECT ch.id, ch.type = 'dm' FROM ingest.channels ch
+WHERE ch.community_id = @community AND ch.h = @h AND ` + access.ReaderAdmitted + ` AND ` + access.ReadableChannel
+
+	// Index: community_members_pkey.
+	sqlTotal = access.ReaderCTE + `
+SELECT count(*) FROM ingest.community_members m
+WHERE m.community_id = @community AND ` + access.ReaderAdmitted + ` AND (NOT ` + isGuest + ` OR m.pubkey = ` + self + `)`
+
+	// Index: channel_members_order.
+	sqlChannelMembers = users(`
+SELECT m.pubkey, m.role, ` + position + ` ` + membersOf("@channel") + ` AND ` + position + ` > @after
+    AND ` + listed("m.pubkey") + `
+ORDER BY ` + position)
+
+	// Index: community_members_order, community_members_pkey.
+	sqlMembers = users(`
+(SELECT m.pubkey, m.role, ` + position + ` FROM ingest.community_members m
+WHERE m.community_id + 0 = @community AND ` + position + ` > @after AND NOT ` + isGuest + `
+ORDER BY ` + position + `)
+UNION ALL SELECT ` + self + `, 'guest', '' WHERE ` + isGuest)
+
+	sqlByKey = users(`
+SELECT q.pubkey, own.role, q.pubkey FROM (SELECT DISTINCT unnest(@wanted::bytea[])) AS q (pubkey)
+CROSS JOIN LATERAL (SELECT ` + roleOf("q.pubkey") + ` AS role) AS own
+WHERE own.role <> '' AND q.pubkey > @after AND ` + listed("q.pubkey") + `
+ORDER BY q.pubkey`)
+
+	// Finds the people with a name, who must also have a role if @members is true. The test for guests only
+	// saves work: access.VisibleEvent would read all channels of each person whom it skips.
+	//
+	// Index: names_pkey, events_pkey, channel_members_pubkey, channel_members_order.
+	sqlByName = users(`
+SELECT n.pubkey, n.role, n.pubkey || convert_to(n.term, 'UTF8') FROM (
+    SELECT n.term, n.pubkey, n.seq, ` + roleOf("n.pubkey") + ` AS role FROM search.names n
+    WHERE n.community_id = @community AND (n.term, n.pubkey) > (@after_term, @after_key)
+        AND n.term < @prefix || chr(1114111)
+        AND CASE WHEN @prefix = '' THEN n.whole ELSE NOT starts_with(n.previous, @prefix) END
+        AND (@wanted::bytea[] IS NULL OR n.pubkey = ANY (@wanted))
+        AND (NOT ` + isGuest + ` OR n.pubkey = ` + self + ` OR n.pubkey IN (
+            SELECT peer.pubkey FROM ingest.channel_members own
+            CROSS JOIN LATERAL (SELECT m.pubkey ` + membersOf("own.channel_id") + ` OFFSET 0) AS peer
+            WHERE own.community_id = @community AND own.pubkey = ` + self + `))
+    ORDER BY n.term, n.pubkey OFFSET 0
+) AS n
+WHERE CASE WHEN @members THEN n.role <> '' AND ` + listed("n.pubkey") + `
+        ELSE ` + access.Admitted("@community", "n.pubkey") + `
+            OR ` + access.Lapsed("@community", "n.pubkey") + ` AND ` + access.Member("@community", "n.pubkey") + ` END
+    AND EXISTS (SELECT FROM ingest.events e WHERE e.community_id = @community AND e.seq = n.seq
+        AND ` + access.VisibleEvent + ` AND ` + access.Unexpired("e", "@now") + ` OFFSET 0)
+ORDER BY n.term, n.pubkey`)
+)
+
+// roleOf returns the key's role in @channel. If that is 0, it returns its role in the community, as far as
+// the reader may know it.
+func roleOf(key string) string {
+	return `CASE WHEN @channel::bigint <> 0 THEN ` + access.ChannelRole("@community", "@channel", key) + `
+        WHEN NOT ` + isGuest + ` OR ` + key + ` = ` + self + ` THEN ` + access.RoleOf("@community", key) + ` ELSE '' END`
+}
+
+// listed is false for an imported author, except in a conversation, as in kind 39002.
+func listed(key string) string { return `(@direct OR NOT ` + access.Retired("@community", key) + `)` }
+
+// users returns a statement that adds the profile to a page of source, whose sorted rows have a key, a role
+// and a position.
+//
+// Index: channels_pkey, addresses_pkey, events_id.
+func users(source string) string {
+	return access.ReaderCTE + `
+SELECT u.position, u.pubkey, u.role, (
+    SELECT e.body FROM ingest.addresses a CROSS JOIN LATERAL (
+        SELECT * FROM ingest.events e WHERE e.community_id = @community AND e.id = a.id OFFSET 0) AS e
+    WHERE a.community_id = @community AND a.kind = 0 AND a.pubkey = u.pubkey AND a.d = ''
+        AND e.size <= ` + maxProfileBytes + ` AND ` + access.VisibleEvent + ` AND ` + access.Unexpired("e", "@now") + `)
+FROM (` + source + ` LIMIT @limit) AS u (pubkey, role, position)
+WHERE ` + access.ReaderAdmitted + ` AND (@channel::bigint = 0 OR EXISTS (
+    SELECT FROM ingest.channels ch WHERE ch.community_id = @community AND ch.id = @channel
+        AND ` + access.ReadableChannel + `))`
+}
+
+// ErrNoChannel means that a channel is missing or hidden.
+var ErrNoChannel = fault.New(fault.NotFound, "channel not found")
+
+// scope selects whom a list covers. The zero value is everybody with a name.
+type scope struct {
+	// members limits the list to the members of channel, or to those of the community if channel is 0.
+	members bool
+	channel int64
+	direct  bool
+}
+
+// People implements api.FindUsers.
+func People(ctx context.Context, conn *pgx.Conn, r access.Reader, p api.Paging) (api.UserPage, error) {
+	return scope{}.list(ctx, conn, r, api.UserQuery{Paging: p})
+}
+
+// Members implements api.ListMembers.
+func Members(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.UserQuery) (api.UserPage, error) {
+	page, err := scope{members: true}.list(ctx, conn, r, q)
+	if err != nil || q.Search != "" || q.Cursor != "" || len(q.PubKeys) > 0 {
+		return page, err
+	}
+	args, err := arguments(r, q.Paging)
+	if err != nil {
+		return page, err
+	}
+	if err := conn.QueryRow(ctx, sqlTotal, args).Scan(&page.Total); err != nil {
+		return page, fmt.Errorf("count members: %w", err)
+	}
+	return page, nil
+}
+
+// ChannelMembers implements api.ListChannelMembers. It returns ErrNoChannel if r cannot read the channel.
+func ChannelMembers(
+	ctx context.Context, conn *pgx.Conn, r access.Reader, q api.ChannelMemberQuery,
+) (api.UserPage, error) {
+	args, err := arguments(r, q.Paging)
+	if err != nil {
+		return api.UserPage{}, err
+	}
+	args["h"] = q.Channel
+	s := scope{members: true}
+	switch err := conn.QueryRow(ctx, sqlChannel, args).Scan(&s.channel, &s.direct); {
+	case errors.Is(err, pgx.ErrNoRows):
+		return api.UserPage{}, ErrNoChannel
+	case err != nil:
+		return api.UserPage{}, fmt.Errorf("read channel: %w", err)
+	}
+	return s.list(ctx, conn, r, q.UserQuery)
+}
+
+func (s scope) list(ctx context.Context, conn *pgx.Conn, r access.Reader, q api.UserQuery) (api.UserPage, error) {
+	args, err := arguments(r, q.Paging)
+	if err != nil {
+		return api.UserPage{}, err
+	}
+	var wanted [][]byte
+	for _, text := range q.PubKeys {
+		key, _ := hex.DecodeString(text) // Validate has checked it
+		wanted = append(wanted, key)
+	}
+	args["wanted"] = wanted
+	args["members"] = s.members
+	args["channel"] = s.channel
+	args["direct"] = s.direct
+	var statement string
+	switch {
+	case q.Search != "" || !s.members:
+		statement = sqlByName
+		if err := addNameRange(args, fulltext.NameKey(q.Search)); err != nil {
+			return api.UserPage{}, err
+		}
+	case wanted != nil:
+		statement = sqlByKey
+	case s.channel != 0:
+		statement = sqlChannelMembers
+	default:
+		statement = sqlMembers
+	}
+	rows, _ := conn.Query(ctx, statement, args) // collect returns the error
+	list, next, err := collect(rows, q.Paging, scanUser)
+	if err != nil {
+		return api.UserPage{}, fmt.Errorf("list people: %w", err)
+	}
+	return api.UserPage{Users: list, Next: next}, nil
+}
+
+// addNameRange sets the arguments with which sqlByName continues after a position, which is a key followed
+// by a term.
+func addNameRange(args pgx.NamedArgs, prefix string) error {
+	after, _ := args["after"].([]byte)
+	size := min(len(after), len(nostr.PubKey{}))
+	term := string(after[size:])
+	if !utf8.ValidString(term) || strings.ContainsRune(term, 0) {
+		return errCursor
+	}
+	args["prefix"] = prefix
+	args["after_term"] = max(term, prefix)
+	args["after_key"] = after[:size]
+	return nil
+}
+
+func scanUser(row pgx.Row, position *[]byte) (u api.User, err error) {
+	var key []byte
+	var raw eventlog.JSON
+	if err := row.Scan(position, &key, &u.Role, &raw); err != nil {
+		return u, err
+	}
+	u.PubKey = nostr.PubKey(key)
+	if raw == nil {
+		return u, nil
+	}
+	profile, err := wire.DecodeEvent(raw, wire.Limits{})
+	if err != nil {
+		return u, fmt.Errorf("decode stored profile: %w", err)
+	}
+	u.Name = fulltext.DisplayName(profile)
+	return u, nil
+}
