@@ -123,7 +123,11 @@ type Activity struct {
 // Push is the plaintext of a push message.
 type Push struct {
 	// Tag is the message's event ID. A device that gets it twice must show it once.
-	Tag   string `json:"tag"`
+	Tag string `json:"tag"`
+	// Group is the same for the messages of one channel or thread, which share a notification.
+	Group string `json:"group"`
+	// Call is set if the message starts a huddle in a conversation.
+	Call  bool   `json:"call,omitempty"`
 	Title string `json:"title"`
 	Body  string `json:"body"`
 	// Timestamp is when the relay accepted the message, in Unix milliseconds.

@@ -50,11 +50,12 @@ const (
 // exceeds the default clock skew, and must match the SQL function ingest.arrival.
 const ArrivalWindow = 960
 
-// MessageKinds returns the kinds that count as unread messages.
+// MessageKinds returns the kinds that count as unread messages. The index events_arrival and the view
+// workflow.recent_messages repeat them.
 func MessageKinds() []nostr.Kind {
 	return []nostr.Kind{
 		nostr.KindChat, nostr.KindStreamMessageV2, nostr.KindMessageDiff, nostr.KindForumPost, nostr.KindForumComment,
-		nostr.KindApprovalRequested,
+		nostr.KindApprovalRequested, nostr.KindHuddleStarted,
 	}
 }
 
@@ -72,6 +73,9 @@ type Mark struct {
 	Message nostr.ID `json:"message,omitzero"`
 	// Unread puts the position just before Message. Without it, the position never moves back.
 	Unread bool `json:"unread,omitempty"`
+	// Follow starts or stops counting the replies of Thread, and marks those so far as read. It cannot be
+	// combined with Message.
+	Follow *bool `json:"follow,omitempty"`
 }
 
 // ReadUpdate moves read positions. It is also the content of a kind 20078 event.
@@ -96,6 +100,8 @@ func (u *ReadUpdate) Validate() error {
 			return errChannel
 		case m.Unread && m.Message.IsZero():
 			return errors.New("unread requires message")
+		case m.Follow != nil && (m.Thread.IsZero() || !m.Message.IsZero()):
+			return errors.New("follow requires thread, and cannot be combined with message")
 		case seen[m.Timeline]:
 			return errors.New("a channel or thread can have only one mark")
 		}
@@ -130,7 +136,7 @@ type Unread struct {
 	Mentions int      `json:"mentions"`
 	First    nostr.ID `json:"first_unread"`
 	Last     nostr.ID `json:"last_unread"`
-	// MentionIDs lists the newest unread mentions, oldest first.
+	// MentionIDs lists the newest unread mentions, oldest first. An edit that adds a mention is one.
 	MentionIDs []nostr.ID `json:"mention_ids"`
 }
 
@@ -138,8 +144,12 @@ type Unread struct {
 type UnreadSummary struct {
 	Channels []Unread `json:"channels"`
 	Threads  []Unread `json:"threads"`
-	// Following lists the roots of the threads whose replies count, whether or not any are unread.
+	// Following lists the roots of the threads whose replies count, whether or not any are unread, most
+	// recently active first.
 	Following []nostr.ID `json:"following"`
+	// Unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies
+	// will count.
+	Unanswered []nostr.ID `json:"unanswered"`
 }
 
 // HistoryRequest selects a page. Without an anchor, it selects the newest messages.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 )
@@ -53,6 +54,15 @@ const EveryoneTag = '@'
 // its owner, in the first p tag. The value is that user's postgres.TagKey. No filter can use this name.
 const AttributionTag = '~'
 
+// ChannelMask selects the bits of a mention's key that hold its channel. A message or an edit in a channel
+// has such a key for each p and G tag: the tag's own key, with these bits taken from the channel's
+// surrogate key. The mentions of one user thus form a range of keys, in which no channel can displace
+// another. Unrelated keys can fall in that range, so a reader must also check for the tag's own key.
+const ChannelMask = 1<<24 - 1
+
+// mentionKinds are the kinds whose p and G tags are mentions.
+var mentionKinds = append(api.MessageKinds(), nostr.KindMessageEdit)
+
 // attribution returns the user whom ev names only as the owner of its workflow, if there is one.
 func attribution(ev *nostr.Event) (owner string, ok bool) {
 	if ev.Tags.Count("buzz:workflow") == 0 {
@@ -83,15 +93,20 @@ func hashKey(salt Salt, name byte, value []byte) int64 {
 }
 
 // appendTagKeys appends the distinct keys of ev's tags that filters can match. It omits h
-// tags, because queries match the channel_id column. It adds the keys of [EveryoneTag] and
-// [AttributionTag].
+// tags, because queries match the channel_id column. It adds the keys of [EveryoneTag],
+// [AttributionTag] and [ChannelMask].
 func appendTagKeys(keys []int64, salt Salt, ev *Event) []int64 {
 	start := len(keys)
+	canMention := ev.ChannelID != 0 && slices.Contains(mentionKinds, ev.Event.Kind)
 	for _, tag := range ev.Event.Tags {
 		if code, ok := nostr.TagCode(tag.Key()); ok && len(tag) > 1 && code != 'h' {
-			keys = append(keys, IndexKey(salt, code, tag[1]))
+			key := IndexKey(salt, code, tag[1])
+			keys = append(keys, key)
+			if canMention && (tag.Key() == "p" || tag.Key() == api.GroupTag) {
+				keys = append(keys, key&^ChannelMask|ev.ChannelID&ChannelMask)
+			}
 		}
-		if mentionsEveryone(tag) && ev.ChannelID != 0 && !ev.InThread {
+		if mentionsEveryone(tag) && canMention && ev.Event.Kind != nostr.KindMessageEdit && !ev.InThread {
 			keys = append(keys, hashKey(salt, EveryoneTag, binary.BigEndian.AppendUint64(nil, uint64(ev.ChannelID))))
 		}
 	}

@@ -244,8 +244,11 @@ func (c *Client) render(ctx context.Context, events []Event) ([]Message, error) 
 	return messages, nil
 }
 
-// textOf returns the content of a message, or a description of an approval request.
+// textOf returns the content of a message, or a description of an approval request or a huddle.
 func textOf(e Event) string {
+	if e.Kind == nostr.KindHuddleStarted {
+		return "Started a huddle"
+	}
 	var request struct {
 		Message string `json:"message"`
 		Token   string `json:"token"`

@@ -29,7 +29,7 @@ func (c *Client) Timeline(ctx context.Context, request api.HistoryRequest) (page
 }
 
 // UnreadMessages returns up to limit (at most 100) messages of a timeline, starting with the first
-// unread one. It does not mark them read.
+// unread one. An edit that mentions the user is listed as a message. It does not mark them read.
 func (c *Client) UnreadMessages(ctx context.Context, in api.Timeline, limit int) ([]Message, error) {
 	summary, err := api.GetUnread.Call(ctx, c, api.UnreadQuery{Channels: []string{in.Channel}})
 	timelines := slices.Concat(summary.Channels, summary.Threads)
@@ -38,11 +38,16 @@ func (c *Client) UnreadMessages(ctx context.Context, in api.Timeline, limit int)
 		return nil, err
 	}
 	first := timelines[i].First
-	page, err := c.Timeline(ctx, api.HistoryRequest{Timeline: in, Around: first, Limit: 2 * limit})
+	page, err := c.Timeline(ctx, api.HistoryRequest{
+		Timeline: in, Around: first, Limit: 2 * limit, Kinds: append(api.MessageKinds(), nostr.KindMessageEdit),
+	})
 	if err != nil {
 		return nil, err
 	}
 	events := page.Messages[max(slices.IndexFunc(page.Messages, func(e Event) bool { return e.ID == first }), 0):]
+	events = slices.DeleteFunc(events, func(e Event) bool {
+		return e.Kind == nostr.KindMessageEdit && e.ID != first && !slices.Contains(timelines[i].MentionIDs, e.ID)
+	})
 	return c.render(ctx, events[:min(limit, len(events))])
 }
 

@@ -53,6 +53,7 @@ func (s *Service) resolveAuthors(ctx context.Context, r access.Reader, names []s
 	var keys []nostr.PubKey
 	var terms []string
 	for _, name := range names {
+		name = strings.TrimPrefix(name, "@") // as in a mention
 		switch key, err := nip19.ParsePubKey(name); {
 		case err == nil:
 			keys = append(keys, key)

@@ -23,6 +23,9 @@ var readCases = []testCase{
 	{"unread follows arrival order", testUnreadOrder},
 	{"unread threads and mentions", testUnreadThreads},
 	{"unread counts are capped", testUnreadCap},
+	{"floods hide nothing unread", testUnreadFloods},
+	{"edits and calls are unread", testUnreadEditsAndCalls},
+	{"threads are followed and unfollowed", testFollow},
 	{"read positions sync privately", testReadSync},
 	{"read positions end with their subject", testReadLifetime},
 	{"history pages in arrival order", testArrivalHistory},
@@ -349,6 +352,7 @@ func testInvalidReads(t *testing.T, c *e2e.Cluster) {
 		"/api/read": {
 			`{"marks":[]}`, `{"marks":[{"channel":"a b"}]}`, `{"marks":[{"channel":"a","unread":true}]}`,
 			`{"marks":[{"channel":"a"},{"channel":"a"}]}`, `{"marks":[{"channel":"a","message":"12"}]}`,
+			`{"marks":[{"channel":"a","follow":true}]}`,
 		},
 		"/api/history": {`{}`, `{"channel":"a","limit":201}`, `{"channel":"a","before":` + id + `,"after":` + id + `}`},
 	} {

@@ -477,8 +477,8 @@ END
 $$;
 
 CREATE FUNCTION ingest.arrival(created_at bigint, committed_at timestamp with time zone, imported boolean) RETURNS bigint
-    LANGUAGE sql STABLE PARALLEL SAFE
-    RETURN CASE WHEN imported THEN created_at ELSE LEAST(GREATEST((floor(date_part('epoch'::text, committed_at)))::bigint, (created_at - 960)), (created_at + 960)) END;
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    RETURN CASE WHEN imported THEN created_at ELSE LEAST(GREATEST((floor(date_part('epoch'::text, timezone('UTC'::text, committed_at))))::bigint, (created_at - 960)), (created_at + 960)) END;
 
 CREATE FUNCTION ingest.author_key(pubkey bytea) RETURNS bigint
     LANGUAGE sql IMMUTABLE STRICT PARALLEL SAFE
@@ -1752,6 +1752,7 @@ CREATE TABLE ingest.read_positions (
     rewound_at timestamp with time zone,
     pubkey bytea NOT NULL,
     root_id bytea NOT NULL,
+    unfollowed_seq bigint,
     CONSTRAINT read_positions_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT read_positions_root_id_check CHECK ((octet_length(root_id) = ANY (ARRAY[0, 32])))
 )
@@ -2869,6 +2870,8 @@ CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (delet
 CREATE INDEX event_tags_action ON ingest.event_tags USING btree (key, ord) WHERE (kind = ANY (ARRAY[40007, 46010]));
 
 CREATE INDEX event_tags_key ON ingest.event_tags USING btree (key, ord);
+
+CREATE INDEX events_arrival ON ingest.events USING btree (community_id, channel_id, ingest.arrival(created_at, committed_at, imported), seq) WHERE ((kind = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100])) AND (NOT in_thread) AND (channel_id IS NOT NULL));
 
 CREATE INDEX events_author ON ingest.events USING btree (community_id, author_key, ord) WHERE (author_key IS NOT NULL);
 

@@ -2903,6 +2903,9 @@ components:
         unread:
           type: boolean
           description: unread puts the position just before message. Without it, the position never moves back.
+        follow:
+          type: boolean
+          description: follow starts or stops counting the replies of thread, and marks those so far as read. It cannot be combined with message.
       type: object
       required: [channel]
       description: Mark moves a read position.
@@ -3752,7 +3755,7 @@ components:
         mention_ids:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
-          description: mention_ids lists the newest unread mentions, oldest first.
+          description: mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is one.
       type: object
       required: [channel, unread, mentions, first_unread, last_unread, mention_ids]
       description: Unread describes the unread messages of a timeline.
@@ -3763,9 +3766,13 @@ components:
         following:
           items: {type: string, pattern: '^[0-9a-f]{64}$'}
           type: array
-          description: following lists the roots of the threads whose replies count, whether or not any are unread.
+          description: following lists the roots of the threads whose replies count, whether or not any are unread, most recently active first.
+        unanswered:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies will count.
       type: object
-      required: [channels, threads, following]
+      required: [channels, threads, following, unanswered]
       description: UnreadSummary lists the timelines that have unread messages, most recent first.
     Usage:
       properties:

@@ -1,6 +1,16 @@
 import { expect } from "@playwright/test";
 import { seed } from "../demo/seed";
-import { button, chooseFromMenu, field, link, message, openAs, submitDialog, test } from "./fixtures";
+import {
+  button,
+  chooseFromMenu,
+  field,
+  link,
+  message,
+  openAdmin,
+  openAs,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 test("an owner manages the sample workspace", async ({ owner, newPage }) => {
   await seed(owner);
@@ -31,14 +41,14 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
   });
 
   await test.step("change a role, time out, and delete reported content", async () => {
-    await link(page, "Members").click();
+    await openAdmin(page, "Members");
     await chooseFromMenu(button(page, "Manage Scout"), "Make guest");
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Guest");
     await chooseFromMenu(button(page, "Manage Scout"), "Make admin");
     await expect(page.getByRole("row", { name: "Scout" })).toContainText("Admin");
     await chooseFromMenu(button(page, "Manage Dale Deals"), "Time out");
     await submitDialog(page, "Time out");
-    await link(page, "Moderation").click();
+    await openAdmin(page, "Moderation");
     const otherTab = await openAs(await newPage(), owner);
     await link(otherTab, "random").click();
     await expect(message(otherTab, "Dale Deals")).toBeVisible();
@@ -70,7 +80,7 @@ test("an owner manages the sample workspace", async ({ owner, newPage }) => {
   await test.step("change settings on a phone", async () => {
     await page.setViewportSize({ width: 390, height: 820 });
     await page.getByRole("button", { name: "Open navigation" }).click();
-    await link(page, "Settings").click();
+    await openAdmin(page, "Settings");
     await field(page, "Name").fill("Orchard");
     await button(page, "Save details").click();
     await page.getByRole("button", { name: "Open navigation" }).click();

@@ -9,6 +9,7 @@ import {
   field,
   link,
   message,
+  openAdmin,
   openAs,
   say,
   submitDialog,
@@ -36,7 +37,7 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
   await test.step("a report raises a badge, and the owner deletes the message", async () => {
     await expect(message(page, "Buy coins")).toBeVisible();
     await amy.publish(Kind.Report, { e: [spam, "spam"], p: zed.pubkey });
-    await expect(link(page, "Moderation 1 open report")).toBeVisible();
+    await expect(link(page, "Admin 1 open report")).toBeVisible();
     await act(message(page, "Buy coins"), "Delete");
     await submitDialog(page, "Delete");
     await expect(message(member, "Buy coins")).toBeHidden();
@@ -114,7 +115,7 @@ test("invites can be revoked, and no protocol text is shown", async ({ owner, ne
   const page = await openAs(await newPage(), owner);
 
   await test.step("a key without a profile is explained", async () => {
-    await link(page, "Members").click();
+    await openAdmin(page, "Members");
     await expect(page.getByRole("row", { name: "Owner" })).toContainText(/Unnamed.*Has no profile/);
     await expect(page.locator("body")).not.toContainText("npub1");
   });
@@ -131,7 +132,7 @@ test("invites can be revoked, and no protocol text is shown", async ({ owner, ne
   });
 
   await test.step("the audit log starts with changes, and names kinds", async () => {
-    await link(page, "Audit log").click();
+    await openAdmin(page, "Audit log");
     const table = page.getByRole("table");
     await expect(table).toContainText("Invite revoked");
     await expect(table).not.toContainText(/Posted|Signed in/);

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, type Page } from "@playwright/test";
 import Provider from "oidc-provider";
 import { Kind } from "../src/relay/events";
-import { button, composer, field, link, message, openAs, say, test } from "./fixtures";
+import { button, composer, field, message, openAdmin, openAs, say, test } from "./fixtures";
 
 const picture = Buffer.from(
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",
@@ -59,7 +59,7 @@ test("a company account is the same person in a new browser", async ({ owner, ne
   await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
   const early = await owner.addMember("Grace");
   const admin = await openAs(await newPage(), owner);
-  await link(admin, "Company sign-in").click();
+  await openAdmin(admin, "Company sign-in");
   await field(admin, "Issuer URL").fill(provider.issuer);
   await field(admin, "Client ID").fill("apiary");
   await admin.getByLabel("Client secret").fill("client secret");

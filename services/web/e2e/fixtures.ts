@@ -104,3 +104,10 @@ export async function submitDialog(page: Page, name: string, values: Record<stri
   await button(dialog, name).click();
   await expect(button(dialog, name)).toBeHidden();
 }
+
+/** Opens one of the admin screens. */
+export async function openAdmin(page: Page, name: string) {
+  const tab = link(page.locator(".page-tabs"), name);
+  if (!(await tab.isVisible())) await link(page.getByRole("navigation"), "Admin").click();
+  await tab.click();
+}

@@ -7,6 +7,7 @@ import {
   field,
   link,
   message,
+  openAdmin,
   openAs,
   submitDialog,
   test,
@@ -18,7 +19,7 @@ test("a group's members follow it into a channel and are mentioned with it", asy
   const page = await openAs(await newPage(), owner);
   const dialog = page.getByRole("dialog");
 
-  await link(page, "Groups").click();
+  await openAdmin(page, "Groups");
   await button(page, "New group").click();
   await submitDialog(page, "Create group", { Handle: "design", Name: "Product design" });
   await chooseFromMenu(button(page, "Manage @design"), "Members");

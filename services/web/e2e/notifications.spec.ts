@@ -113,12 +113,12 @@ test("a push message is shown once, and its click opens the message", async ({ o
   }
   const shown = await page.evaluate(async () => {
     const all = await (await navigator.serviceWorker.ready).getNotifications();
-    return all.map(({ tag, title, body }) => [title, body, tag]);
+    return all.map(({ title, body, data }) => [title, body, data.ids]);
   });
-  expect(shown).toEqual([["Alice in #sales", "Größe <b>matters</b>", id]]);
+  expect(shown).toEqual([["Alice in #sales", "Größe <b>matters</b>", [id]]]);
 
   // Only a real click may extend the event, or focus a window.
-  await worker?.evaluate(`registration.getNotifications({ tag: "${id}" }).then(([notification]) => {
+  await worker?.evaluate(`registration.getNotifications().then(([notification]) => {
     const click = new NotificationEvent("notificationclick", { notification });
     dispatchEvent(Object.assign(click, { waitUntil: (promise) => promise.catch(() => {}) }));
   })`);

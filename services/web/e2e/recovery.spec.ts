@@ -8,7 +8,18 @@ import { Client } from "../demo/client";
 import { repositoryRoot } from "../demo/server";
 import { Kind } from "../src/relay/events";
 import { cluster, replica, run } from "./cluster";
-import { button, chooseFromMenu, field, link, message, openAs, say, submitDialog, test } from "./fixtures";
+import {
+  button,
+  chooseFromMenu,
+  field,
+  link,
+  message,
+  openAdmin,
+  openAs,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 const digits = (page: Page) => page.getByRole("status", { name: "Number" });
 
@@ -67,7 +78,7 @@ test("an admin replaces a key, and the channel is told", async ({ owner, newPage
   const newKey = await field(page, "Your public key").inputValue();
 
   const screen = await openAs(await newPage(), admin);
-  await link(screen, "Members").click();
+  await openAdmin(screen, "Members");
   await chooseFromMenu(button(screen, "Manage Carol"), "Replace key");
   await submitDialog(screen, "Replace key", { "New public key": newKey });
   await expect(thief.getByText("You don't have access")).toBeVisible();
@@ -119,7 +130,7 @@ test("an admin assigns an imported author to a member", async ({ owner, newPage 
   await expect(page.getByTitle("Account")).toContainText("Dana FoxOnline");
 
   const screen = await openAs(await newPage(), owner);
-  await link(screen, "Members").click();
+  await openAdmin(screen, "Members");
   await screen.getByText("Imported authors").click();
   await button(screen, "Assign Dana").click();
   await field(screen, "Member").fill("Dan");

@@ -10,6 +10,7 @@ import {
   field,
   link,
   message,
+  openAdmin,
   openAs,
   submitDialog,
   test,
@@ -79,7 +80,7 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
     ["Edit", "editor", "Valid"],
     ["Browse channels", "browse", "Everything else"],
     ["People", "people", "Site reliability"],
-    ["Members", "members", "Dale Deals"],
+    ["Admin", "members", "Dale Deals"],
     ["Moderation", "moderation", "Third time"],
     ["Audit log", "audit", "Verified"],
     ["Storage", "storage", "Largest users"],
@@ -89,7 +90,7 @@ test("the workspace screens are accessible", async ({ owner, newPage }) => {
     await check(page, screen, readyText);
   }
   await owner.post("/api/invites", {});
-  await link(page, "Members").click();
+  await openAdmin(page, "Members");
   await page.getByText("Open invites").click();
   await check(page, "invites", "unlimited");
 });

@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { Client } from "../demo/client";
-import { button, link, openAs, submitDialog, test } from "./fixtures";
+import { button, openAdmin, openAs, submitDialog, test } from "./fixtures";
 
 test("an owner closes the community and sets retention within the operator's limits", async ({
   operator,
@@ -15,7 +15,7 @@ test("an owner closes the community and sets retention within the operator's lim
   });
   const stored = () => owner.get("/api/settings");
   const page = await openAs(await newPage(), owner);
-  await link(page, "Settings").click();
+  await openAdmin(page, "Settings");
   const access = page.getByLabel("Who can use the community");
   const days = page.getByLabel("Days to keep messages and files");
 
@@ -46,7 +46,7 @@ test("an owner closes the community and sets retention within the operator's lim
 
   await test.step("an admin sees the owner's settings, and changes only the others", async () => {
     const admin = await openAs(await newPage(), await owner.addMember("Ada", "", "admin"));
-    await link(admin, "Settings").click();
+    await openAdmin(admin, "Settings");
     await expect(admin.getByLabel("Days to keep messages and files")).toHaveValue("90");
     await expect(admin.getByRole("main").locator(":is(input, select):disabled")).toHaveCount(3);
     await admin.getByLabel("Message text").selectOption("Hidden");

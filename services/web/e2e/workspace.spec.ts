@@ -1,6 +1,6 @@
 import { expect, type Page } from "@playwright/test";
 import { replica, run } from "./cluster";
-import { act, button, composer, field, link, message, say, submitDialog, test } from "./fixtures";
+import { act, button, composer, field, link, message, openAdmin, say, submitDialog, test } from "./fixtures";
 
 async function join(page: Page, invite: string, name: string) {
   await page.goto(invite);
@@ -23,13 +23,13 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await join(alice, `${owner.origin}/invite/${code}`, "Alice");
     await button(alice, "Create the first channel").click();
     await submitDialog(alice, "Create channel", { Name: "general" });
-    await link(alice, "Members").click();
+    await openAdmin(alice, "Members");
     await button(alice, "Invite people").click();
     await submitDialog(alice, "Create link");
     await join(bob, await field(alice, "Invite link").inputValue(), "Bob");
     await button(alice, "Close").click();
     await expect(alice.getByRole("row", { name: "Bob" }).getByLabel("Online")).toBeVisible();
-    await expect(link(bob, "Members")).toBeHidden();
+    await expect(link(bob, "Admin")).toBeHidden();
   });
 
   await test.step("mention, unread count and typing", async () => {
@@ -111,14 +111,14 @@ test("two users join, chat, approve a run and moderate", async ({ owner, newPage
     await link(alice, "Bob 1 unread").click();
     await act(message(alice, "Buy my coins"), "Report");
     await submitDialog(alice, "Send report");
-    await link(alice, "Moderation").click();
+    await openAdmin(alice, "Moderation");
     await button(alice, "Ban author").click();
     await submitDialog(alice, "Confirm", { Reason: "spam" });
     await expect(bob.getByText("You don't have access")).toBeVisible();
   });
 
   await test.step("verify the audit entry, and detect a forged one", async () => {
-    await link(alice, "Audit log").click();
+    await openAdmin(alice, "Audit log");
     await alice.getByLabel("Action").selectOption("User banned");
     await expect(alice.getByRole("row")).toContainText(["Action", /User banned.*Alice.*Bob/]);
     await expect(alice.getByRole("status")).toContainText("Verified");

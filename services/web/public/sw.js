@@ -32,15 +32,41 @@ self.addEventListener("fetch", (event) => {
   event.respondWith(fetch(event.request).catch(offline));
 });
 
-/** A repeated message has the same tag, so it replaces its notification without alerting again. */
-async function show({ tag, title, body, timestamp }) {
+const maxGrouped = 100;
+/** A message that follows the previous one of its group more closely makes no sound. */
+const quietMs = 30_000;
+
+/**
+ * A channel or thread has one notification, which shows its latest message and a count. A call has its
+ * own, which stays on screen. Messages can arrive twice or out of order.
+ */
+async function show({ tag: id, group, call, title, body, timestamp }) {
+  const tag = (!call && group) || id;
   // Listing them right afterward could make Chromium forget the new one.
-  const others = (await self.registration.getNotifications()).filter((shown) => shown.tag !== tag);
-  await self.registration.showNotification(title, { tag, body, timestamp, icon: "assets/icon-192.png" });
-  await navigator.setAppBadge?.(others.length + 1).catch(() => {}); // it needs an installed app
+  const all = await self.registration.getNotifications();
+  const before = all.find((shown) => shown.tag === tag)?.data;
+  const ids = [...new Set([...(before?.ids ?? []), id])].slice(-maxGrouped);
+  const latest = before?.latest.timestamp > timestamp ? before.latest : { id, title, body, timestamp };
+  await self.registration.showNotification(latest.title + (ids.length > 1 ? ` (${ids.length} new)` : ""), {
+    tag,
+    body: latest.body,
+    timestamp: latest.timestamp,
+    icon: "assets/icon-192.png",
+    data: { ids, latest },
+    renotify: Boolean(before) && !before.ids.includes(id) && timestamp - before.latest.timestamp > quietMs,
+    requireInteraction: Boolean(call),
+  });
+  const others = all.filter((shown) => shown.tag !== tag).flatMap(({ data }) => data?.ids ?? []);
+  await navigator.setAppBadge?.(others.length + ids.length).catch(() => {}); // it needs an installed app
 }
 
-self.addEventListener("push", (event) => event.waitUntil(show(event.data.json())));
+/** Messages are shown in turn, because each one reads what the previous one has left. */
+let showing = Promise.resolve();
+
+self.addEventListener("push", (event) => {
+  showing = showing.catch(() => {}).then(() => show(event.data.json()));
+  event.waitUntil(showing);
+});
 
 async function openMessage(id) {
   const windows = await self.clients.matchAll({ type: "window", includeUncontrolled: true });
@@ -52,5 +78,5 @@ async function openMessage(id) {
 
 self.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(openMessage(event.notification.tag));
+  event.waitUntil(openMessage(event.notification.data?.latest.id ?? event.notification.tag));
 });

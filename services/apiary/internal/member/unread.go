@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -90,8 +91,10 @@ func (c *readCmd) Run(ctx context.Context, env command.Env) error {
 }
 
 type markCommands struct {
-	Read   markReadCmd   `cmd:"" help:"Mark channels and their threads read."`
-	Unread markUnreadCmd `cmd:"" help:"Mark a message unread, and those that follow it in its channel or thread."`
+	Read       markReadCmd       `cmd:"" help:"Mark channels and their threads read."`
+	Unread     markUnreadCmd     `cmd:"" help:"Mark a message unread, and those that follow it in its channel or thread."`
+	Followed   markFollowedCmd   `cmd:"" help:"Follow a message's thread, so that its replies count as unread and notify you."`
+	Unfollowed markUnfollowedCmd `cmd:"" help:"Unfollow a message's thread, until you reply in it or are mentioned in it."`
 }
 
 type markReadCmd struct {
@@ -150,5 +153,46 @@ func (c *markUnreadCmd) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		return env.Print(mark, "marked %s unread", abbreviate(message.ID.String()))
+	})
+}
+
+type markFollowedCmd struct {
+	targetFlags `embed:""`
+}
+
+func (c *markFollowedCmd) Run(ctx context.Context, env command.Env) error {
+	return c.follow(ctx, env, "follow", true)
+}
+
+type markUnfollowedCmd struct {
+	targetFlags `embed:""`
+}
+
+func (c *markUnfollowedCmd) Run(ctx context.Context, env command.Env) error {
+	return c.follow(ctx, env, "unfollow", false)
+}
+
+// follow starts or stops following the thread of the target.
+func (c *targetFlags) follow(ctx context.Context, env command.Env, verb string, follow bool) error {
+	return c.Do(ctx, env, verb+" thread", func(ctx context.Context, relay *sdk.Client) error {
+		message, err := relay.Event(ctx, c.Event.ID)
+		if err != nil {
+			return err
+		}
+		mark := api.Mark{Follow: &follow}
+		if mark.Timeline, err = relay.ThreadOf(ctx, message.Event); err != nil {
+			return err
+		}
+		replies, err := relay.Timeline(ctx, api.HistoryRequest{Timeline: mark.Timeline, Limit: 1})
+		if err != nil {
+			return err
+		}
+		if len(replies.Messages) == 0 {
+			return errors.New("the message has no replies yet")
+		}
+		if _, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: []api.Mark{mark}}); err != nil {
+			return err
+		}
+		return env.Print(mark, "%sed thread %s", verb, abbreviate(mark.Thread.String()))
 	})
 }

@@ -45,6 +45,7 @@ func (a *API) markRead(
 		channels = append(channels, m.Channel)
 		in.Marks = append(in.Marks, &ingestv1.ReadMark{
 			Channel: m.Channel, Thread: api.IDBytes(m.Thread), Message: api.IDBytes(m.Message), Unread: m.Unread,
+			Follow: m.Follow,
 		})
 	}
 	if err := req.checkTokenChannels(channels...); err != nil {

@@ -98,6 +98,7 @@ func (e *Executor) Unread(ctx context.Context, c Caller, channels []string) (api
 	})
 	summary := api.UnreadSummary{
 		Channels: []api.Unread{}, Threads: []api.Unread{}, Following: idsOf(resp.GetFollowing()),
+		Unanswered: idsOf(resp.GetUnanswered()),
 	}
 	for _, t := range resp.GetTimelines() {
 		unread := api.Unread{

@@ -36,9 +36,10 @@ import (
 // Indexes: channels_h_key, events_id, heads_pkey, read_positions_pkey.
 var sqlMark = `
 WITH marks AS (
-    SELECT q.n, ch.id AS channel_id, q.root_id, q.unread, target.seq - q.unread::integer AS seq,
+    SELECT q.n, ch.id AS channel_id, q.root_id, q.unread, q.follow, target.seq - q.unread::integer AS seq,
         least(target.arrived_at, floor(date_part('epoch', clock_timestamp()))::bigint) AS arrived_at
-    FROM unnest($3::text[], $4::bytea[], $5::bytea[], $6::boolean[]) WITH ORDINALITY AS q (h, root_id, id, unread, n)
+    FROM unnest($3::text[], $4::bytea[], $5::bytea[], $6::boolean[], $7::boolean[])
+        WITH ORDINALITY AS q (h, root_id, id, unread, follow, n)
     CROSS JOIN LATERAL (
         SELECT ch.id FROM ingest.channels ch
         WHERE ch.community_id = $1 AND ch.h = q.h AND ` + access.SeesChannel("$1", "ch", "$2") + ` OFFSET 0
@@ -52,12 +53,17 @@ WITH marks AS (
     ) AS target
     WHERE ` + access.Admitted("$1", "$2") + ` AND (q.root_id = '' OR ingest.thread_channel($1, q.root_id) = ch.id)
 ), moved AS (
-    INSERT INTO ingest.read_positions AS p (community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at)
-    SELECT $1, $2, channel_id, root_id, arrived_at, seq, CASE WHEN unread THEN clock_timestamp() END
+    INSERT INTO ingest.read_positions AS p (
+        community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
+    SELECT $1, $2, channel_id, root_id, arrived_at, seq, CASE WHEN unread OR follow THEN clock_timestamp() END,
+        CASE WHEN NOT follow THEN seq END
     FROM marks ORDER BY channel_id, root_id
     ON CONFLICT (community_id, pubkey, channel_id, root_id) DO UPDATE
-    SET arrived_at = excluded.arrived_at, seq = excluded.seq, rewound_at = coalesce(excluded.rewound_at, p.rewound_at)
-    WHERE excluded.rewound_at IS NOT NULL OR (excluded.arrived_at, excluded.seq) > (p.arrived_at, p.seq)
+    SET arrived_at = excluded.arrived_at, seq = excluded.seq,
+        rewound_at = CASE WHEN excluded.unfollowed_seq IS NULL THEN coalesce(excluded.rewound_at, p.rewound_at) END,
+        unfollowed_seq = coalesce(excluded.unfollowed_seq, p.unfollowed_seq)
+    WHERE excluded.rewound_at IS NOT NULL OR excluded.unfollowed_seq IS NOT NULL
+        OR (excluded.arrived_at, excluded.seq) > (p.arrived_at, p.seq)
     RETURNING channel_id, root_id
 )
 SELECT n FROM marks JOIN moved USING (channel_id, root_id) ORDER BY n`
@@ -68,8 +74,8 @@ const sqlForgetUser = `DELETE FROM ingest.read_positions WHERE community_id = $1
 // Moves the positions of key $2 to key $3, except where that has its own. Index: read_positions_pkey.
 const sqlMoveUser = `
 WITH moved AS (DELETE FROM ingest.read_positions WHERE community_id = $1 AND pubkey = $2 RETURNING *)
-INSERT INTO ingest.read_positions (community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at)
-SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at FROM moved
+INSERT INTO ingest.read_positions (community_id, pubkey, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq)
+SELECT $1, $3, channel_id, root_id, arrived_at, seq, rewound_at, unfollowed_seq FROM moved
 ON CONFLICT DO NOTHING`
 
 // Register makes a request to vanish (NIP-62) delete the user's positions, and a replacement key
@@ -108,7 +114,7 @@ func (s *Server) MarkRead(ctx context.Context, req *ingestv1.MarkReadRequest) (*
 	for _, m := range req.GetMarks() {
 		update.Marks = append(update.Marks, api.Mark{
 			Timeline: api.Timeline{Channel: m.GetChannel(), Thread: api.IDOf(m.GetThread())},
-			Message:  api.IDOf(m.GetMessage()), Unread: m.GetUnread(),
+			Message:  api.IDOf(m.GetMessage()), Unread: m.GetUnread(), Follow: m.Follow,
 		})
 	}
 	err := update.Validate()
@@ -132,14 +138,16 @@ func (s *Server) apply(
 	var channels []string
 	var roots, ids [][]byte
 	var unread []bool
+	var follow []*bool
 	for _, m := range marks {
 		channels = append(channels, m.Channel)
 		roots = append(roots, api.IDBytes(m.Thread))
 		ids = append(ids, api.IDBytes(m.Message))
 		unread = append(unread, m.Unread)
+		follow = append(follow, m.Follow)
 	}
 	err = s.DB.Retry(ctx, func(conn *pgx.Conn) error {
-		rows, err := conn.Query(ctx, sqlMark, community, reader[:], channels, roots, ids, unread)
+		rows, err := conn.Query(ctx, sqlMark, community, reader[:], channels, roots, ids, unread, follow)
 		if err != nil {
 			return err
 		}

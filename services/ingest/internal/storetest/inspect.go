@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	busv1 "github.com/apiary-relay/apiary/proto/gen/apiary/bus/v1"
@@ -118,7 +119,15 @@ func indexedTags(ev *nostr.Event) int {
 			distinct[[2]string(tag)] = true
 		}
 	}
-	return len(distinct)
+	n := len(distinct)
+	_, inChannel := ev.Channel()
+	canMention := inChannel && (ev.Kind == nostr.KindMessageEdit || slices.Contains(api.MessageKinds(), ev.Kind))
+	for tag := range distinct {
+		if canMention && (tag[0] == "p" || tag[0] == api.GroupTag) {
+			n++ // see eventlog.ChannelMask
+		}
+	}
+	return n
 }
 
 // AuditRecords returns all queued audit records, oldest first.

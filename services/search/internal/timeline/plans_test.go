@@ -44,7 +44,7 @@ func TestStatements_UseTheirIndexesOnEmptyTables(t *testing.T) {
 		require.Equal(t, want, indexes(sql), s)
 	}
 	require.Equal(t, map[string]int{
-		"events_channel": 3, "events_author": 1, "events_id": 3, "events_pkey": 3, "event_tags_key": 3,
+		"events_arrival": 2, "events_author": 1, "events_id": 4, "events_pkey": 3, "event_tags_key": 3,
 		"replies_pkey": 1, "replies_root": 2, "replies_newest": 2, "read_positions_pkey": 3, "read_positions_rewound": 1,
 	}, indexes(sqlUnread))
 }

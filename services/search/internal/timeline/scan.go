@@ -1,9 +1,9 @@
 // Package timeline reads a channel's top level or a thread in arrival order, and counts what a user
 // has not read (ADR 84).
 //
-// Arrival order is (ingest.arrival, seq), which has no index. An event's arrival is within
-// api.ArrivalWindow of its created_at, so each statement scans an index on created_at with that margin
-// and sorts the result.
+// Arrival order is (ingest.arrival, seq). Only a channel's top-level messages have an index in that
+// order (ADR 112). An event's arrival is within api.ArrivalWindow of its created_at, so the other
+// scans use an index on created_at with that margin, and sort the result.
 package timeline
 
 import (

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 
@@ -18,19 +19,17 @@ import (
 const (
 	// maxChannels is the number of joined channels that are counted, most recently joined first.
 	maxChannels = "1000"
-	// maxThreads is the number of followed threads that are counted, most recently active first.
+	// maxThreads is the number of followed threads that are counted: those whose last reply is unread, and
+	// then the most recently active.
 	maxThreads = "200"
-	// maxScan is the number of events that one scan of a timeline examines.
-	maxScan = "1000"
-	// maxRecent is the number of mentions, and of the user's own messages, that are considered. They
-	// are taken from the newest maxRecentScan events that name the user or that the user wrote. Hidden
-	// events can fill that scan, so the samples of unreadIn report mentions too.
+	// maxScan is the number of messages that one scan of a timeline examines.
+	maxScan = "10000"
+	// maxRecent is the number of the user's own messages that are considered. They are taken from the
+	// newest maxRecentScan events that the user wrote.
 	maxRecent     = "500"
 	maxRecentScan = "2000"
-	// maxGroups is the number of the user's groups whose mentions are considered, most recently joined
-	// first. Each contributes its newest maxGroupScan.
-	maxGroups    = "100"
-	maxGroupScan = "200"
+	// maxUnanswered is the length of api.UnreadSummary.Unanswered.
+	maxUnanswered = "100"
 )
 
 var (
@@ -64,7 +63,8 @@ func inScope(channel string) string {
 func positionIn(channel, root string) string {
 	return `
     CROSS JOIN LATERAL (
-        SELECT coalesce(p.arrived_at, 0) AS arrived_at, coalesce(p.seq, 0) AS seq, p.rewound_at
+        SELECT coalesce(p.arrived_at, 0) AS arrived_at, coalesce(p.seq, 0) AS seq, p.rewound_at,
+            coalesce(p.unfollowed_seq, 0) AS unfollowed_seq
         FROM (SELECT) AS always LEFT JOIN (
             SELECT * FROM ingest.read_positions p WHERE p.community_id = @community AND p.pubkey = ` + user + `
                 AND p.channel_id = ` + channel + ` AND p.root_id = ` + root + ` OFFSET 0
@@ -72,38 +72,50 @@ func positionIn(channel, root string) string {
     ) AS p`
 }
 
-// unreadIn returns a sample of the unread messages of each timeline t in a relation. Messages count
-// if they are in the user's part of the timeline, which begins at t.since.
+// arrivals returns a query for the top-level messages of channel t that follow both its position and
+// t.since, in arrival order.
 //
-// The newest ones give the count. If that reaches its limit, two more scans look for the first
-// one. The last is needed only if the margin before t.since has more events than one scan examines.
-func unreadIn(relation string, source scan, counts string) string {
-	sample := func(low, direction, limit string) string {
-		return `SELECT ` + arrival + ` AS arrived_at, e.seq, e.id,
+// Index: events_arrival.
+func arrivals(direction string) string {
+	return `SELECT e.* FROM ingest.events e
+        WHERE e.community_id = @community AND e.channel_id = t.channel_id AND ` + isMessage + ` AND NOT e.in_thread
+            AND (` + arrival + `, e.seq) > (t.since, CASE WHEN t.since = t.arrived_at THEN t.seq ELSE 0 END)
+        ORDER BY ` + arrival + ` ` + direction + `, e.seq ` + direction
+}
+
+// unreadIn returns a sample of the unread messages of each timeline t in a relation. The query newest
+// gives the count. If that reaches its limit, the queries oldest look for the first message.
+func unreadIn(relation, counts, newest string, oldest ...string) string {
+	sample := func(events string) string {
+		return `(SELECT ` + arrival + ` AS arrived_at, e.seq, e.id,
             coalesce(` + userKey('p') + ` = ANY (e.tag_keys) AND ` + notAttribution + `, false) AS mention
-        FROM (` + source(low, endOfTime, direction) + ` LIMIT ` + maxScan + `) AS e
-        WHERE ` + afterPosition + ` AND ` + counts + ` LIMIT ` + limit
+        FROM (` + events + ` LIMIT ` + maxScan + `) AS e
+        WHERE ` + afterPosition + ` AND ` + counts + ` LIMIT ` + maxCount + `)`
+	}
+	var samples []string
+	for _, events := range oldest {
+		samples = append(samples, sample(events))
 	}
 	return `
     SELECT t.channel_id, t.root_id, u.arrived_at, u.seq, u.id, u.mention FROM ` + relation + ` t
     CROSS JOIN LATERAL (
-        WITH newest AS MATERIALIZED (` + sample("t.since - "+window, descending, maxCount) + `)
+        WITH newest AS MATERIALIZED ` + sample(newest) + `
         SELECT * FROM newest
         UNION ALL
-        SELECT * FROM ((` + sample("t.since - "+window, ascending, maxCount) + `)
-            UNION ALL (` + sample("t.since", ascending, "10") + `) OFFSET 0) AS oldest
+        SELECT * FROM (SELECT * FROM (` + strings.Join(samples, " UNION ALL ") + `) AS s OFFSET 0) AS oldest
         WHERE (SELECT count(*) FROM newest) = ` + maxCount + `
     ) AS u`
 }
 
-// sqlUnread returns one row per timeline that has unread messages or is a followed thread.
+// sqlUnread returns one row per timeline that has unread messages or is a followed thread, and one
+// per unanswered message.
 //
 // A user's part of a channel begins when they joined, and that of a thread with their first message
-// or mention in it. Imported messages are not in it. Marking a message unread lifts those limits.
+// or mention in it. Imported messages are not in it. Marking a message unread lifts those limits, and
+// so does following a thread. Unfollowing one discards the earlier messages and mentions as reasons.
 //
-// Index: channels_h_key, channel_members_pubkey, channels_pkey, event_tags_key, events_pkey,
-// events_author, replies_pkey, replies_newest, read_positions_rewound, group_members_pubkey, and those
-// of the scans.
+// Index: channels_h_key, channel_members_pubkey, channels_pkey, event_tags_key, events_pkey, events_id,
+// events_author, replies_pkey, replies_newest, read_positions_rewound, and those of the scans.
 var sqlUnread = statement(`,
 scope AS MATERIALIZED (
     SELECT ARRAY(SELECT ch.id FROM unnest($4::text[]) AS q (h) CROSS JOIN LATERAL (
@@ -124,32 +136,11 @@ joined AS MATERIALIZED (
 ),
 involved AS MATERIALIZED (
     SELECT e.channel_id, e.id, e.seq, ` + arrival + ` AS arrived_at, e.imported, e.in_thread, e.pubkey,
+        ` + isMessage + ` AS is_message,
         coalesce((SELECT r.root_id FROM ingest.replies r WHERE r.community_id = @community AND r.id = e.id),
             e.id) AS root_id
     FROM (
-        (SELECT e.* FROM (
-            SELECT e.seq FROM (
-                SELECT k.community_id, k.seq, k.kind FROM ingest.event_tags k
-                WHERE k.key = ` + userKey('p') + `
-                ORDER BY k.ord DESC LIMIT ` + maxRecentScan + `
-            ) AS e WHERE e.community_id = @community AND ` + isMessage + ` OFFSET 0
-        ) AS k` + lookup("e.seq = k.seq") + `
-        WHERE ` + notAttribution + ` AND e.channel_id IS NOT NULL AND ` + access.ReadableEvent + `
-        LIMIT ` + maxRecent + `)
-        UNION ALL
-        (SELECT e.* FROM (
-            SELECT e.seq FROM (
-                SELECT ingest.index_key(@community, '` + api.GroupTag + `', convert_to(g.handle, 'UTF8')) AS key,
-                    floor(date_part('epoch', g.added_at))::bigint AS since
-                FROM ingest.group_members g WHERE g.pubkey = ` + user + ` AND g.community_id = @community
-                ORDER BY g.added_at DESC LIMIT ` + maxGroups + `
-            ) AS g
-            CROSS JOIN LATERAL (
-                SELECT k.community_id, k.seq, k.kind, k.ord FROM ingest.event_tags k
-                WHERE k.key = g.key AND k.ord >= ` + firstOrd("g.since") + `
-                ORDER BY k.ord DESC LIMIT ` + maxGroupScan + `
-            ) AS e WHERE e.community_id = @community AND ` + isMessage + ` ORDER BY e.ord DESC LIMIT ` + maxRecent + `
-        ) AS k` + lookup("e.seq = k.seq") + `)
+        (` + mentions + `)
         UNION ALL
         (SELECT e.* FROM (
             SELECT * FROM ingest.events e
@@ -161,33 +152,40 @@ involved AS MATERIALIZED (
     WHERE ` + access.ReaderAdmitted + ` AND e.channel_id IS NOT NULL AND ` + inScope("e.channel_id") + `
         AND ` + access.ReadableEvent + ` AND ` + visible + `
 ),
+threads AS MATERIALIZED (
+    SELECT f.*, latest.id AS latest_id, latest.created_at AS active_at FROM (
+        SELECT channel_id, root_id, min(seq) AS first_seq, max(seq) AS last_seq, min(arrived_at) AS first_at FROM (
+            SELECT channel_id, root_id, seq, arrived_at FROM involved WHERE is_message
+            UNION ALL
+            SELECT e.channel_id, e.root_id, NULL, NULL FROM (
+                SELECT p.channel_id, p.root_id FROM ingest.read_positions p
+                WHERE p.community_id = @community AND p.pubkey = ` + user + ` AND p.rewound_at IS NOT NULL
+                ORDER BY p.rewound_at DESC LIMIT ` + maxRecent + `
+            ) AS e
+            WHERE e.root_id <> '' AND ` + access.ReaderAdmitted + ` AND ` + inScope("e.channel_id") + `
+                AND ` + access.ReadableEvent + `
+        ) AS f GROUP BY channel_id, root_id
+    ) AS f
+    LEFT JOIN LATERAL (
+        SELECT r.id, r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = f.root_id
+        ORDER BY r.created_at DESC, r.id LIMIT 1
+    ) AS latest ON true
+),
 followed AS MATERIALIZED (
-    SELECT f.channel_id, f.root_id, p.arrived_at, p.seq, f.first_seq, p.rewound_at IS NOT NULL AS rewound,
+    SELECT f.channel_id, f.root_id, p.arrived_at, p.seq, f.first_seq, f.active_at, p.rewound_at IS NOT NULL AS rewound,
         greatest(p.arrived_at, CASE WHEN p.rewound_at IS NULL THEN f.first_at END) AS since
-    FROM (
-        SELECT f.* FROM (
-            SELECT channel_id, root_id, min(seq) AS first_seq, min(arrived_at) AS first_at FROM (
-                SELECT channel_id, root_id, seq, arrived_at FROM involved
-                UNION ALL
-                SELECT e.channel_id, e.root_id, NULL, NULL FROM (
-                    SELECT p.channel_id, p.root_id FROM ingest.read_positions p
-                    WHERE p.community_id = @community AND p.pubkey = ` + user + ` AND p.rewound_at IS NOT NULL
-                    ORDER BY p.rewound_at DESC LIMIT ` + maxRecent + `
-                ) AS e
-                WHERE ` + access.ReaderAdmitted + ` AND ` + inScope("e.channel_id") + ` AND ` + access.ReadableEvent + `
-            ) AS f GROUP BY channel_id, root_id
-        ) AS f
-        CROSS JOIN LATERAL (
-            SELECT r.created_at FROM ingest.replies r WHERE r.community_id = @community AND r.root_id = f.root_id
-            ORDER BY r.created_at DESC, r.id LIMIT 1
-        ) AS latest
-        ORDER BY latest.created_at DESC LIMIT ` + maxThreads + `
-    ) AS f` + positionIn("f.channel_id", "f.root_id") + `
+    FROM (SELECT * FROM threads WHERE latest_id IS NOT NULL OFFSET 0) AS f` +
+	positionIn("f.channel_id", "f.root_id") + lookup("e.id = f.latest_id") + `
+    WHERE p.rewound_at IS NOT NULL OR f.last_seq > p.unfollowed_seq
+    ORDER BY e.seq > p.seq AND e.pubkey <> ` + user + ` DESC, f.active_at DESC LIMIT ` + maxThreads + `
 ),
 unread (channel_id, root_id, arrived_at, seq, id, mention) AS (` +
-	unreadIn("joined", scanChannel, sinceJoining) + `
+	unreadIn("joined", sinceJoining, arrivals(descending), arrivals(ascending)) + `
     UNION ALL` +
-	unreadIn("followed", scanThread, `e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)`) + `
+	// Replies are indexed by created_at. The last scan is for a margin with more than maxScan of them.
+	unreadIn("followed", `e.in_thread AND (t.rewound OR NOT e.imported AND e.seq >= t.first_seq)`,
+		scanThread("t.since - "+window, endOfTime, descending),
+		scanThread("t.since - "+window, endOfTime, ascending), scanThread("t.since", endOfTime, ascending)) + `
     UNION ALL
     SELECT e.channel_id, t.root_id, e.arrived_at, e.seq, e.id, true FROM involved e
     CROSS JOIN LATERAL (SELECT CASE WHEN e.in_thread THEN e.root_id ELSE '' END AS root_id) AS t` +
@@ -213,14 +211,19 @@ SELECT (SELECT ch.h FROM ingest.channels ch WHERE ch.community_id = @community A
     (array_agg(u.id ORDER BY u.arrived_at DESC NULLS LAST, u.seq DESC))[1],
     (array_agg(u.id ORDER BY u.arrived_at DESC, u.seq DESC) FILTER (WHERE u.mention))[:` +
 	strconv.Itoa(api.MaxMentionIDs) + `],
-    bool_or(u.id IS NULL)
+    max(u.active_at), bool_or(u.unanswered)
 FROM (
-    SELECT channel_id, root_id, arrived_at, seq, id, bool_or(mention) AS mention FROM unread GROUP BY 1, 2, 3, 4, 5
+    SELECT channel_id, root_id, arrived_at, seq, id, bool_or(mention) AS mention, NULL::bigint AS active_at,
+        false AS unanswered
+    FROM unread GROUP BY 1, 2, 3, 4, 5
     UNION ALL
-    SELECT channel_id, root_id, NULL, NULL, NULL, false FROM followed
+    SELECT channel_id, root_id, NULL, NULL, NULL, false, active_at, false FROM followed
+    UNION ALL
+    (SELECT channel_id, root_id, NULL, NULL, NULL, false, NULL, true FROM threads
+        WHERE latest_id IS NULL AND last_seq IS NOT NULL ORDER BY last_seq DESC LIMIT ` + maxUnanswered + `)
 ) AS u
 GROUP BY u.channel_id, u.root_id
-ORDER BY max(u.arrived_at) DESC, max(u.seq) DESC, u.root_id`)
+ORDER BY coalesce(max(u.arrived_at), max(u.active_at)) DESC, max(u.seq) DESC, u.root_id`)
 
 // sinceJoining is true if e is in the user's part of channel t.
 const sinceJoining = `(t.rewound OR NOT e.imported AND e.committed_at >= t.added_at)`
@@ -238,8 +241,10 @@ func Unread(
 	summary := &searchv1.CountUnreadResponse{}
 	for rows.Next() {
 		t := &searchv1.UnreadTimeline{}
-		var followed bool
-		err := rows.Scan(&t.Channel, &t.Thread, &t.Count, &t.Mentions, &t.First, &t.Last, &t.MentionIds, &followed)
+		var activeAt *int64 // nil unless the row is a followed thread
+		var unanswered bool
+		err := rows.Scan(
+			&t.Channel, &t.Thread, &t.Count, &t.Mentions, &t.First, &t.Last, &t.MentionIds, &activeAt, &unanswered)
 		if err != nil {
 			return nil, fmt.Errorf("count unread messages: %w", err)
 		}
@@ -247,8 +252,11 @@ func Unread(
 		if t.GetCount() > 0 {
 			summary.Timelines = append(summary.Timelines, t)
 		}
-		if followed {
+		if activeAt != nil {
 			summary.Following = append(summary.Following, t.GetThread())
+		}
+		if unanswered {
+			summary.Unanswered = append(summary.Unanswered, t.GetThread())
 		}
 	}
 	if err := rows.Err(); err != nil {

@@ -1,7 +1,7 @@
 import { Lock } from "lucide-react";
-import { Redirect, Route, Switch } from "wouter";
+import { Link, Redirect, Route, Switch, useLocation } from "wouter";
 import { isManager, useMyRole, usePeople } from "../state/people";
-import { Page } from "../ui/layout";
+import { Page, PageTabs, reveal } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
 import { AuditLog } from "./AuditLog";
 import { Groups } from "./Groups";
@@ -10,6 +10,34 @@ import { Moderation } from "./Moderation";
 import { Settings } from "./Settings";
 import { SignInSettings } from "./SignInSettings";
 import { Storage } from "./Storage";
+
+const screens = [
+  { path: "/admin/members", label: "Members", component: Members },
+  { path: "/admin/groups", label: "Groups", component: Groups },
+  { path: "/admin/moderation", label: "Moderation", component: Moderation },
+  { path: "/admin/audit", label: "Audit log", component: AuditLog },
+  { path: "/admin/storage", label: "Storage", component: Storage },
+  { path: "/admin/sign-in", label: "Company sign-in", component: SignInSettings },
+  { path: "/admin/settings", label: "Settings", component: Settings },
+];
+
+function Tabs() {
+  const [location] = useLocation();
+  return (
+    <div className="page-tabs">
+      {screens.map(({ path, label }) => (
+        <Link
+          key={path}
+          to={path}
+          ref={path === location ? reveal : undefined}
+          aria-current={path === location && "page"}
+        >
+          {label}
+        </Link>
+      ))}
+    </div>
+  );
+}
 
 /** The screens for owners and admins. The relay checks the role again on every request. */
 export default function Admin() {
@@ -28,15 +56,13 @@ export default function Admin() {
     );
   }
   return (
-    <Switch>
-      <Route path="/admin/members" component={Members} />
-      <Route path="/admin/groups" component={Groups} />
-      <Route path="/admin/moderation" component={Moderation} />
-      <Route path="/admin/audit" component={AuditLog} />
-      <Route path="/admin/storage" component={Storage} />
-      <Route path="/admin/sign-in" component={SignInSettings} />
-      <Route path="/admin/settings" component={Settings} />
-      <Redirect to="/admin/members" replace />
-    </Switch>
+    <PageTabs value={<Tabs />}>
+      <Switch>
+        {screens.map(({ path, component }) => (
+          <Route key={path} path={path} component={component} />
+        ))}
+        <Redirect to="/admin/members" replace />
+      </Switch>
+    </PageTabs>
   );
 }

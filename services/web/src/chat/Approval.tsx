@@ -17,6 +17,9 @@ import { Status } from "../ui/states";
 interface ApprovalRequest {
   message: string;
   workflow_id: string;
+  /** Unset in older requests. requested_by is empty if no person started the run. */
+  workflow_name?: string;
+  requested_by?: string;
   run_id: string;
   approver_spec: string;
   expires_at: number;
@@ -37,6 +40,16 @@ export function ApprovalCard({ request }: { request: Event }) {
           View run
         </Anchor>
       </Group>
+      {details.workflow_name && (
+        <Text size="xs" c="dimmed">
+          <bdi>{details.workflow_name}</bdi>
+          {details.requested_by && (
+            <>
+              , started by <Name pubkey={details.requested_by} />
+            </>
+          )}
+        </Text>
+      )}
       <Markdown text={details.message} />
       {!outcome && (
         <Decision channel={channel} approval={{ ...details, approval_ref: tagValue(request, "d") }} />

@@ -1,4 +1,4 @@
-import { Archive, Hash, Lock, UsersRound } from "lucide-react";
+import { Archive, Hash, Lock, MessagesSquare, UsersRound } from "lucide-react";
 import { type Channel, useChannel, useChannelName } from "../state/channels";
 import { Avatar } from "../ui/people";
 
@@ -6,7 +6,8 @@ export function ChannelIcon({ channel }: { channel: Channel }) {
   if (channel.archived) return <Archive />;
   if (channel.peers.length > 1) return <UsersRound />;
   if (channel.peers[0]) return <Avatar pubkey={channel.peers[0]} size={20} presence />;
-  return channel.type === "open" ? <Hash /> : <Lock />;
+  if (channel.type !== "open") return <Lock />;
+  return channel.layout === "forum" ? <MessagesSquare /> : <Hash />;
 }
 
 /** Returns a channel's name for use in a sentence, such as "#general". */

@@ -1,10 +1,11 @@
 import "./chat.css";
-import { Text } from "@mantine/core";
-import { Lock, X } from "lucide-react";
-import { useEffect } from "react";
+import { Button, Text } from "@mantine/core";
+import { Bell, BellOff, Lock, X } from "lucide-react";
+import { useEffect, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
-import { channelPath, useChannel, useChannelLoading } from "../state/channels";
+import { type Channel, channelPath, useChannel, useChannelLoading } from "../state/channels";
 import { watch } from "../state/messages";
+import { setFollowing, useFollows } from "../state/unread";
 import { IconButton } from "../ui/actions";
 import { Header } from "../ui/layout";
 import { Empty, Loading } from "../ui/states";
@@ -44,19 +45,40 @@ export function ChannelView({ id, thread, message }: ChannelViewProps) {
         <MessageList channel={channel} target={thread ? undefined : message} />
         <Composer channel={channel} />
       </section>
-      {thread && (
-        <section key={thread} className="pane thread" aria-label="Thread">
-          <header className="pane-header">
-            <h2>Thread</h2>
-            <Text c="dimmed" flex={1} truncate>
-              <ChannelLabel id={id} />
-            </Text>
-            <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(id))} />
-          </header>
-          <MessageList channel={channel} thread={thread} target={message} />
-          <Composer channel={channel} thread={thread} />
-        </section>
-      )}
+      {thread && <Thread key={thread} channel={channel} thread={thread} message={message} />}
     </div>
+  );
+}
+
+function Thread({ channel, thread, message }: { channel: Channel; thread: string; message?: string }) {
+  // The relay keeps a position only in a thread that has replies.
+  const [hasReplies, setHasReplies] = useState(false);
+  return (
+    <section className="pane thread" aria-label="Thread">
+      <header className="pane-header">
+        <h2>Thread</h2>
+        <Text c="dimmed" flex={1} truncate>
+          <ChannelLabel id={channel.id} />
+        </Text>
+        {hasReplies && <FollowButton channel={channel.id} thread={thread} />}
+        <IconButton icon={X} label="Close thread" onClick={() => navigate(channelPath(channel.id))} />
+      </header>
+      <MessageList channel={channel} thread={thread} target={message} onReplies={setHasReplies} />
+      <Composer channel={channel} thread={thread} />
+    </section>
+  );
+}
+
+function FollowButton(scope: { channel: string; thread: string }) {
+  const follows = useFollows(scope.thread);
+  return (
+    <Button
+      size="xs"
+      variant="default"
+      leftSection={follows ? <BellOff /> : <Bell />}
+      onClick={() => setFollowing(scope, !follows)}
+    >
+      {follows ? "Unfollow" : "Follow"}
+    </Button>
   );
 }

@@ -1,4 +1,4 @@
-import { ActionIcon, Text, TextInput } from "@mantine/core";
+import { ActionIcon, Checkbox, Text, TextInput } from "@mantine/core";
 import { SendHorizontal } from "lucide-react";
 import { type KeyboardEvent, useEffect, useRef, useState } from "react";
 import { navigate } from "wouter/use-hash-location";
@@ -49,6 +49,7 @@ export function Composer({ channel, thread }: ComposerProps) {
   const kind = kindFor({ channel, thread });
   const isPost = kind === Kind.ForumPost;
   const label = isPost ? `Start a discussion in ${channelLabel}` : `Message ${channelLabel}`;
+  const [broadcast, setBroadcast] = useState(false);
   const threadTags = thread ? [["e", thread, "", "reply"]] : [];
   const content = withAttachmentLinks(withTitle(draft.title, draft.text), draft.files);
   const canSend = content !== "" || uploads.busy;
@@ -59,11 +60,13 @@ export function Composer({ channel, thread }: ComposerProps) {
     if (isPost && !draft.title.trim()) return showError("Give your post a title.");
     if (content.length > maxTextLength) return showError("This message is too long. Attach it as a file.");
     update(() => emptyDraft);
+    setBroadcast(false);
     typingSentAt.current = 0;
     ensureJoined(channel).catch(console.warn); // most open channels also accept non-members' messages
     try {
       const tags = [
         ...threadTags,
+        ...(broadcast ? [["broadcast", "1"]] : []),
         ...(await mentions.loadTags()),
         ...draft.files.map(imetaTag),
         chatSyntaxTag,
@@ -142,6 +145,15 @@ export function Composer({ channel, thread }: ComposerProps) {
           <>
             {title}
             {uploads.list}
+            {thread && kind === Kind.Message && content && (
+              <Checkbox
+                size="xs"
+                p={4}
+                label="Also send to the channel"
+                checked={broadcast}
+                onChange={({ target }) => setBroadcast(target.checked)}
+              />
+            )}
             {waiting && (
               <Text size="xs" c="dimmed" px={4} role="status">
                 This message will be sent when its files are uploaded. Keep the channel open.

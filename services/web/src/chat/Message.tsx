@@ -12,7 +12,7 @@ import { useAnnotations } from "../state/messages";
 import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
-import { describeError, formatDateTime, formatTime, plural } from "../ui/format";
+import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
 import { AgentBadge, Avatar, ImportBadges, Name } from "../ui/people";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
@@ -22,7 +22,7 @@ import { splitTitle, Votes } from "./ForumPost";
 import { MessageToolbar, openMessageSheet } from "./MessageActions";
 import { editKey, isEditable, MessageEditor, useIsEditing } from "./MessageEditor";
 import { Reactions } from "./Reactions";
-import { RichText, syntaxOf, useTagged } from "./RichText";
+import { RichText, syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { useLongPress } from "./useLongPress";
 import { groups } from "./useMentions";
 
@@ -35,7 +35,7 @@ interface MessageProps {
 }
 
 const mentionsMe = (event: Event) =>
-  tagValues(event, "p").includes(me()) ||
+  taggedPeople(event).includes(me()) ||
   (event.pubkey !== me() &&
     (tagValues(event, "mention").some((group) => groups.includes(group)) || namesMyGroup(event)));
 
@@ -51,7 +51,8 @@ export const Message = memo(function Message({ event, channel, inThread, continu
   const isApproval = event.kind === Kind.ApprovalRequested;
   const isPost = event.kind === Kind.ForumPost;
   const isCard = isPost && !inThread;
-  const grouped = continued && !isPost;
+  const pinned = channel.pins.some(([, id]) => id === event.id);
+  const grouped = continued && !isPost && !pinned;
   const key = editKey(event, inThread);
   const editing = useIsEditing(key);
   const hasActions = !unsent && !isApproval && !editing;
@@ -101,6 +102,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
             )}
             <AgentBadge pubkey={event.pubkey} withOwner />
             <ImportBadges message={event} />
+            {pinned && <Status tone="info">Pinned</Status>}
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
               {formatTime(event.created_at)}
             </Text>
@@ -167,7 +169,9 @@ export function MessageBody({ event, edit, linked }: BodyProps) {
 }
 
 function ThreadLink({ root, summary }: { root: Event; summary?: Event }) {
-  const thread = parseObject<{ descendant_count: number; participants: string[] }>(summary?.content);
+  const thread = parseObject<{ descendant_count: number; last_reply_at: number; participants: string[] }>(
+    summary?.content,
+  );
   const count = thread.descendant_count;
   if (!count && root.kind !== Kind.ForumPost) return null;
   return (
@@ -180,6 +184,11 @@ function ThreadLink({ root, summary }: { root: Event; summary?: Event }) {
         </Group>
       )}
       {count ? plural(count, "reply", "replies") : "No replies yet"}
+      {Boolean(count) && thread.last_reply_at && (
+        <Text span size="xs" fw={400} c="dimmed">
+          {formatRecent(thread.last_reply_at)}
+        </Text>
+      )}
     </Link>
   );
 }

@@ -9,7 +9,7 @@ import type { Channel } from "../state/channels";
 import { showError } from "../ui/actions";
 import { findReferences } from "../ui/markup";
 import { withAttachmentLinks, withoutAttachmentLinks } from "./Attachment";
-import { syntaxOf, useTagged } from "./RichText";
+import { syntaxOf, taggedPeople, useTagged } from "./RichText";
 import { maxTextLength, TextEditor } from "./TextEditor";
 import { type Draft, emptyDraft, type UpdateDraft } from "./useDraft";
 import { useMentions } from "./useMentions";
@@ -81,11 +81,17 @@ export function MessageEditor({ id, message, edit, channel }: EditorProps) {
     if (content.length > maxTextLength) return showError("This message is too long.");
     const isNew = ([name, value]: string[]) =>
       !message.tags.some((tag) => tag[0] === name && tag[1] === value);
+    // A p tag would notify the people whom an earlier edit has mentioned again.
+    const repeated = (tag: string[]) =>
+      tag[0] === "p" && edit && taggedPeople(edit).includes(tag[1] ?? "")
+        ? ["mention", ...tag.slice(1)]
+        : tag;
     setBusy(true);
     const tags = [
       ["h", channel.id],
       ["e", message.id],
-      ...(await mentions.loadTags()).filter(isNew),
+      ...(await mentions.loadTags()).filter(isNew).map(repeated),
+      ...tagsNamed(message, "syntax"),
       ...tagsNamed(message, "imeta"),
     ];
     await publish(Kind.Edit, tags, content, Math.max(now(), current.created_at + 1)).then(close, showError);

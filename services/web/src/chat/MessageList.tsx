@@ -4,18 +4,19 @@ import { ArrowDown, MessagesSquare, Trash2 } from "lucide-react";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { Virtualizer, type VirtualizerHandle } from "virtua";
 import { Link } from "wouter";
-import { type Event, webhookName } from "../relay/events";
+import { type Event, Kind, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, channelPath } from "../state/channels";
 import { useHistory } from "../state/pages";
 import { Reading } from "../state/reading";
 import { isKeyNotice } from "../state/retired";
-import { isPlaceholder } from "../state/timeline";
+import { isNotice, isPlaceholder } from "../state/timeline";
 import { isHeld, markSeen, release, unreadIn, useUnreadScopes } from "../state/unread";
 import { formatDay } from "../ui/format";
 import { Async, Empty, Loading } from "../ui/states";
 import { KeyNotice } from "./KeyNotice";
 import { Message } from "./Message";
+import { CallNotice, ChannelNotice, EditNotice } from "./Notices";
 import { UnreadBar } from "./UnreadBar";
 import { useRowFocus } from "./useRowFocus";
 import { useStickToBottom } from "./useStickToBottom";
@@ -33,13 +34,17 @@ interface ListProps {
   thread?: string;
   /** The ID of a message to scroll to and highlight. */
   target?: string;
+  /** Reports whether a thread has replies. */
+  onReplies?(any: boolean): void;
 }
 
 /** The messages of a channel or thread. Only rows near the viewport are in the DOM. */
 export function MessageList(props: ListProps) {
-  const { channel, thread, target } = props;
+  const { channel, thread, target, onReplies } = props;
   const view = useHistory(channel.id, thread, target);
   useEffect(() => () => release({ channel: channel.id, thread }), [channel.id, thread]);
+  const hasReplies = view.rows.some(({ id }) => id !== thread);
+  useEffect(() => onReplies?.(hasReplies), [onReplies, hasReplies]);
   const empty = thread ? (
     <Empty icon={MessagesSquare} title="This message was deleted" />
   ) : (
@@ -51,12 +56,22 @@ export function MessageList(props: ListProps) {
   return (
     <Async result={{ data: view.opening, error: view.error, mutate: view.history.retry }}>
       {({ serial, row }) => {
-        if (view.rows.length === 0) return loading ? <Loading /> : empty;
+        if (!loading && view.rows.every(isNotice)) return empty;
+        if (view.rows.length === 0) return <Loading />;
         return <Rows key={serial} start={row} {...props} {...view} />;
       }}
     </Async>
   );
 }
+
+const noticesByKind: Record<number, typeof KeyNotice> = {
+  [Kind.SystemMessage]: ChannelNotice,
+  [Kind.Edit]: EditNotice,
+  [Kind.HuddleStarted]: CallNotice,
+};
+
+/** Returns the component for a row that is not a message. */
+const noticeFor = (row: Event) => (isKeyNotice(row) ? KeyNotice : noticesByKind[row.kind]);
 
 const dayOf = (row: Event) => new Date(row.created_at * 1000).toDateString();
 
@@ -75,12 +90,13 @@ function layOut(rows: Event[], headings: Set<string>, thread?: string, divider?:
     const continued =
       !(newDay || firstReply || headings.has(row.id) || row.id === divider) &&
       first.pubkey === row.pubkey &&
-      !isKeyNotice(first) &&
+      !noticeFor(first) &&
+      !noticeFor(row) &&
       webhookName(first) === webhookName(row) &&
       index - heading < groupRows &&
       Math.abs(row.created_at - first.created_at) < groupSeconds;
     if (!continued) heading = index;
-    return { row, newDay, firstReply, continued };
+    return { row, newDay, firstReply, continued, Notice: noticeFor(row) };
   });
 }
 
@@ -157,7 +173,10 @@ function Rows({
   const focus = useRowFocus(scroller, virtualizer, rows);
   const [headings] = useState(() => new Set<string>());
   const items = useMemo(() => layOut(rows, headings, thread, divider), [rows, headings, thread, divider]);
-  const renderRow = ({ row, newDay, firstReply, continued }: (typeof items)[number], index: number) => (
+  const renderRow = (
+    { row, newDay, firstReply, continued, Notice }: (typeof items)[number],
+    index: number,
+  ) => (
     <div key={row.id}>
       {index === 0 && hasOlder && (
         <Loader size="xs" pos="absolute" top={8} left="50%" role="progressbar" aria-label="Loading" />
@@ -172,8 +191,8 @@ function Rows({
       <div data-row={row.id} aria-current={row.id === target || undefined}>
         {isPlaceholder(row) ? (
           <DeletedMessage thread={thread ? undefined : channelPath(channel.id, row.id)} />
-        ) : isKeyNotice(row) ? (
-          <KeyNotice event={row} />
+        ) : Notice ? (
+          <Notice event={row} />
         ) : (
           <Message event={row} channel={channel} inThread={Boolean(thread)} continued={continued} />
         )}

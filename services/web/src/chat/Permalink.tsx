@@ -1,7 +1,7 @@
 import { Link2Off } from "lucide-react";
 import useSWR from "swr";
 import { Redirect } from "wouter";
-import { isHex32, tagValue } from "../relay/events";
+import { isHex32, Kind, tagValue } from "../relay/events";
 import { query } from "../relay/http";
 import { contextPath } from "../state/links";
 import { rowKinds } from "../state/timeline";
@@ -9,7 +9,7 @@ import { Header } from "../ui/layout";
 import { Async, Empty } from "../ui/states";
 
 async function findMessage([, id]: [string, string]) {
-  const [message] = isHex32(id) ? await query({ ids: [id], kinds: rowKinds }) : [];
+  const [message] = isHex32(id) ? await query({ ids: [id], kinds: [...rowKinds, Kind.Edit] }) : [];
   return message && tagValue(message, "h") ? message : null;
 }
 

@@ -35,11 +35,15 @@ function keyOf(link: string): string {
   }
 }
 
+/** Returns the people whom a message or an edit names. A mention tag names one without notifying them. */
+export const taggedPeople = (event: Event) =>
+  [...tagValues(event, "p"), ...tagValues(event, "mention")].filter(isHex32);
+
 /** Returns the mentions and channel links that are tagged in a message or in its latest edit. */
 export function useTagged(message: Event, edit?: Event): Reference[] {
   const events = edit ? [edit, message] : [message];
   const values = (name: string) => events.flatMap((event) => tagValues(event, name));
-  const people = useProfiles([...new Set(values("p"))].filter(isHex32).slice(0, maxReferences));
+  const people = useProfiles([...new Set(events.flatMap(taggedPeople))].slice(0, maxReferences));
   const references: Omit<Target, "name">[] = [
     ...groups
       .filter((group) => values("mention").includes(group))

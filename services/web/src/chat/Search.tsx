@@ -1,9 +1,10 @@
 import { Button, Code, Group, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { SearchIcon, SearchX } from "lucide-react";
+import { useEffect, useState } from "react";
 import useSWRInfinite from "swr/infinite";
-import { Link } from "wouter";
-import { create } from "zustand";
+import { Link, useLocation } from "wouter";
+import { navigate } from "wouter/use-hash-location";
 import { messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
@@ -14,12 +15,18 @@ import { Author } from "../ui/people";
 import { Async, Empty } from "../ui/states";
 import { ChannelLabel } from "./ChannelLabel";
 
-/** Outlives the screen, so that going back from a result restores the search. */
-const useSearchText = create(() => "");
+/** The query is part of the address, in a form that the router leaves alone. */
+const pathOf = (query: string) => (query ? `/search/${new URLSearchParams({ q: query })}` : "/search");
+const queryOf = (hash: string) => new URLSearchParams(hash.replace("#/search/", "")).get("q") ?? "";
 
-export function Search() {
-  const text = useSearchText();
+export default function Search() {
+  const [location] = useLocation();
+  const [text, setText] = useState(queryOf(window.location.hash));
   const [query] = useDebouncedValue(text.trim(), 250);
+  useEffect(() => navigate(pathOf(query), { replace: true }), [query]);
+  useEffect(() => {
+    if (queryOf(window.location.hash) !== query) setText(queryOf(window.location.hash));
+  }, [location]);
   return (
     <Page title="Search">
       <TextInput
@@ -30,14 +37,14 @@ export function Search() {
         leftSection={<SearchIcon />}
         autoFocus
         value={text}
-        onChange={(event) => useSearchText.setState(event.target.value)}
+        onChange={(event) => setText(event.target.value)}
       />
       {query ? (
         <Results query={query} />
       ) : (
         <Empty icon={SearchIcon} title="Search every channel you can read">
-          Narrow it down with <Code>"a phrase"</Code>, <Code>from:me</Code>, <Code>in:general</Code>,{" "}
-          <Code>has:file</Code> or <Code>after:2026-01-31</Code>.
+          Narrow it down with <Code>"a phrase"</Code>, <Code>from:me</Code>, <Code>from:"Maya Chen"</Code>,{" "}
+          <Code>in:general</Code>, <Code>has:file</Code> or <Code>after:2026-01-31</Code>.
         </Empty>
       )}
     </Page>

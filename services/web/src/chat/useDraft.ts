@@ -50,9 +50,16 @@ function save(key: string, draft: Draft) {
   }
 }
 
+const keyOf = (id: string) => `draft:${me()}:${id}`;
+
+/** Reports whether there is unsent text for a channel or thread. */
+export function useHasDraft(id: string): boolean {
+  return useDrafts(() => Boolean(serialize(draftOf(keyOf(id)))));
+}
+
 /** Keeps unfinished text across reloads. The update function also works after unmounting. */
 export function useDraft(id: string): [Draft, UpdateDraft] {
-  const key = `draft:${me()}:${id}`;
+  const key = keyOf(id);
   const draft = useDrafts((drafts) => drafts[key]) ?? draftOf(key);
   useEffect(() => {
     useDrafts.setState({ [key]: draftOf(key) });

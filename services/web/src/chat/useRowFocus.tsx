@@ -38,7 +38,7 @@ export function useRowFocus(
   const [current, setCurrent] = useState({ id: "", pending: false });
   const index = rows.findIndex(({ id }) => id === current.id);
   const articleOf = (id?: string) =>
-    scroller.current?.querySelector<HTMLElement>(`[data-row="${id}"] article`);
+    scroller.current?.querySelector<HTMLElement>(`[data-row="${id}"] .message`);
 
   // The virtualizer hides a row until it has measured it, and a hidden element cannot take the focus.
   useEffect(() => {
@@ -73,7 +73,7 @@ export function useRowFocus(
   const onKeyDown = (event: KeyboardEvent) => {
     const { key, shiftKey } = event;
     const target = event.target as HTMLElement;
-    const article = target.closest("article"); // none in a menu or picker, which is a portal
+    const article = target.closest<HTMLElement>(".message"); // none in a menu or picker, which is a portal
     if (!article || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey) return;
     const onRow = target === article;
     const controls = controlsOf(article);

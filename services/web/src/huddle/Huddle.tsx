@@ -9,6 +9,7 @@ import { IconButton } from "../ui/actions";
 import { Avatar, Name } from "../ui/people";
 import { join, leave, setMuted, useCall } from "./call";
 import { useHuddle } from "./lifecycle";
+import { Ring } from "./Ring";
 
 export function HuddleButton({ channel }: { channel: Channel }) {
   const { loaded, huddle } = useHuddle(channel.id);
@@ -40,17 +41,24 @@ export function HuddleButton({ channel }: { channel: Channel }) {
 
 export function HuddleBar() {
   const channel = useCall((call) => call.channel);
-  return channel ? <Bar channel={channel} /> : null;
+  return (
+    <>
+      <Ring />
+      {channel && <Bar channel={channel} />}
+    </>
+  );
 }
 
 function Bar({ channel }: { channel: string }) {
   const { participants, speaking, muted } = useCall();
-  const name = useChannelName(useChannel(channel));
+  const parent = useChannel(channel);
+  const name = useChannelName(parent);
+  const isDirect = parent?.type === "direct";
   return (
     <section className="huddle" aria-label="Huddle">
       <Link className="huddle-channel" href={channelPath(channel)}>
         <Headphones />
-        <bdi>{name}</bdi>
+        <bdi>{isDirect ? `Call with ${name}` : name}</bdi>
       </Link>
       {participants.length === 0 ? (
         <p className="huddle-people" role="status">

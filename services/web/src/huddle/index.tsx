@@ -19,7 +19,7 @@ export const HuddleButton = ({ channel }: { channel: Channel }) => (
   </IfEnabled>
 );
 
-/** The participants and controls of the user's huddle, which continues on every screen. */
+/** An incoming call, and the participants and controls of the user's huddle, which continues on every screen. */
 export const HuddleBar = () => (
   <IfEnabled>
     <Bar />

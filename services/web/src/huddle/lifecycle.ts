@@ -4,14 +4,9 @@ import { useEffect, useState } from "react";
 import { type Event, Kind, now, parseObject, tagValue } from "../relay/events";
 import { publish, subscribe } from "../relay/socket";
 import { backingChannelTtl } from "../state/channels";
+import { maxHuddleSeconds } from "../state/timeline";
 
-const Started = 48100;
-const Joined = 48101;
-const Left = 48102;
-const Ended = 48103;
-
-/** Bounds the search for a huddle in progress. Imported history can lack the end of one. */
-const maxAgeSeconds = 24 * 60 * 60;
+const { HuddleStarted: Started, HuddleJoined: Joined, HuddleLeft: Left, HuddleEnded: Ended } = Kind;
 
 export interface Huddle {
   /** The ID of the backing channel. */
@@ -47,7 +42,12 @@ export function useHuddle(channel: string) {
     const update = () => setState({ loaded, huddle: currentHuddle([...events.values()]) });
     const close = subscribe({
       filters: [
-        { kinds: [Started, Joined, Left, Ended], "#h": [channel], since: now() - maxAgeSeconds, limit: 500 },
+        {
+          kinds: [Started, Joined, Left, Ended],
+          "#h": [channel],
+          since: now() - maxHuddleSeconds,
+          limit: 500,
+        },
       ],
       onEvent: (event) => {
         events.set(event.id, event);

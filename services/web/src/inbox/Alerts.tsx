@@ -8,16 +8,19 @@ import { refreshPreferences } from "../notifications";
 import { isActive } from "../notifications/activity";
 import { isEnabled } from "../notifications/device";
 import { hasPush, permission } from "../notifications/push";
-import { type Event, Kind, now, parseObject, webhookName } from "../relay/events";
+import { type Event, messageKinds, now, webhookName } from "../relay/events";
+import { attentionIn, useAttentionScopes } from "../state/attention";
 import { joinedChannels } from "../state/channels";
 import { contextPath } from "../state/links";
-import { levelOf, useMutedChannels } from "../state/mute";
+import { levelOf } from "../state/mute";
 import { hasKeyword, isSilent, preferences, useAccount } from "../state/notifications";
 import { useProfile } from "../state/people";
 import type { Arrival } from "../state/readState";
-import { total, unreadIn, useUnreadScopes } from "../state/unread";
+import { total, unreadIn } from "../state/unread";
 import { setAttention } from "../ui/attention";
-import { inboxCount } from "./counts";
+import { formatCount } from "../ui/format";
+import { previewOf } from "./preview";
+import { chime } from "./sound";
 
 /** A message that is read within this time, on any device, raises no alert. */
 const graceMs = 2000;
@@ -33,15 +36,13 @@ interface Pending {
 /** The alerts in their grace period. A new alert replaces the one for the same channel or thread. */
 const usePending = create<{ alerts: Pending[] }>(() => ({ alerts: [] }));
 
-const isDirect = (id: string) =>
-  joinedChannels().some((channel) => channel.id === id && channel.type === "direct");
-
 /** Applies the preferences that the relay applies to push. */
 function isWanted(event: Event, { channel, thread, mention }: Arrival): boolean {
   const level = levelOf(channel);
   if (level === "none" || isSilent(preferences(), now())) return false;
-  if (mention || thread || level === "all" || (level === "default" && isDirect(channel))) return true;
-  return event.kind !== Kind.ApprovalRequested && hasKeyword(event.content, preferences().keywords);
+  if (level === "all" || attentionIn({ channel, thread, unread: 1, mentions: Number(mention) }) > 0)
+    return true;
+  return messageKinds.includes(event.kind) && hasKeyword(event.content, preferences().keywords);
 }
 
 /** Schedules an alert for a new unread message, if it is meant for the user and push will not show it. */
@@ -52,36 +53,15 @@ export function queueAlert(event: Event, arrival: Arrival) {
   usePending.setState({ alerts: [...others, { event, arrival }] });
 }
 
-let audio: AudioContext | undefined;
-let chimedAt = Number.NEGATIVE_INFINITY;
-
-/** Plays two notes. Browsers allow no sound until the user has interacted with the page. */
-function chime() {
-  if (performance.now() - chimedAt < graceMs || navigator.userActivation?.hasBeenActive === false) return;
-  chimedAt = performance.now();
-  audio ??= new AudioContext();
-  audio.resume().catch(console.warn);
-  for (const [i, frequency] of [660, 880].entries()) {
-    const start = audio.currentTime + i * 0.11;
-    const note = new OscillatorNode(audio, { frequency });
-    const volume = new GainNode(audio, { gain: 0.12 });
-    volume.gain.setTargetAtTime(0, start, 0.08);
-    note.connect(volume).connect(audio.destination);
-    note.start(start);
-    note.stop(start + 0.6);
-  }
-}
-
-function notify(title: string, { event, arrival }: Pending) {
-  const text =
-    event.kind === Kind.ApprovalRequested
-      ? `Approval needed: ${parseObject(event.content).message}`
-      : event.content;
+function notify(title: string, { event, arrival }: Pending, count: number) {
+  const text = useAccount.getState().data?.hide_text
+    ? "New message"
+    : previewOf(event).slice(0, maxBodyLength);
   try {
-    // Tabs share the tag, so they show one notification between them.
-    const notification = new Notification(title, {
-      body: useAccount.getState().data?.hide_text ? "New message" : text.slice(0, maxBodyLength),
-      tag: arrival.id,
+    // A channel or thread has one notification, which all tabs share.
+    const notification = new Notification(count > 1 ? `${title} (${formatCount(count)} new)` : title, {
+      body: text,
+      tag: arrival.key,
       silent: true,
     });
     notification.onclick = () => {
@@ -106,7 +86,7 @@ function Alert({ event, arrival }: Pending) {
     if (!unread || (arrival.mention && !unread.mentionIds.includes(arrival.id))) return;
     if (isEnabled("sound")) chime();
     if (isEnabled("desktop") && permission() === "granted")
-      notify(place === author ? author : `${author} in ${place}`, { event, arrival });
+      notify(place === author ? author : `${author} in ${place}`, { event, arrival }, attentionIn(unread));
   });
   useEffect(() => {
     const timer = setTimeout(raise, graceMs);
@@ -117,17 +97,13 @@ function Alert({ event, arrival }: Pending) {
 
 /** Keeps the title and icon up to date, and raises the queued alerts. It renders nothing. */
 export function Alerts() {
-  const muted = useMutedChannels();
-  const attention = useUnreadScopes((scopes) => {
-    const count = total(scopes, (scope) => {
-      const isMuted = muted.includes(scope.channel);
-      return isDirect(scope.channel) && !isMuted ? scope.unread : inboxCount(scope, isMuted);
-    });
+  const attention = useAttentionScopes((scopes) => {
+    const count = total(scopes, attentionIn);
     const isListed = (id: string) =>
       joinedChannels().some((channel) => channel.id === id && !channel.archived);
     return {
       count,
-      unread: count > 0 || scopes.some(({ channel }) => isListed(channel) && !muted.includes(channel)),
+      unread: count > 0 || scopes.some(({ channel }) => isListed(channel) && levelOf(channel) !== "none"),
     };
   });
   useEffect(() => {

@@ -4,35 +4,73 @@ import { type PropsWithChildren, type ReactNode, useEffect } from "react";
 import useSWR from "swr";
 import { Link } from "wouter";
 import { ApprovalCard } from "../chat/Approval";
-import { ChannelLabel } from "../chat/ChannelLabel";
+import { ChannelLabel, useChannelLabel } from "../chat/ChannelLabel";
 import { MessageBody } from "../chat/Message";
+import { CallSummary } from "../chat/Notices";
 import { openNotificationSettings } from "../notifications";
 import { permission } from "../notifications/push";
 import { type Event, Kind, tagValue } from "../relay/events";
+import { attentionIn, isConversation, useAttentionScopes } from "../state/attention";
 import { channelPath } from "../state/channels";
 import { contextPath } from "../state/links";
 import { onChannelEvent } from "../state/messages";
+import { useProfile } from "../state/people";
 import type { Unread } from "../state/readState";
 import { deletedBy } from "../state/timeline";
-import { markAllRead, useUnreadLoaded, useUnreadScopes } from "../state/unread";
+import { markAllRead, useFollowedThreads, useUnreadLoaded } from "../state/unread";
 import { IconButton } from "../ui/actions";
 import { formatCount, formatDateTime } from "../ui/format";
 import { Heading, Page } from "../ui/layout";
-import { Person } from "../ui/people";
+import { Author, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { fetchItems, type Items } from "./items";
 
-const maxThreads = 50;
+/** The limit applies to unread conversations, to unread threads and to the other followed threads. */
+const maxListed = 50;
 const maxUnreadMentions = 100;
 
-const outcomeKinds: number[] = [Kind.ApprovalGranted, Kind.ApprovalDenied, Kind.RunFailed, Kind.RunCanceled];
+const outcomeKinds: number[] = [
+  Kind.ApprovalGranted,
+  Kind.ApprovalDenied,
+  Kind.RunFailed,
+  Kind.RunCanceled,
+  Kind.HuddleEnded,
+];
 
-/** The approvals, thread replies and mentions that are meant for the user. */
+interface Lists {
+  conversations: Unread[];
+  threads: Unread[];
+  /** The roots of the followed threads that are not in threads. */
+  followed: string[];
+  /** The IDs of the unread mentions outside those conversations. */
+  unread: string[];
+}
+
+function useLists(): Lists {
+  const scopes = useAttentionScopes((scopes) => scopes.filter((scope) => attentionIn(scope) > 0));
+  const conversations = scopes
+    .filter(({ channel, thread }) => !thread && isConversation(channel))
+    .slice(0, maxListed);
+  const threads = scopes.filter(({ thread }) => thread).slice(0, maxListed);
+  const followed = useFollowedThreads().filter((root) => !threads.some(({ thread }) => thread === root));
+  const unread = scopes.flatMap((scope) => (conversations.includes(scope) ? [] : scope.mentionIds));
+  return {
+    conversations,
+    threads,
+    followed: followed.slice(0, maxListed),
+    unread: unread.slice(0, maxUnreadMentions),
+  };
+}
+
+/** Lists what needs the user's attention, and their recent mentions and followed threads. */
 export default function Inbox() {
-  const scopes = useUnreadScopes((scopes) => scopes);
-  const threads = scopes.filter(({ thread }) => thread).slice(0, maxThreads);
-  const unread = scopes.flatMap(({ mentionIds }) => mentionIds).slice(0, maxUnreadMentions);
-  const ids = [...unread, ...threads.flatMap(({ thread = "", last }) => [thread, last])];
+  const lists = useLists();
+  const ids = [
+    ...lists.unread,
+    ...lists.followed,
+    ...lists.conversations.map(({ last }) => last),
+    ...lists.threads.flatMap(({ thread = "", last }) => [thread, last]),
+  ];
   const result = useSWR(useUnreadLoaded() && ["inbox", ...ids.toSorted()], ([, ...ids]) => fetchItems(ids), {
     keepPreviousData: true,
   });
@@ -52,20 +90,24 @@ export default function Inbox() {
   );
   return (
     <Page title="Inbox" actions={settings}>
-      <Async result={result}>{(items) => <Sections items={items} threads={threads} unread={unread} />}</Async>
+      <Async result={result}>{(items) => <Sections items={items} {...lists} />}</Async>
     </Page>
   );
 }
 
-function Sections({ items, threads, unread }: { items: Items; threads: Unread[]; unread: string[] }) {
+function Sections({ items, conversations, threads, followed, unread }: Lists & { items: Items }) {
   const isNew = ({ id }: Event) => unread.includes(id);
   const listed = (message: Event) => !items.approvals.includes(message);
   const fresh = [...items.messages.values()].filter(isNew).filter(listed);
-  const mentions = [...fresh, ...items.mentions.filter((message) => !isNew(message))];
-  if (items.approvals.length + threads.length + mentions.length === 0) {
+  const earlier = items.mentions.filter(
+    (message) => !isNew(message) && !isConversation(tagValue(message, "h")),
+  );
+  const mentions = [...fresh, ...earlier];
+  const roots = followed.flatMap((root) => items.messages.get(root) ?? []);
+  if ([items.approvals, conversations, threads, mentions, roots].every(({ length }) => length === 0)) {
     return (
       <Empty icon={InboxIcon} title="You are all caught up">
-        Mentions, replies in your threads and approval requests appear here.
+        Direct messages, missed calls, mentions, replies in your threads and approval requests appear here.
       </Empty>
     );
   }
@@ -78,6 +120,11 @@ function Sections({ items, threads, unread }: { items: Items; threads: Unread[];
           </Card>
         ))}
       </Section>
+      <Section title="Direct messages">
+        {conversations.map((scope) => (
+          <ConversationCard key={scope.channel} scope={scope} items={items} />
+        ))}
+      </Section>
       <Section title="Threads">
         {threads.map((scope) => (
           <ThreadCard key={scope.thread} scope={scope} items={items} />
@@ -87,6 +134,13 @@ function Sections({ items, threads, unread }: { items: Items; threads: Unread[];
         {mentions.map((message) => (
           <Card key={message.id} message={message} to={contextPath(message)} isNew={isNew(message)}>
             <Excerpt message={message} items={items} />
+          </Card>
+        ))}
+      </Section>
+      <Section title="Followed threads">
+        {roots.map((root) => (
+          <Card key={root.id} message={root} to={channelPath(tagValue(root, "h"), root.id)} isNew={false}>
+            <Excerpt message={root} items={items} />
           </Card>
         ))}
       </Section>
@@ -105,17 +159,21 @@ function Section({ title, children }: { title: string; children: ReactNode[] }) 
 }
 
 function Excerpt({ message, items }: { message: Event; items: Items }) {
+  if (message.kind === Kind.HuddleStarted) return <CallSummary start={message} outcomes={items.outcomes} />;
   if (message.kind === Kind.ApprovalRequested)
     return <Text c="dimmed">This approval request has ended.</Text>;
   return <MessageBody event={message} edit={items.edits.get(message.id)} />;
 }
 
 function Byline({ message }: { message: Event }) {
+  const place = useChannelLabel(tagValue(message, "h"));
+  const { name } = useProfile(message.pubkey);
   return (
     <Group gap="2px 10px" flex={1} miw={0}>
-      <Person pubkey={message.pubkey} />
+      <Author message={message} />
       <Text size="xs" c="dimmed">
-        <ChannelLabel id={tagValue(message, "h")} /> · {formatDateTime(message.created_at)}
+        {place !== name && `${place} · `}
+        {formatDateTime(message.created_at)}
       </Text>
     </Group>
   );
@@ -137,6 +195,24 @@ function Card({
         </Anchor>
       </Group>
       {children}
+    </article>
+  );
+}
+
+function ConversationCard({ scope, items }: { scope: Unread; items: Items }) {
+  const last = items.messages.get(scope.last);
+  return (
+    <article className="card">
+      <Group gap="xs" mb={6} wrap="nowrap" align="start">
+        {last ? <Byline message={last} /> : <ChannelLabel id={scope.channel} />}
+        <Group gap="xs" ml="auto" flex="none">
+          <Anchor component={Link} to={channelPath(scope.channel)} size="sm">
+            {formatCount(scope.unread)} new
+          </Anchor>
+          <IconButton icon={Check} label="Mark as read" onClick={() => markAllRead(scope)} />
+        </Group>
+      </Group>
+      {last && <Excerpt message={last} items={items} />}
     </article>
   );
 }

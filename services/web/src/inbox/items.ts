@@ -3,8 +3,7 @@ import { query } from "../relay/http";
 import { me } from "../relay/session";
 import { groupTag, myGroups, namesMyGroup } from "../state/groups";
 import { fetchOutcomes } from "../state/pages";
-import { names } from "../state/readState";
-import { rowKinds } from "../state/timeline";
+import { names, rowKinds } from "../state/timeline";
 
 /** The number of recent mentions and approval requests that are loaded, read or not. */
 const maxRecent = 50;
@@ -16,6 +15,8 @@ export interface Items {
   edits: Map<string, Event>;
   /** The recent messages that name the user, newest first. */
   mentions: Event[];
+  /** The ends of approval requests and huddles, and the huddles that the user joined. */
+  outcomes: Event[];
   /** The requests that await a decision, newest first. */
   approvals: Event[];
 }
@@ -37,11 +38,11 @@ export async function fetchItems(ids: string[]): Promise<Items> {
     { ...forMe, kinds: messageKinds },
     ...(groups.length > 0 ? [{ [`#${groupTag}`]: groups, kinds: messageKinds, limit: maxRecent }] : []),
     { ...forMe, kinds: [Kind.ApprovalRequested] },
-    ...(ids.length > 0 ? [{ ids, kinds: rowKinds }] : []),
+    ...(ids.length > 0 ? [{ ids, kinds: [...rowKinds, Kind.Edit] }] : []),
   );
   const requests = found.filter(({ kind }) => kind === Kind.ApprovalRequested);
   const [outcomes, edits] = await Promise.all([
-    fetchOutcomes(requests),
+    fetchOutcomes(found),
     found.length > 0 ? query({ kinds: [Kind.Edit], "#e": found.map(({ id }) => id) }) : [],
   ]);
   return {
@@ -53,6 +54,7 @@ export async function fetchItems(ids: string[]): Promise<Items> {
         event.pubkey !== me() &&
         (names(event, me()) || namesMyGroup(event)),
     ),
+    outcomes,
     approvals: requests.filter((request) => isPending(request, outcomes)),
   };
 }

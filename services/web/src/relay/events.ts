@@ -65,6 +65,10 @@ export const Kind = {
   TriggerWorkflow: 46020,
   Approve: 46030,
   Deny: 46031,
+  HuddleStarted: 48100,
+  HuddleJoined: 48101,
+  HuddleLeft: 48102,
+  HuddleEnded: 48103,
 } as const;
 
 /** Kinds that people write in a channel. The content is Markdown, except in a diff. */

@@ -2799,6 +2799,8 @@ export interface components {
             message?: string;
             /** @description unread puts the position just before message. Without it, the position never moves back. */
             unread?: boolean;
+            /** @description follow starts or stops counting the replies of thread, and marks those so far as read. It cannot be combined with message. */
+            follow?: boolean;
         };
         /** @description MemberPage is a page of members. */
         MemberPage: {
@@ -3384,15 +3386,17 @@ export interface components {
             mentions: number;
             first_unread: string;
             last_unread: string;
-            /** @description mention_ids lists the newest unread mentions, oldest first. */
+            /** @description mention_ids lists the newest unread mentions, oldest first. An edit that adds a mention is one. */
             mention_ids: string[];
         };
         /** @description UnreadSummary lists the timelines that have unread messages, most recent first. */
         UnreadSummary: {
             channels: components["schemas"]["Unread"][];
             threads: components["schemas"]["Unread"][];
-            /** @description following lists the roots of the threads whose replies count, whether or not any are unread. */
+            /** @description following lists the roots of the threads whose replies count, whether or not any are unread, most recently active first. */
             following: string[];
+            /** @description unanswered lists the user's newest 100 messages and mentions that have no replies. Their first replies will count. */
+            unanswered: string[];
         };
         /** @description Usage is the storage that a community or one of its keys uses. */
         Usage: {

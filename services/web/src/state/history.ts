@@ -3,7 +3,7 @@
 import { createStore } from "zustand";
 import type { Event } from "../relay/events";
 import { HttpError } from "../relay/http";
-import { deletedBy, isPlaceholder, isRowOf, placeholder, rowKinds, type Scope } from "./timeline";
+import { deletedBy, isPlaceholder, isRow, isRowOf, placeholder, type Scope } from "./timeline";
 
 /** A window that exceeds maxRows is trimmed to trimmedRows. */
 export const maxRows = 400;
@@ -205,7 +205,7 @@ export class History {
   #publish(changes: Partial<HistoryState> = {}) {
     const { root, hasOlder, hasNewer } = this.#page;
     const { thread } = this.scope;
-    const rows = this.#entries().filter((entry) => rowKinds.includes(entry.kind) || isPlaceholder(entry));
+    const rows = this.#entries().filter((entry) => isRow(entry) || isPlaceholder(entry));
     this.#acknowledged = hasNewer ? [] : without(this.#acknowledged, rows);
     rows.push(...this.#acknowledged);
     if (thread && !hasOlder) {

@@ -31,6 +31,8 @@ const liveKinds = [
   Kind.ApprovalDenied,
   Kind.RunFailed,
   Kind.RunCanceled,
+  Kind.HuddleJoined,
+  Kind.HuddleEnded,
   Kind.Typing,
 ];
 

@@ -1,35 +1,52 @@
 // Connects a History to the relay and to React.
 
+import type { Filter } from "nostr-tools/filter";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "react";
 import { useStore } from "zustand";
 import { type Event, Kind, messageKinds, parseObject, tagValue, threadRoot } from "../relay/events";
 import { api, isTransient, query } from "../relay/http";
+import { me } from "../relay/session";
 import { type Anchor, History, type Page } from "./history";
 import { addEvents, attach, cachedHistory, feedOf, useFeed } from "./messages";
 import { useOutbox } from "./outbox";
-import { deletedBy, isRowOf, placeholder, rowKinds, type Scope } from "./timeline";
+import { deletedBy, isRowOf, maxHuddleSeconds, placeholder, rowKinds, type Scope } from "./timeline";
 import { unreadIn, useUnreadLoaded } from "./unread";
 
 const pageSize = 50;
 const retryDelayMs = 2000;
 /** The relay accepts 128 filters in a query. */
 const maxDeletedRoots = 100;
+/** How far the clock of a huddle's starter can be ahead of the relay's. */
+const maxSkewSeconds = 900;
 
-/** Returns the events that end approval requests: decisions, and the ends of their runs. */
-export async function fetchOutcomes(requests: Event[]): Promise<Event[]> {
-  if (requests.length === 0) return [];
-  const scope = {
-    "#h": [...new Set(requests.map((request) => tagValue(request, "h")))],
-    since: Math.min(...requests.map((request) => request.created_at)),
-  };
-  return query(
-    {
-      ...scope,
-      kinds: [Kind.ApprovalGranted, Kind.ApprovalDenied],
-      "#d": requests.map((request) => tagValue(request, "d")),
-    },
-    { ...scope, kinds: [Kind.RunFailed, Kind.RunCanceled] },
-  );
+/** Returns a filter for the events that follow some rows in their channels. */
+const following = (rows: Event[]) => ({
+  "#h": [...new Set(rows.map((row) => tagValue(row, "h")))],
+  since: Math.min(...rows.map((row) => row.created_at)),
+});
+
+/** Returns what became of the approval requests and huddles among some rows. */
+export async function fetchOutcomes(rows: Event[]): Promise<Event[]> {
+  const requests = rows.filter(({ kind }) => kind === Kind.ApprovalRequested);
+  const huddles = rows.filter(({ kind }) => kind === Kind.HuddleStarted);
+  const filters: Filter[] = [];
+  if (requests.length > 0) {
+    const refs = requests.map((request) => tagValue(request, "d"));
+    filters.push(
+      { ...following(requests), kinds: [Kind.ApprovalGranted, Kind.ApprovalDenied], "#d": refs },
+      { ...following(requests), kinds: [Kind.RunFailed, Kind.RunCanceled] },
+    );
+  }
+  if (huddles.length > 0) {
+    const { since, ...channels } = following(huddles);
+    const until = Math.max(...huddles.map((row) => row.created_at)) + maxHuddleSeconds;
+    const period = { ...channels, since: since - maxSkewSeconds, until };
+    filters.push(
+      { ...period, kinds: [Kind.HuddleEnded] },
+      { ...period, kinds: [Kind.HuddleJoined], "#p": [me()] },
+    );
+  }
+  return filters.length > 0 ? query(...filters) : [];
 }
 
 /** Returns which of the deleted messages still have replies. */
@@ -45,15 +62,17 @@ async function findOrphanedThreads(channel: string, deleted: string[]) {
  * a thread without its first message is listed where that was deleted.
  */
 async function fetchPage({ channel, thread }: Scope, anchor: Anchor): Promise<Page> {
-  const kinds = thread ? rowKinds : [...rowKinds, Kind.Deletion, Kind.RemoveMessage];
+  const kinds = thread
+    ? rowKinds
+    : [...rowKinds, Kind.Deletion, Kind.RemoveMessage, Kind.Edit, Kind.SystemMessage];
   const { messages, related, has_older, has_newer } = await api("POST /api/history", {
     body: { channel, thread, kinds, limit: pageSize, ...anchor },
   });
   const [outcomes, orphaned] = await Promise.all([
-    fetchOutcomes(messages.filter(({ kind }) => kind === Kind.ApprovalRequested)),
+    fetchOutcomes(messages),
     findOrphanedThreads(channel, messages.flatMap(deletedBy)),
   ]);
-  addEvents(channel, [...related, ...outcomes]);
+  addEvents(channel, [...related, ...outcomes, ...messages.filter(({ kind }) => kind === Kind.Edit)]);
   const placeholders = (event: Event) =>
     deletedBy(event)
       .filter((id) => orphaned.delete(id))

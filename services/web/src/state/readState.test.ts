@@ -64,6 +64,7 @@ class Model {
       channels: counts.filter(({ thread }) => !thread),
       threads: counts.filter(({ thread }) => thread),
       following: ["followed"],
+      unanswered: [],
     };
   }
 }

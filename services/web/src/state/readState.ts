@@ -2,11 +2,11 @@
 // involved. See services/docs/reference/read-state.md.
 
 import { createStore } from "zustand";
-import { type Event, tagValue, tagValues, threadRoot } from "../relay/events";
+import { type Event, tagValues, threadRoot } from "../relay/events";
 import { isTransient } from "../relay/http";
 import type { UnreadSummary as Answer, Mark } from "../relay/schema";
 import { namesMyGroup } from "./groups";
-import { deletedBy, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
+import { deletedBy, isEditFor, names, rowKinds, type Scope, scopeKey, scopeOf } from "./timeline";
 
 /** Unread messages are counted up to this number. */
 export const maxUnread = 100;
@@ -48,10 +48,6 @@ export interface Arrival extends Scope {
   counts: boolean;
 }
 
-/** Reports whether a message names a user. A workflow's first p tag only attributes it to its owner. */
-export const names = (event: Event, pubkey: string) =>
-  tagValues(event, "p").includes(pubkey, tagValue(event, "buzz:workflow") ? 1 : 0);
-
 const namesEveryone = (event: Event) =>
   tagValues(event, "mention").some((audience) => audience === "channel" || audience === "here");
 
@@ -74,13 +70,21 @@ function add(before: Unread | undefined, { channel, thread, id, mention }: Arriv
 
 /** One device's view of the user's read positions. It sends one request at a time. */
 export class ReadState {
-  /** scopes has an entry, by scopeKey, for each scope with unread messages. */
-  readonly store = createStore(() => ({ loaded: false, scopes: new Map<string, Unread>() }));
+  /**
+   * scopes has an entry, by scopeKey, for each scope with unread messages. threads has the roots of the
+   * followed threads, most recently active first.
+   */
+  readonly store = createStore(() => ({
+    loaded: false,
+    scopes: new Map<string, Unread>(),
+    threads: [] as string[],
+  }));
   #answered = new Map<string, Unread>();
   /** The live messages that the answers may not include, in arrival order. */
   #arrivals: Arrival[] = [];
   /** Messages that the answers account for, along with all earlier ones of their scope. */
   #covered = new Set<string>();
+  /** The roots of the threads whose replies count, including those that have none yet. */
   #following = new Set<string>();
   /** Unsaved marks. The first #sending of them are in flight. */
   #marks: Mark[] = [];
@@ -94,12 +98,14 @@ export class ReadState {
   receive(event: Event): Arrival | undefined {
     const scope = scopeOf(event);
     if (deletedBy(event).length > 0) this.#recount(scope.channel);
-    if (!rowKinds.includes(event.kind) || this.#arrivals.some(({ id }) => id === event.id)) return;
+    const edited = isEditFor(event, this.environment.me());
+    if (!(edited || rowKinds.includes(event.kind)) || this.#arrivals.some(({ id }) => id === event.id))
+      return;
     const own = event.pubkey === this.environment.me();
     const joined = this.environment.hasJoined(scope.channel);
     const named = names(event, this.environment.me()) || namesMyGroup(event);
     const mention = named || (joined && !scope.thread && namesEveryone(event));
-    if (own || named) remember(this.#following, threadRoot(event) ?? event.id);
+    if ((own || named) && !edited) remember(this.#following, threadRoot(event) ?? event.id);
     const followed = scope.thread ? named || this.#following.has(scope.thread) : named || joined;
     const arrival = { ...scope, id: event.id, key: scopeKey(scope), own, mention, counts: !own && followed };
     this.#arrivals.push(arrival);
@@ -107,6 +113,13 @@ export class ReadState {
     if (this.#arrivals.length > maxArrivals) this.refresh();
     this.#publish();
     return arrival.counts ? arrival : undefined;
+  }
+
+  follows = (root: string) => this.#following.has(root);
+
+  #applyFollow({ thread, follow }: Mark) {
+    if (thread && follow) remember(this.#following, thread);
+    if (thread && follow === false) this.#following.delete(thread);
   }
 
   /** Recounts after a deletion. Without a channel, it could have been in any. */
@@ -119,14 +132,16 @@ export class ReadState {
 
   /** Applies the marks that another device has saved. */
   receiveMarks(marks: Mark[]) {
-    for (const mark of marks) this.#cover(mark, mark.message);
+    for (const mark of marks) this.#saved(mark);
     this.refresh(marks.map(({ channel }) => channel));
   }
 
   /** Saves a mark. The counts of a partly read scope change only when the relay has answered. */
   mark(mark: Mark) {
     const previous = this.#marks.findLastIndex((other) => scopeKey(other) === scopeKey(mark));
-    const replaceable = previous >= this.#sending && !mark.unread && !this.#marks[previous]?.unread;
+    const onlyReads = (other?: Mark) => !other?.unread && other?.follow === undefined;
+    const replaceable = previous >= this.#sending && onlyReads(mark) && onlyReads(this.#marks[previous]);
+    this.#applyFollow(mark);
     if (replaceable) this.#marks[previous] = mark;
     else this.#marks.push(mark);
     this.#publish();
@@ -167,7 +182,7 @@ export class ReadState {
     this.#sending = marks.length;
     try {
       const answer = await this.environment.save(marks);
-      for (const mark of marks) this.#cover(mark, mark.message);
+      for (const mark of marks) this.#saved(mark);
       this.#marks.splice(0, marks.length);
       this.#accept(
         answer,
@@ -209,12 +224,25 @@ export class ReadState {
       this.#cover(counts, last_unread);
     }
     this.#arrivals = this.#arrivals.filter((arrival) => !earlier.has(arrival) || !replaced(arrival));
-    for (const root of answer.following.filter((root) => !this.#following.has(root))) {
+    this.#acceptThreads(answer, !channels);
+    this.#dropCovered();
+    this.#publish();
+  }
+
+  #acceptThreads({ following, unanswered }: Answer, complete: boolean) {
+    const others = this.store.getState().threads.filter((root) => !following.includes(root));
+    if (complete) for (const root of others) this.#following.delete(root);
+    for (const root of [...following, ...unanswered].filter((root) => !this.follows(root))) {
       remember(this.#following, root);
       for (const arrival of this.#arrivals) arrival.counts ||= arrival.thread === root && !arrival.own;
     }
-    this.#dropCovered();
-    this.#publish();
+    for (const mark of this.#marks) this.#applyFollow(mark); // the answer does not have them yet
+    this.store.setState({ threads: [...following, ...others].filter(this.follows) });
+  }
+
+  #saved(mark: Mark) {
+    this.#cover(mark, mark.message);
+    this.#applyFollow(mark);
   }
 
   #cover(scope: Scope, id?: string) {

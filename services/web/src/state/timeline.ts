@@ -11,9 +11,36 @@ import {
   tagValues,
   threadRoot,
 } from "../relay/events";
+import { me } from "../relay/session";
 
-/** Kinds that are shown as rows. */
-export const rowKinds = [...messageKinds, Kind.ApprovalRequested];
+/** Kinds that are always shown as rows, and that count as unread. */
+export const rowKinds = [...messageKinds, Kind.ApprovalRequested, Kind.HuddleStarted];
+
+/** Reports whether a message names a user. A workflow's first p tag only attributes it to its owner. */
+export const names = (event: Event, pubkey: string) =>
+  tagValues(event, "p").includes(pubkey, tagValue(event, "buzz:workflow") ? 1 : 0);
+
+/** Reports whether an edit mentions a user. It is then an unread row of the channel's main view. */
+export const isEditFor = (event: Event, pubkey: string) =>
+  event.kind === Kind.Edit && event.pubkey !== pubkey && names(event, pubkey);
+
+/** Reports whether a system message is shown. Those who join by themselves or with a group are too many. */
+export function isNotice(event: Event): boolean {
+  if (event.kind !== Kind.SystemMessage) return false;
+  const { type, actor, target, group } = parseObject(event.content);
+  if (type === "member_joined" || type === "member_removed")
+    return Boolean(actor) && actor !== target && !group;
+  return type === "topic_changed";
+}
+
+export const isRow = (event: Event) =>
+  rowKinds.includes(event.kind) || isNotice(event) || isEditFor(event, me());
+
+/** Returns the ID of the huddle that an event starts, joins or ends. */
+export const huddleOf = (event: Event) => String(parseObject(event.content).ephemeral_channel_id ?? "");
+
+/** Bounds the search for a huddle's end, which imported history can lack. */
+export const maxHuddleSeconds = 24 * 60 * 60;
 
 /** A channel's main view, or one of its threads. Each has its own history and read position. */
 export interface Scope {
@@ -25,7 +52,7 @@ export interface Scope {
 export const scopeKey = ({ channel, thread }: Scope) => `${channel} ${thread ?? ""}`;
 
 export interface Timeline {
-  /** Reactions, edits, thread summaries and approval outcomes by their target, oldest first. */
+  /** Reactions, edits, thread summaries and the outcomes of approvals and huddles by their target, oldest first. */
   annotations: ReadonlyMap<string, Event[]>;
   deleted: ReadonlySet<string>;
 }
@@ -48,7 +75,7 @@ export const scopeOf = (row: Event): Scope => ({
 
 /** Reports whether an event is listed in a scope of its channel. */
 export const isRowOf = (event: Event, { thread }: Scope) =>
-  rowKinds.includes(event.kind) && (thread ? threadRoot(event) === thread : isTopLevel(event));
+  isRow(event) && (thread ? threadRoot(event) === thread : isTopLevel(event));
 
 const placeholderKind = -1;
 
@@ -79,6 +106,9 @@ function targetOf(event: Event): string | undefined {
     case Kind.RunFailed:
     case Kind.RunCanceled:
       return tagValue(event, "run");
+    case Kind.HuddleJoined:
+    case Kind.HuddleEnded:
+      return huddleOf(event);
   }
 }
 
@@ -108,7 +138,9 @@ const maxRecent = 1000;
 /** Drops the oldest entries that no row refers to, once there are many. */
 export function prune(timeline: Timeline, rows: () => Event[]): Timeline {
   if (timeline.annotations.size + timeline.deleted.size < 4 * maxRecent) return timeline;
-  const held = new Set(rows().flatMap((row) => [row.id, tagValue(row, "d"), tagValue(row, "run")]));
+  const held = new Set(
+    rows().flatMap((row) => [row.id, tagValue(row, "d"), tagValue(row, "run"), huddleOf(row)]),
+  );
   const annotations = [...timeline.annotations]
     .filter(([target], i, all) => held.has(target) || i >= all.length - maxRecent)
     .map(([target, events]) => [target, events.filter(({ id }) => !timeline.deleted.has(id))] as const);

@@ -2,19 +2,20 @@
 
 import { useStore } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind, parseObject } from "../relay/events";
+import { type Event, Kind, messageKinds, now, parseObject } from "../relay/events";
 import { api, nonceTag } from "../relay/http";
 import { me } from "../relay/session";
-import { subscribe } from "../relay/socket";
+import { isOnline, queryStored, subscribe } from "../relay/socket";
 import type { Channel } from "./channels";
 import { onCaughtUp, onChannelEvent, watch, watchFromLatest } from "./messages";
 import { type Arrival, type Mark, maxUnread, ReadState, type Unread } from "./readState";
-import { type Scope, scopeKey } from "./timeline";
+import { names, type Scope, scopeKey, scopeOf } from "./timeline";
 
 export { maxUnread };
 
 const requestIntervalMs = 1000;
 const maxBackoffMs = 15_000;
+const mentionPollMs = 60_000;
 
 /** Identifies this tab's marks among the live ones. */
 let client = "";
@@ -79,6 +80,18 @@ export function markUnread(scope: Scope, message: string) {
   readState.mark({ ...scope, message, unread: true });
 }
 
+/** Starts or stops counting a thread's replies. Those so far are marked as read. */
+export const setFollowing = (scope: Scope, follow: boolean) => readState.mark({ ...scope, follow });
+
+export const useFollows = (root: string) => useStore(readState.store, () => readState.follows(root));
+
+/** Returns the roots of the followed threads, most recently active first. */
+export const useFollowedThreads = () =>
+  useStore(
+    readState.store,
+    useShallow(({ threads }) => threads.filter(readState.follows)),
+  );
+
 export const isHeld = (scope: Scope) => held.has(scopeKey(scope));
 
 export const release = (scope: Scope) => void held.delete(scopeKey(scope));
@@ -92,6 +105,34 @@ export function watchJoined(channels: Channel[]) {
   const changed = [...before, ...joined].filter((id) => before.has(id) !== joined.has(id));
   if (changed.length > 0 && loaded) readState.refresh(changed);
   else if (joined.size === 0) readState.refresh(); // there is no subscription to catch up
+}
+
+/**
+ * Looks for mentions in the channels that the user has not joined. The relay delivers live events only
+ * by channel, and a query by tag costs far less than a summary.
+ */
+function pollMentions(onUnread: (event: Event, arrival: Arrival) => void) {
+  const since = now();
+  let seen = new Set<string>();
+  const poll = async () => {
+    const found = await queryStored({ "#p": [me()], kinds: [...messageKinds, Kind.Edit], since, limit: 20 });
+    for (const event of found.toReversed()) {
+      const scope = scopeOf(event);
+      if (seen.has(event.id) || joined.has(scope.channel) || event.pubkey === me() || !names(event, me()))
+        continue;
+      readState.refresh([scope.channel]);
+      onUnread(event, {
+        ...scope,
+        id: event.id,
+        key: scopeKey(scope),
+        own: false,
+        mention: true,
+        counts: true,
+      });
+    }
+    seen = new Set(found.map(({ id }) => id));
+  };
+  setInterval(() => isOnline() && poll().catch(console.warn), mentionPollMs);
 }
 
 /** Keeps the counts up to date, and reports each new unread message. */
@@ -109,6 +150,7 @@ export function syncUnread(onUnread: (event: Event, arrival: Arrival) => void) {
       if (saved.client !== client) readState.receiveMarks(saved.marks ?? []);
     },
   });
-  // Live marks are best effort, and mentions in channels that are not watched have no live event.
+  pollMentions(onUnread);
+  // Live marks are best effort.
   addEventListener("focus", () => readState.store.getState().loaded && readState.refresh());
 }

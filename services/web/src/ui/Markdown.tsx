@@ -1,6 +1,8 @@
 import "./markdown.css";
 import DOMPurify from "dompurify";
 import { useEffectEvent, useLayoutEffect, useRef } from "react";
+import { isHex32 } from "../relay/events";
+import { relayUrl } from "../relay/http";
 import { channelPath } from "../state/channels";
 import { showError } from "./actions";
 import { type Reference, type Syntax, toHtml } from "./markup";
@@ -59,6 +61,12 @@ function decorateCode(pre: HTMLElement) {
   highlight(pre.firstElementChild as HTMLElement).catch(console.warn);
 }
 
+/** Reports whether a link leads to a message of this community, which opens in place. */
+function isPermalink(href: string): boolean {
+  const prefix = relayUrl("#/m/");
+  return href.startsWith(prefix) && isHex32(href.slice(prefix.length));
+}
+
 function render(text: string, references: Reference[], syntax: Syntax, onPerson: (pubkey: string) => void) {
   const { html, found } = toHtml(text, references, syntax);
   const fragment = DOMPurify.sanitize(html, {
@@ -69,6 +77,10 @@ function render(text: string, references: Reference[], syntax: Syntax, onPerson:
   if (!fragment) return new DocumentFragment();
   for (const block of fragment.children) block.setAttribute("dir", block.tagName === "PRE" ? "ltr" : "auto");
   for (const link of fragment.querySelectorAll("a")) {
+    if (isPermalink(link.href)) {
+      if (link.textContent === link.href) link.textContent = "linked message";
+      continue;
+    }
     link.target = "_blank";
     link.rel = "noopener noreferrer";
   }

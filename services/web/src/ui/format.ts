@@ -17,6 +17,10 @@ const formatDate = formatter({ dateStyle: "full" });
 export const formatDay = (time: Time) =>
   formatDate(time) === formatDate(now()) ? "Today" : formatDate(time);
 
+/** Formats a time, with its date unless that is today. */
+export const formatRecent = (time: Time) =>
+  formatDay(time) === "Today" ? formatTime(time) : formatDateTime(time);
+
 export const formatNumber = new Intl.NumberFormat(undefined, { maximumFractionDigits: 1 }).format;
 
 export function formatBytes(bytes: number): string {

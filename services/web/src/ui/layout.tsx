@@ -54,7 +54,8 @@ export function useCloseDrawer() {
   return () => setDrawer(false);
 }
 
-const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: "nearest" });
+export const reveal = (element: HTMLElement | null) =>
+  void element?.scrollIntoView({ block: "nearest", inline: "nearest" });
 
 interface NavItemProps extends PropsWithChildren {
   to: string;
@@ -119,11 +120,15 @@ export function Header({ title, icon, subtitle, actions }: HeaderProps) {
   );
 }
 
+/** Links to a page's siblings, which are shown below its header. */
+export const PageTabs = createContext<ReactNode>(null);
+
 /** A header above scrolling content. */
 export function Page({ children, ...header }: PropsWithChildren<HeaderProps>) {
   return (
     <>
       <Header {...header} />
+      {use(PageTabs)}
       <div className="page-body">
         <Stack maw={1040} mx="auto">
           {children}

@@ -6,6 +6,7 @@ import { type Channel, channelPath, useAllChannels, useChannels } from "../state
 import { useIsGuest, usePeople } from "../state/people";
 import { Header } from "../ui/layout";
 import { Async, Empty } from "../ui/states";
+import { useLastChannel } from "./sidebar";
 
 function firstOf(channels: Channel[] = []): Channel | undefined {
   const active = channels.filter(({ archived }) => !archived);
@@ -13,9 +14,11 @@ function firstOf(channels: Channel[] = []): Channel | undefined {
   return named.find(({ name }) => name === "general") ?? named[0] ?? active[0];
 }
 
-/** Opens one of the user's channels or, for a newcomer, one of the community's. */
+/** Opens the user's last channel, another of theirs or, for a newcomer, one of the community's. */
 export function Home() {
-  const own = firstOf(useChannels().data);
+  const joined = useChannels().data;
+  const last = useLastChannel(({ id }) => id);
+  const own = joined?.find(({ id, archived }) => id === last && !archived) ?? firstOf(joined);
   const all = useAllChannels(!own);
   const rolesLoaded = usePeople((people) => people.loaded);
   const first = own ?? firstOf(all.data);

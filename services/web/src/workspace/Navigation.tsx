@@ -4,30 +4,35 @@ import {
   Archive,
   BellOff,
   BookUser,
-  Building2,
+  ChevronDown,
   Compass,
   FolderGit2,
-  HardDrive,
   Keyboard,
+  Pencil,
   Plus,
-  ScrollText,
   Search,
   Settings,
-  Shield,
-  Users,
-  UsersRound,
   Workflow,
   Zap,
 } from "lucide-react";
-import { type KeyboardEvent, type PropsWithChildren, type ReactNode, useEffect } from "react";
+import {
+  createContext,
+  type KeyboardEvent,
+  type PropsWithChildren,
+  type ReactNode,
+  use,
+  useEffect,
+} from "react";
 import { AccountMenu } from "../account/AccountMenu";
 import { openEditProfile } from "../account/profile";
 import { useOpenReportCount } from "../admin/openReports";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openCreateChannel, openNewConversation } from "../chat/channelDialogs";
+import { useHasDraft } from "../chat/useDraft";
 import { InboxLink } from "../inbox/InboxLink";
 import { me } from "../relay/session";
 import { useConnection } from "../relay/socket";
+import { useAttentionCount } from "../state/attention";
 import { type Channel, channelPath, useChannelName } from "../state/channels";
 import { useMuted } from "../state/mute";
 import { isManager, useIsGuest, useMyRole } from "../state/people";
@@ -37,7 +42,7 @@ import { humanize } from "../ui/format";
 import { NavItem, useCloseDrawer } from "../ui/layout";
 import { Avatar, Name } from "../ui/people";
 import { modifierKey, openShortcuts, openSwitcher } from "./shortcuts";
-import { noteActivity, useCurrentChannelId, useSidebar } from "./sidebar";
+import { noteActivity, useCollapsed, useCurrentChannelId, useSidebar } from "./sidebar";
 
 export function Navigation() {
   const isAdmin = isManager(useMyRole());
@@ -64,6 +69,7 @@ export function Navigation() {
       <NavItem to="/people" icon={<BookUser />} label="People" />
       <NavItem to="/workflows" icon={<Workflow />} label="Workflows" />
       <NavItem to="/repositories" icon={<FolderGit2 />} label="Repositories" />
+      {isAdmin && <AdminLink />}
       {starred.length > 0 && (
         <Section title="Starred">
           <ChannelList channels={starred} />
@@ -91,7 +97,6 @@ export function Navigation() {
       >
         <ChannelList channels={recent} whileUnread={older} />
       </Section>
-      {isAdmin && <AdminSection />}
       <UnstyledButton className="nav-item" data-quiet mt="sm" visibleFrom="sm" onClick={openShortcuts}>
         <Keyboard />
         Keyboard shortcuts
@@ -100,35 +105,34 @@ export function Navigation() {
   );
 }
 
-function AdminSection() {
+function AdminLink() {
   const reports = useOpenReportCount();
   return (
-    <Section title="Admin">
-      <NavItem to="/admin/members" icon={<Users />} label="Members" />
-      <NavItem to="/admin/groups" icon={<UsersRound />} label="Groups" />
-      <NavItem to="/admin/moderation" icon={<Shield />} label="Moderation">
-        {reports > 0 && (
-          <Badge count={reports} label={reports === 1 ? "open report" : "open reports"} urgent />
-        )}
-      </NavItem>
-      <NavItem to="/admin/audit" icon={<ScrollText />} label="Audit log" />
-      <NavItem to="/admin/storage" icon={<HardDrive />} label="Storage" />
-      <NavItem to="/admin/sign-in" icon={<Building2 />} label="Company sign-in" />
-      <NavItem to="/admin/settings" icon={<Settings />} label="Settings" />
-    </Section>
+    <NavItem to="/admin" icon={<Settings />} label="Admin">
+      {reports > 0 && <Badge count={reports} label={reports === 1 ? "open report" : "open reports"} urgent />}
+    </NavItem>
   );
 }
 
+/** A collapsed section lists only the open channel, and those that need attention. */
+const Collapsed = createContext(false);
+
 function Section({ title, action, children }: PropsWithChildren<{ title: string; action?: ReactNode }>) {
+  const collapsed = useCollapsed((sections) => Boolean(sections[title]));
   return (
-    <section className="nav-section" aria-label={`${title} section`}>
-      <Group justify="space-between" mt="sm" pl="sm" pr={8} mih={28}>
-        <Text size="xs" fw={600} c="dimmed">
+    <section className="nav-section" aria-label={`${title} section`} data-collapsed={collapsed}>
+      <Group justify="space-between" mt="sm" pr={8} mih={28} wrap="nowrap">
+        <UnstyledButton
+          className="nav-heading"
+          aria-expanded={!collapsed}
+          onClick={() => useCollapsed.setState({ [title]: !collapsed })}
+        >
+          <ChevronDown />
           {title}
-        </Text>
+        </UnstyledButton>
         {action}
       </Group>
-      {children}
+      <Collapsed value={collapsed}>{children}</Collapsed>
     </section>
   );
 }
@@ -145,6 +149,7 @@ function moveFocus(event: KeyboardEvent<HTMLElement>) {
 /** A list that is one tab stop. The arrow keys move within it. */
 function ChannelList({ channels, whileUnread = [] }: { channels: Channel[]; whileUnread?: Channel[] }) {
   const currentId = useCurrentChannelId();
+  const collapsed = use(Collapsed);
   const tabStop = channels.find(({ id }) => id === currentId) ?? channels[0];
   return (
     <ul className="nav-section" onKeyDown={moveFocus}>
@@ -153,7 +158,7 @@ function ChannelList({ channels, whileUnread = [] }: { channels: Channel[]; whil
           key={channel.id}
           channel={channel}
           current={channel.id === currentId}
-          tabStop={channel === tabStop}
+          tabStop={collapsed || channel === tabStop}
           optional={index >= channels.length}
         />
       ))}
@@ -172,11 +177,12 @@ interface ItemProps {
 function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
   const counts = useUnread(channel.id);
   const muted = useMuted(channel.id);
-  const { mentions } = counts;
-  const unread = muted ? mentions : counts.unread;
+  const attention = useAttentionCount(channel.id);
+  const hasDraft = useHasDraft(channel.id);
+  const unread = muted ? attention : counts.unread;
   const isDirect = channel.type === "direct";
   const active = current || unread > 0;
-  const shown = active || !optional;
+  const shown = use(Collapsed) ? current || attention > 0 : active || !optional;
   const name = useChannelName(shown ? channel : undefined);
   useEffect(() => {
     if (isDirect && active) noteActivity(channel.id);
@@ -191,15 +197,14 @@ function ChannelItem({ channel, current, tabStop, optional }: ItemProps) {
         tabIndex={tabStop ? 0 : -1}
         quiet={muted}
       >
+        {hasDraft && !current && <Pencil role="img" aria-label="Draft" />}
         {muted && <BellOff role="img" aria-label="Muted" />}
         {!channel.joined && (
           <Text span size="xs" fs="italic">
             not joined
           </Text>
         )}
-        {channel.joined && unread > 0 && (
-          <Badge count={unread} label="unread" urgent={isDirect || mentions > 0} />
-        )}
+        {channel.joined && unread > 0 && <Badge count={unread} label="unread" urgent={attention > 0} />}
       </NavItem>
     </li>
   );

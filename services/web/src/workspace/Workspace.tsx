@@ -7,7 +7,6 @@ import { fillProfile, useSignInInfo } from "../account/company";
 import { OwnKey } from "../account/OwnKey";
 import { ChannelView } from "../chat/ChannelView";
 import { Permalink } from "../chat/Permalink";
-import { Search } from "../chat/Search";
 import { HuddleBar } from "../huddle";
 import { Alerts, queueAlert } from "../inbox/Alerts";
 import { syncNotifications } from "../notifications";
@@ -32,6 +31,7 @@ import { Async } from "../ui/states";
 import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
+import { useCurrentChannelId, useLastChannel } from "./sidebar";
 import { watchForUpdates } from "./updates";
 
 const Admin = lazy(() => import("../admin/Admin"));
@@ -39,6 +39,7 @@ const Browse = lazy(() => import("./Browse"));
 const Inbox = lazy(() => import("../inbox/Inbox"));
 const People = lazy(() => import("./People"));
 const Canvas = lazy(() => import("../canvas/Canvas"));
+const Search = lazy(() => import("../chat/Search"));
 const Repositories = lazy(() => import("../repositories/Repositories"));
 const Workflows = lazy(() => import("../workflows/Workflows"));
 
@@ -74,7 +75,11 @@ export function Workspace({ relayKey }: { relayKey: string }) {
 
 function Screens({ channels }: { channels: Channel[] }) {
   const offline = useConnection(({ status }) => status === "offline");
+  const current = useCurrentChannelId();
   useShortcuts();
+  useEffect(() => {
+    if (current) useLastChannel.setState({ id: current });
+  }, [current]);
   useEffect(() => watchJoined(channels), [channels]);
   return (
     <Shell title={useCommunityName()} navigation={<Navigation />} footer={<UserButton />}>
@@ -94,9 +99,9 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/inbox" component={Inbox} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
         <Route path="/repositories" component={Repositories} />
-        <Route path="/search" component={Search} />
+        <Route path="/search/*?" component={Search} />
         <Route path="/workflows/*?" component={Workflows} />
-        <Route path="/admin/*" component={Admin} />
+        <Route path="/admin/*?" component={Admin} />
         <Route path="/browse">{() => <Browse />}</Route>
         <Route path="/archive">{() => <Browse archived />}</Route>
         <Route path="/people" component={People} />

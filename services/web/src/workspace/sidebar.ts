@@ -11,6 +11,12 @@ const maxConversations = 10;
 /** When each conversation was last open or unread in this browser, in Unix seconds. */
 const useActivity = create(persist<Record<string, number>>(() => ({}), { name: "conversations" }));
 
+/** Whether each section is collapsed in this browser, by its title. */
+export const useCollapsed = create(persist<Record<string, boolean>>(() => ({}), { name: "collapsed" }));
+
+/** The channel that was open last in this browser. */
+export const useLastChannel = create(persist(() => ({ id: "" }), { name: "last-channel" }));
+
 /** Makes a conversation the most recent one. */
 export const noteActivity = (id: string) => useActivity.setState({ [id]: now() });
 

@@ -63,6 +63,7 @@ func (e *Engine) requestApproval(ctx context.Context, r *run, args workflow.Args
 	content := fields{
 		"step_id": r.step().ID, "message": args.Text, "token": token,
 		"approver_spec": args.From, "expires_at": r.WakeAt.Unix(),
+		"workflow_name": r.definition.Name, "requested_by": r.trigger.Author,
 	}
 	if r.step().PreventSelfApproval {
 		r.approval.Excluded = r.trigger.Initiators()

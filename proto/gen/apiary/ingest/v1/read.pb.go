@@ -104,7 +104,9 @@ type ReadMark struct {
 	// message is the ID of the last message that was read, or empty for everything so far.
 	Message []byte `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// unread puts the position just before message, even if that moves it back.
-	Unread        bool `protobuf:"varint,4,opt,name=unread,proto3" json:"unread,omitempty"`
+	Unread bool `protobuf:"varint,4,opt,name=unread,proto3" json:"unread,omitempty"`
+	// follow, if present, starts or stops counting the thread's replies.
+	Follow        *bool `protobuf:"varint,5,opt,name=follow,proto3,oneof" json:"follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +169,13 @@ func (x *ReadMark) GetUnread() bool {
 	return false
 }
 
+func (x *ReadMark) GetFollow() bool {
+	if x != nil && x.Follow != nil {
+		return *x.Follow
+	}
+	return false
+}
+
 // MarkReadResponse is the response for MarkRead.
 type MarkReadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -213,12 +222,14 @@ const file_apiary_ingest_v1_read_proto_rawDesc = "" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06reader\x18\x02 \x01(\fR\x06reader\x120\n" +
 	"\x05marks\x18\x03 \x03(\v2\x1a.apiary.ingest.v1.ReadMarkR\x05marks\x12\x16\n" +
-	"\x06client\x18\x04 \x01(\tR\x06client\"n\n" +
+	"\x06client\x18\x04 \x01(\tR\x06client\"\x96\x01\n" +
 	"\bReadMark\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x16\n" +
 	"\x06thread\x18\x02 \x01(\fR\x06thread\x12\x18\n" +
 	"\amessage\x18\x03 \x01(\fR\amessage\x12\x16\n" +
-	"\x06unread\x18\x04 \x01(\bR\x06unread\"\x12\n" +
+	"\x06unread\x18\x04 \x01(\bR\x06unread\x12\x1b\n" +
+	"\x06follow\x18\x05 \x01(\bH\x00R\x06follow\x88\x01\x01B\t\n" +
+	"\a_follow\"\x12\n" +
 	"\x10MarkReadResponse2`\n" +
 	"\vReadService\x12Q\n" +
 	"\bMarkRead\x12!.apiary.ingest.v1.MarkReadRequest\x1a\".apiary.ingest.v1.MarkReadResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
@@ -257,6 +268,7 @@ func file_apiary_ingest_v1_read_proto_init() {
 	if File_apiary_ingest_v1_read_proto != nil {
 		return
 	}
+	file_apiary_ingest_v1_read_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

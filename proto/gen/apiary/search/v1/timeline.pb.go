@@ -272,8 +272,10 @@ type CountUnreadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// timelines lists the channels and threads with unread messages, most recent first.
 	Timelines []*UnreadTimeline `protobuf:"bytes,1,rep,name=timelines,proto3" json:"timelines,omitempty"`
-	// following lists the roots of the threads whose replies count.
-	Following     [][]byte `protobuf:"bytes,2,rep,name=following,proto3" json:"following,omitempty"`
+	// following lists the roots of the threads whose replies count, most recently active first.
+	Following [][]byte `protobuf:"bytes,2,rep,name=following,proto3" json:"following,omitempty"`
+	// unanswered lists the messages that have no replies, and whose first reply would count.
+	Unanswered    [][]byte `protobuf:"bytes,3,rep,name=unanswered,proto3" json:"unanswered,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -318,6 +320,13 @@ func (x *CountUnreadResponse) GetTimelines() []*UnreadTimeline {
 func (x *CountUnreadResponse) GetFollowing() [][]byte {
 	if x != nil {
 		return x.Following
+	}
+	return nil
+}
+
+func (x *CountUnreadResponse) GetUnanswered() [][]byte {
+	if x != nil {
+		return x.Unanswered
 	}
 	return nil
 }
@@ -554,10 +563,13 @@ const file_apiary_search_v1_timeline_proto_rawDesc = "" +
 	"\x12CountUnreadRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
 	"\x06reader\x18\x02 \x01(\fR\x06reader\x12\x1a\n" +
-	"\bchannels\x18\x03 \x03(\tR\bchannels\"s\n" +
+	"\bchannels\x18\x03 \x03(\tR\bchannels\"\x93\x01\n" +
 	"\x13CountUnreadResponse\x12>\n" +
 	"\ttimelines\x18\x01 \x03(\v2 .apiary.search.v1.UnreadTimelineR\ttimelines\x12\x1c\n" +
-	"\tfollowing\x18\x02 \x03(\fR\tfollowing\"\xbf\x01\n" +
+	"\tfollowing\x18\x02 \x03(\fR\tfollowing\x12\x1e\n" +
+	"\n" +
+	"unanswered\x18\x03 \x03(\fR\n" +
+	"unanswered\"\xbf\x01\n" +
 	"\x0eUnreadTimeline\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\tR\achannel\x12\x16\n" +
 	"\x06thread\x18\x02 \x01(\fR\x06thread\x12\x14\n" +

@@ -1,0 +1,85 @@
+// Rings while someone calls the user, which is a huddle that starts in one of their conversations.
+
+import { Button } from "@mantine/core";
+import { Phone, PhoneOff } from "lucide-react";
+import { useEffect, useState } from "react";
+import { navigate } from "wouter/use-hash-location";
+import { chime } from "../inbox/sound";
+import { isEnabled } from "../notifications/device";
+import { type Event, Kind, now, tagValue } from "../relay/events";
+import { me } from "../relay/session";
+import { attentionIn } from "../state/attention";
+import { channelPath } from "../state/channels";
+import { onChannelEvent } from "../state/messages";
+import { isSilent, preferences } from "../state/notifications";
+import { huddleOf } from "../state/timeline";
+import { Avatar, Name } from "../ui/people";
+import { join, useCall } from "./call";
+
+/** How long a call rings. An older one, as after a reconnect, does not start ringing. */
+const ringSeconds = 45;
+const repeatMs = 2500;
+const tune = [880, 660, 880, 660];
+
+function rings(event: Event): boolean {
+  const channel = tagValue(event, "h");
+  return (
+    event.kind === Kind.HuddleStarted &&
+    event.pubkey !== me() &&
+    now() - event.created_at < ringSeconds &&
+    attentionIn({ channel, unread: 1, mentions: 0 }) > 0 &&
+    !isSilent(preferences(), now())
+  );
+}
+
+/** Reports whether an event ends a call, or shows that the user has answered it on any device. */
+const stops = (event: Event, call: Event) =>
+  (event.kind === Kind.HuddleEnded || (event.kind === Kind.HuddleJoined && tagValue(event, "p") === me())) &&
+  huddleOf(event) === huddleOf(call);
+
+export function Ring() {
+  const [call, setCall] = useState<Event>();
+  const channel = call && tagValue(call, "h");
+  const answered = useCall((current) => current.channel === channel);
+  useEffect(
+    () =>
+      onChannelEvent((event) =>
+        setCall((call) => {
+          if (rings(event)) return event;
+          return call && stops(event, call) ? undefined : call;
+        }),
+      ),
+    [],
+  );
+  useEffect(() => {
+    if (!call) return;
+    if (answered) return setCall(undefined);
+    const play = () => isEnabled("sound") && chime(tune);
+    play();
+    const repeat = setInterval(play, repeatMs);
+    const timeout = setTimeout(() => setCall(undefined), ringSeconds * 1000);
+    return () => {
+      clearInterval(repeat);
+      clearTimeout(timeout);
+    };
+  }, [call, answered]);
+  if (!call || !channel) return null;
+  const answer = () => {
+    navigate(channelPath(channel));
+    void join(channel, () => huddleOf(call));
+  };
+  return (
+    <section className="huddle" aria-label="Incoming call">
+      <Avatar pubkey={call.pubkey} size={28} />
+      <p className="huddle-caller" role="alert">
+        <Name pubkey={call.pubkey} /> is calling
+      </p>
+      <Button size="xs" leftSection={<Phone />} onClick={answer}>
+        Answer
+      </Button>
+      <Button size="xs" variant="default" leftSection={<PhoneOff />} onClick={() => setCall(undefined)}>
+        Decline
+      </Button>
+    </section>
+  );
+}
