@@ -25,7 +25,8 @@ const (
 // Caller says who may call a route, and so how the gateway authenticates the request.
 type Caller string
 
-// Callers whom the gateway authenticates with NIP-98, or with an API token if the route has scopes.
+// Callers whom the gateway authenticates with NIP-98 or a session, or with an API token if the route has
+// scopes.
 const (
 	// AnyKey is any key, whether or not it has access to the community.
 	AnyKey Caller = "any key"
@@ -117,6 +118,11 @@ func (r *Route) Method() string {
 func (r *Route) Path() string {
 	_, path, _ := strings.Cut(r.Pattern, " ")
 	return strings.NewReplacer("{$}", "", "...}", "}").Replace(path)
+}
+
+// AcceptsSessions reports whether a session may call the route in place of a signature.
+func (r *Route) AcceptsSessions() bool {
+	return !slices.Contains([]Caller{Anyone, SecretHolder, Internal, Operator}, r.Caller)
 }
 
 // Params returns the input's path and query parameters.

@@ -80,6 +80,11 @@ type Settings struct {
 	RetentionDays *int `json:"retention_days,omitempty" role:"owner"`
 	// Agents is admit if a closed community admits its members' agents (NIP-OA), or refuse.
 	Agents *string `json:"agents,omitempty" role:"owner"`
+	// SessionDays is the maximum age of a session. Lowering it also shortens the existing ones.
+	SessionDays *int `json:"session_days,omitempty" role:"owner"`
+	// KeyExport lets people export the key that the relay holds for them. An exported key cannot be revoked
+	// except by replacing it.
+	KeyExport *bool `json:"key_export,omitempty" role:"owner"`
 
 	// UnknownKinds is allow, or registry-only to reject the kinds that the relay does not know.
 	UnknownKinds *string `json:"unknown_kinds,omitempty" role:"operator"`
@@ -160,6 +165,9 @@ func (s *Settings) Validate() error {
 		upTo("min_retention_days", s.MinRetentionDays, MaxRetentionDays),
 		upTo("max_retention_days", s.MaxRetentionDays, MaxRetentionDays),
 	)
+	if s.SessionDays != nil && (*s.SessionDays < 1 || *s.SessionDays > MaxSessionDays) {
+		err = cmp.Or(err, fmt.Errorf("session_days must be from 1 to %d", MaxSessionDays))
+	}
 	if s.AllowedAccess != nil {
 		for _, access := range *s.AllowedAccess {
 			err = cmp.Or(err, oneOf("each allowed_access", &access, accesses...))

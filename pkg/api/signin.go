@@ -9,7 +9,7 @@ import (
 // Operations of company sign-in, which connects a community to an OpenID Connect provider.
 //
 // A client calls StartSignIn and opens the URL that it gets in a browser. The provider sends the browser
-// back to SignInCallback, which passes the code on to the client. The client then calls FinishSignIn. One
+// back to SignInCallback, which passes the code on to the web app. The client then calls FinishSignIn. One
 // key must sign both calls, so a code is useless to anyone else.
 var (
 	// GetSignIn tells how to sign in.
@@ -19,8 +19,7 @@ var (
 		Pattern: "POST /api/sign-in/start", Service: Ingest, Caller: AnyKey, MaxBody: maxSignInBody,
 		RateLimit: SignInAttempts,
 	})
-	// SignInCallback redirects the browser to the web app or to a native client's loopback port. Register
-	// it with the provider.
+	// SignInCallback redirects the browser to the web app. Register it with the provider.
 	SignInCallback = defineRaw[Empty, Stream](Route{
 		Pattern: "GET /api/sign-in/callback", Service: Gateway, Caller: Anyone, Status: http.StatusSeeOther,
 	})
@@ -64,11 +63,9 @@ type SignInInfo struct {
 
 // SignInStart begins a sign-in.
 type SignInStart struct {
-	// Link makes the signing key the person's own. Otherwise it is a one-time key, to which the relay
-	// encrypts the key from escrow.
+	// Link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the
+	// person's key in escrow.
 	Link bool `json:"link,omitempty"`
-	// Port is where a native client listens for the code, on 127.0.0.1 (RFC 8252). 0 selects the web app.
-	Port uint16 `json:"port,omitempty"`
 }
 
 // SignInStarted is the response to [SignInStart]. It is valid for ten minutes.
@@ -83,6 +80,16 @@ type SignInStarted struct {
 type SignInFinish struct {
 	Code  string `json:"code"`
 	State string `json:"state"`
+	// Device identifies the new session in the person's list. The default is "Company sign-in".
+	Device string `json:"device,omitempty"`
+}
+
+// Validate returns an error if the device's name is invalid.
+func (f *SignInFinish) Validate() error {
+	if f.Device == "" {
+		return nil
+	}
+	return CheckTokenName(f.Device)
 }
 
 // SignInFinished is the response to [SignInFinish].
@@ -90,9 +97,8 @@ type SignInFinished struct {
 	// PubKey is the person's key, and Role is its role in the community.
 	PubKey nostr.PubKey `json:"pubkey"`
 	Role   string       `json:"role"`
-	// Key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a
-	// sign-in with Link.
-	Key string `json:"key,omitempty"`
+	// Session is the secret of the new session.
+	Session string `json:"session"`
 	// Escrowed is true if the relay keeps the key. Otherwise the person must keep a copy.
 	Escrowed bool `json:"escrowed"`
 	// Name and Picture come from the provider. The client publishes them if the key has no profile.

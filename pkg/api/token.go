@@ -8,20 +8,24 @@ import (
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
-// Operations on API tokens. They require the key itself.
+// Operations on credentials, which are API tokens and sessions. They require the key itself or a session.
 var (
 	// CreateToken creates an API token. The secret in the response cannot be retrieved later.
 	CreateToken = define[TokenRequest, Token](Route{
 		Pattern: "POST /api/tokens", Service: Ingest, Caller: Member, MaxBody: 8 << 10,
 	})
-	// ListTokens lists a user's unexpired tokens, oldest first.
+	// ListTokens lists a user's unexpired API tokens and sessions, oldest first.
 	ListTokens = define[TokenQuery, TokenList](Route{Pattern: "GET /api/tokens", Service: Ingest, Caller: Member})
-	// RevokeToken revokes a token immediately. The caller must be its issuer, an owner or an admin.
+	// RevokeToken revokes a credential immediately, with the credentials, push devices and agents that it
+	// made. The caller must be its issuer, an owner or an admin.
 	RevokeToken = define[TokenRef, Empty](Route{Pattern: "DELETE /api/tokens/{id}", Service: Ingest, Caller: Member})
+	// RevokeTokens is like RevokeToken for all of a user's credentials, except the caller's own session.
+	RevokeTokens = define[TokenQuery, Empty](Route{Pattern: "DELETE /api/tokens", Service: Ingest, Caller: Member})
 )
 
 // TokenPrefix starts every secret, so that secret scanners can recognize it.
@@ -35,7 +39,11 @@ const (
 	MaxTokenNameBytes = 100
 )
 
-// Scopes. No scope implies another.
+// ScopeAccount is the only scope of a session. It includes the others, and every route that takes a
+// member's signature. An API token cannot have it.
+const ScopeAccount = "account"
+
+// Scopes of API tokens. None implies another.
 const (
 	ScopeMessagesRead  = "messages:read"
 	ScopeMessagesWrite = "messages:write"
@@ -65,7 +73,12 @@ type Grant struct {
 }
 
 // HasScope reports whether g includes scope.
-func (g *Grant) HasScope(scope string) bool { return g == nil || slices.Contains(g.Scopes, scope) }
+func (g *Grant) HasScope(scope string) bool {
+	return g == nil || g.IsSession() || slices.Contains(g.Scopes, scope)
+}
+
+// IsSession reports whether g is that of a session.
+func (g *Grant) IsSession() bool { return g != nil && slices.Contains(g.Scopes, ScopeAccount) }
 
 // LimitsChannels reports whether g is limited to specific channels.
 func (g *Grant) LimitsChannels() bool { return g != nil && len(g.Channels) > 0 }
@@ -86,9 +99,10 @@ type TokenRequest struct {
 
 // Validate returns an error that describes the first invalid field.
 func (r *TokenRequest) Validate() error {
+	if err := CheckTokenName(r.Name); err != nil {
+		return err
+	}
 	switch {
-	case r.Name == "" || len(r.Name) > MaxTokenNameBytes || strings.ContainsFunc(r.Name, unicode.IsControl):
-		return fmt.Errorf("name must have 1 to %d bytes and no control characters", MaxTokenNameBytes)
 	case r.TTLSeconds < 0 || r.TTLSeconds > int64(MaxTokenTTL/time.Second):
 		return fmt.Errorf("lifetime must be between 1 second and %d days", MaxTokenTTL/(24*time.Hour))
 	case len(r.Scopes) == 0:
@@ -114,7 +128,16 @@ func (r *TokenRequest) Validate() error {
 	return nil
 }
 
-// Token describes an API token. Times are in Unix seconds.
+// CheckTokenName returns an error unless name can label a credential.
+func CheckTokenName(name string) error {
+	if name == "" || len(name) > MaxTokenNameBytes || !utf8.ValidString(name) ||
+		strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("name must have 1 to %d bytes and no control characters", MaxTokenNameBytes)
+	}
+	return nil
+}
+
+// Token describes an API token or a session. Times are in Unix seconds.
 type Token struct {
 	ID string `json:"id"`
 	// Secret is the credential. The relay returns it only when it creates the token.
@@ -124,8 +147,13 @@ type Token struct {
 	Grant
 	CreatedAt int64 `json:"created_at"`
 	ExpiresAt int64 `json:"expires_at"`
-	// LastUsedAt is accurate to a minute. It is zero if the token was never used.
+	// LastUsedAt is accurate to a minute. It is zero if the token was never used. A session counts as used
+	// when it opens a socket.
 	LastUsedAt int64 `json:"last_used_at,omitempty"`
+	// Parent is the ID of the session that made this credential, if one did. It may have ended since.
+	Parent string `json:"parent,omitempty"`
+	// Current is true for the session that made the request.
+	Current bool `json:"current,omitempty"`
 }
 
 // TokenQuery selects a user's tokens.

@@ -42,6 +42,10 @@ const (
 	attestationHeader = "X-Auth-Tag"
 )
 
+// ErrSignatureRequired is the error for an API token on a route that has no scopes.
+var ErrSignatureRequired = fault.New(fault.AuthRequired,
+	"this endpoint does not accept API tokens; sign the request (NIP-98)")
+
 // TokenStore records used tokens. Ingest's TokenServiceClient implements it.
 type TokenStore interface {
 	ConsumeToken(context.Context, *ingestv1.ConsumeTokenRequest, ...grpc.CallOption) (
@@ -208,7 +212,7 @@ func (req *Request) verifyToken(r *http.Request) error {
 		return fault.New(fault.AuthRequired, "missing Authorization header (NIP-98)")
 	}
 	if _, ok := api.TokenSecret(r); ok {
-		return fault.New(fault.AuthRequired, "this endpoint does not accept API tokens; sign the request (NIP-98)")
+		return ErrSignatureRequired
 	}
 	token, err := auth.CheckHTTPToken(header, r.Method, req.PathPrefix+r.URL.RequestURI(), req.Hosts, time.Now())
 	if errors.Is(err, auth.ErrURL) && req.PathPrefix != "" && r.URL.RequestURI() == "/" {

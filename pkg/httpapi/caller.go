@@ -38,13 +38,15 @@ type Caller struct {
 	IP netip.Addr `json:"ip"`
 	// PubKey is the key that signed the request. It is zero until the request is authenticated.
 	PubKey nostr.PubKey `json:"pubkey,omitzero"`
-	// SignedURL is the scheme and host of the URL in the NIP-98 token, if there is one.
+	// SignedURL is the scheme and host of the URL in the NIP-98 token, or else a session's Origin header.
 	SignedURL string `json:"signed_url,omitempty"`
 	// Owner is the verified owner of PubKey if that key is an agent (NIP-OA), and zero otherwise.
 	Owner nostr.PubKey `json:"owner,omitzero"`
-	// Grant is set if the request has a valid API token instead of a signature. PubKey is then the
-	// token's issuer, whose own permissions still apply.
+	// Grant is set if the request has a valid API token or session instead of a signature. PubKey is then
+	// the credential's issuer, whose own permissions still apply.
 	Grant *api.Grant `json:"grant,omitempty"`
+	// Session is the ID of the session that the request has, if it has one.
+	Session string `json:"session,omitempty"`
 }
 
 // Network returns the unit of per-IP limits: an IPv4 address, or the /64 of an IPv6 address.

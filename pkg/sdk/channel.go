@@ -143,7 +143,7 @@ func parseChannel(e Event) Channel {
 // the conversations that the user has hidden.
 func (c *Client) Channels(ctx context.Context) ([]Channel, error) {
 	hidden, anyHidden, err := c.latest(ctx, c.addressedToUser(nostr.KindHiddenConversations))
-	if err != nil && c.cfg.Key != nil { // an anonymous client has no such list
+	if err != nil && !c.PubKey().IsZero() { // an anonymous client has no such list
 		return nil, err
 	}
 	channels := []Channel{}

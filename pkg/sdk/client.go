@@ -24,7 +24,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -84,12 +83,7 @@ func (c *Client) Close() {
 }
 
 // PubKey returns the user's public key, or the zero key if the Client is anonymous.
-func (c *Client) PubKey() nostr.PubKey {
-	if c.cfg.Key == nil {
-		return nostr.PubKey{}
-	}
-	return c.cfg.Key.PubKey()
-}
+func (c *Client) PubKey() nostr.PubKey { return c.cfg.PubKey() }
 
 // HTTP returns the underlying HTTP client, which does not retry.
 func (c *Client) HTTP() *client.HTTPClient { return c.http }
@@ -170,13 +164,11 @@ func (r Receipt) Response(result any) bool {
 	return ok && json.Unmarshal([]byte(text), result) == nil
 }
 
-// Sign signs event in place, setting a zero CreatedAt to the current time.
+// Sign signs event in place, setting a zero CreatedAt to the current time. A Client that has a credential
+// instead of a key sets only the author and the ID.
 func (c *Client) Sign(event *nostr.Event) error {
-	if c.cfg.Key == nil {
-		return errors.New("sign event: Config.Key is not set")
-	}
 	event.CreatedAt = cmp.Or(event.CreatedAt, time.Now().Unix())
-	return event.Sign(c.cfg.Key)
+	return c.cfg.Sign(event)
 }
 
 // Publish signs event, unless it is already signed, and waits until the relay accepts it. The relay

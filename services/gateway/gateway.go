@@ -155,13 +155,14 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, fmt.Errorf("create gateway metrics: %w", err)
 	}
 	s.directory = edge.NewDirectory(cfg.directory(s.usage, deps.Meter), s.search, s.revocations)
+	tokens := ingestv1.NewTokenServiceClient(deps.Ingest)
 	s.revalidator = revalidate.New(cfg.revalidate(), revalidate.Deps{
 		Log: deps.Log, Bus: deps.Control, Search: s.search, Directory: s.directory, Conns: s.conns,
-		Revocations: s.revocations,
+		Revocations: s.revocations, Tokens: tokens,
 	})
 	authorizer := authz.New(cfg.RPCTimeout, authz.Deps{
 		Search: s.search, Agents: ingestv1.NewAgentServiceClient(deps.Ingest), Revocations: s.revocations,
-		Meter: deps.Meter,
+		Tokens: tokens, Meter: deps.Meter,
 	})
 	queries := query.New(cfg.query(), query.Deps{
 		Metrics: m, Search: s.search, Presence: presenceClient, Overlays: ingestv1.NewOverlayServiceClient(deps.Ingest),
@@ -185,7 +186,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		DefaultLimit: cfg.DefaultLimit(), OperatorKeys: operatorKeys,
 	}, clientapi.Deps{
 		Log: log, Metrics: m, AccessLog: s.accessLog, Authz: authorizer, Limiter: limiter, Queries: queries,
-		Publisher: publisher, Tokens: ingestv1.NewTokenServiceClient(deps.Ingest),
+		Publisher: publisher, Tokens: tokens,
 		Reads: ingestv1.NewReadServiceClient(deps.Ingest), Backends: deps.backends(),
 	})
 	var app *webapp.App

@@ -180,6 +180,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s.members.OnLeaseDue = s.login.Wake
 	limits := wire.DefaultLimits()
 	limits.Frame = batchBytes
+	s.tokens.Limits = limits
 	workers, large := cfg.workers()
 	s.verifier = verify.New(verify.Config{
 		Workers: workers, LargeWorkers: large, Wire: limits, Now: deps.Now, Log: s.sampledLog,

@@ -45,7 +45,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	previous, _ := nostr.ParsePubKey(s.cfg.PreviousRelayPubkey) // zero if unset
 	s.relayKeys = relaykey.New(s.store, key, previous)
 	s.repos = &repos.Store{DB: s.store, Key: key, MaxPerKey: s.cfg.RepositoriesPerKey}
-	s.tokens = &tokens.Server{DB: s.store, Now: s.now}
+	s.tokens = &tokens.Server{DB: s.store, Now: s.now, EscrowedKey: s.people.EscrowedKey}
 	s.groups = &groups.Store{DB: s.store, Wake: s.regrouped.Fire, Observe: s.metrics.recordGroupSync}
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)

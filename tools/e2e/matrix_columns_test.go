@@ -11,6 +11,12 @@ import (
 
 var matrixColumns = []column{
 	{name: "admin of the community and the channel", short: true},
+	{name: "signed in", session: true},
+	{
+		name: "session revoked", session: true,
+		revoke:       (*scene).revokeSession,
+		sessionLacks: allRights,
+	},
 	{
 		name:    "admin outside the channel",
 		arrange: func(s *scene) { s.joins = false },
@@ -33,7 +39,7 @@ var matrixColumns = []column{
 		tokenLacks: allRights,
 	},
 	{
-		name:    "admin of another community at this host",
+		name: "admin of another community at this host", session: true,
 		arrange: func(s *scene) { s.home = "other-" + s.host },
 		lacks:   allRights,
 	},
@@ -46,7 +52,7 @@ var matrixColumns = []column{
 		lacks: sameCommunity | sameChannel,
 	},
 	{
-		name: "removed from the channel", short: true,
+		name: "removed from the channel", short: true, session: true,
 		revoke: func(s *scene) {
 			s.demote()
 			s.command(s.owner, nostr.KindRemoveUser, s.inChannel(), pTag(s.key("person")))
@@ -59,7 +65,7 @@ var matrixColumns = []column{
 		lacks:  channelRights,
 	},
 	{
-		name:   "removed from the community",
+		name: "removed from the community", session: true,
 		revoke: func(s *scene) { s.command(s.owner, nostr.KindRelayRemoveMember, pTag(s.key("person"))) },
 		lacks:  allRights,
 	},
@@ -89,7 +95,7 @@ var matrixColumns = []column{
 		lacks:      channelRights | roam | moderate,
 		agentLacks: allRights,
 	},
-	{name: "banned", short: true, revoke: (*scene).ban, lacks: allRights},
+	{name: "banned", short: true, session: true, revoke: (*scene).ban, lacks: allRights},
 	{
 		name: "banned from an open community",
 		revoke: func(s *scene) {
@@ -98,7 +104,7 @@ var matrixColumns = []column{
 		},
 		lacks: allRights,
 	},
-	{name: "key replaced", revoke: (*scene).replaceKey, lacks: allRights},
+	{name: "key replaced", session: true, revoke: (*scene).replaceKey, lacks: allRights},
 	{
 		name: "key replaced in an open community",
 		revoke: func(s *scene) {
@@ -108,7 +114,7 @@ var matrixColumns = []column{
 		lacks: allRights,
 	},
 	{name: "leased", revoke: func(s *scene) { s.leasePerson() }},
-	{name: "expired lease", revoke: (*scene).expireLease, lacks: allRights},
+	{name: "expired lease", session: true, revoke: (*scene).expireLease, lacks: allRights},
 	{name: "logged out of an open community", revoke: (*scene).logOutOfOpenCommunity, lacks: allRights},
 	{
 		name: "timed out",

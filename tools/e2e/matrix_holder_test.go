@@ -31,6 +31,8 @@ type holderKind string
 const (
 	person holderKind = "person"
 	agent  holderKind = "agent"
+	// browser is a session of the person. The events that it publishes are signed.
+	browser holderKind = "session"
 	// fullToken is the person's API token with every scope.
 	fullToken holderKind = "token"
 	// limitedToken is the person's API token for the scene's channel.
@@ -67,6 +69,10 @@ func (s *scene) holders() []*holder {
 		s.newHolder(agent, s.target, client.Config{Key: nostrtest.Key(s.key("agent")), AuthTags: nostr.Tags{attestation}}),
 		s.newHolder(fullToken, s.target, client.Config{Key: key, Token: s.issueToken(all)}),
 	}
+	if s.withSession {
+		s.session = s.issue(api.StartSession.Path(), api.SessionRequest{Name: "matrix"})
+		holders = append(holders, s.newHolder(browser, s.target, client.Config{Key: key, Token: s.session.Secret}))
+	}
 	if s.joins { // a token can name only channels that its issuer can read
 		limited := s.issueToken(api.Grant{Scopes: scopes, Channels: []string{sceneChannel}})
 		holders = append(holders, s.newHolder(limitedToken, s.target, client.Config{Key: key, Token: limited}))
@@ -84,13 +90,17 @@ func (s *scene) targetOwner() *holder {
 }
 
 func (s *scene) issueToken(grant api.Grant) string {
-	request, err := json.Marshal(api.TokenRequest{Name: "matrix", Grant: grant})
+	return s.issue(api.CreateToken.Path(), api.TokenRequest{Name: "matrix", Grant: grant}).Secret
+}
+
+// issue creates a credential of the person.
+func (s *scene) issue(path string, request any) (token api.Token) {
+	body, err := json.Marshal(request)
 	require.NoError(s, err)
-	status, response := e2e.Post(s, s.c.Gateway(0), s.home, s.key("person"), "/api/tokens", string(request))
+	status, response := e2e.Post(s, s.c.Gateway(0), s.home, s.key("person"), path, string(body))
 	require.Equal(s, http.StatusOK, status, response)
-	var token api.Token
 	require.NoError(s, json.Unmarshal([]byte(response), &token))
-	return token.Secret
+	return token
 }
 
 func (s *scene) newHolder(kind holderKind, host string, cfg client.Config) *holder {
@@ -111,9 +121,9 @@ func (h *holder) sign(k nostr.Kind, opts ...nostrtest.Option) string {
 	return string(nostrtest.Raw(event))
 }
 
-// send makes an HTTP request. An API token replaces the Authorization header.
+// send makes an HTTP request. A credential replaces the Authorization header.
 func (h *holder) send(method, path string, header http.Header, body string) (response string, ok bool) {
-	if h.kind.isToken() {
+	if h.cfg.Token != "" {
 		header.Set("Authorization", "Bearer "+h.cfg.Token)
 	}
 	// Each request from a refused agent counts toward its address's limit on new agents.
@@ -197,15 +207,23 @@ type socket struct {
 	conn *client.Conn
 }
 
+func (h *holder) socketConfig() client.Config {
+	cfg := h.cfg
+	cfg.URL = "ws" + strings.TrimPrefix(cfg.URL, "http")
+	if h.kind == browser {
+		cfg.Issuer = cfg.PubKey()
+		cfg.Key = nil
+	}
+	return cfg
+}
+
 // dial connects and authenticates. It does not repeat a refused login, which would count toward the
 // limit on new agents.
 func (h *holder) dial() *socket {
 	if h.refused != nil {
 		return h.refused
 	}
-	cfg := h.cfg
-	cfg.URL = "ws" + strings.TrimPrefix(cfg.URL, "http")
-	conn, err := client.Dial(h.Context(), cfg)
+	conn, err := client.Dial(h.Context(), h.socketConfig())
 	require.NoError(h, err)
 	h.Cleanup(conn.Close)
 	s := &socket{holder: h, conn: conn}

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
-	"strings"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/tools/internal/huddleclient"
 )
@@ -50,12 +48,10 @@ func (h *holder) joinHuddle() *huddleclient.Conn {
 	address := [4]byte{10}
 	rand.Read(address[1:]) // see holder.send
 	cfg := huddleclient.Config{
-		Relay:   client.Config{URL: "ws" + strings.TrimPrefix(h.cfg.URL, "http"), Addr: h.cfg.Addr},
+		Relay: h.socketConfig(),
 		Channel: h.huddle.id, Parent: sceneChannel, Version: 3,
 		Header: http.Header{"X-Forwarded-For": {netip.AddrFrom4(address).String()}},
 	}
-	cfg.Relay.Key = h.cfg.Key
-	cfg.Relay.AuthTags = h.cfg.AuthTags
 	proof := []byte("null")
 	if h.kind.isToken() {
 		cfg.Header.Set("Authorization", "Bearer "+h.cfg.Token)

@@ -43,6 +43,12 @@ var matrixExemptions = map[string][]string{
 	},
 	"only an owner can use it, which TestSignIn checks": {"PUT /api/sign-in/provider", "DELETE /api/sign-in/provider"},
 
+	"a member must approve the login, which TestSessions checks": {"POST /oauth/device", "POST /oauth/token"},
+	"only a session can use it, on itself or its own key, which TestSessions checks": {
+		"DELETE /api/session", "POST /api/key/attest", "POST /api/key/encrypt", "POST /api/key/decrypt",
+		"POST /api/key/export",
+	},
+
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
 	"the link's token is the credential":          {"GET /unsubscribe/{token}", "POST /unsubscribe/{token}"},
@@ -178,7 +184,7 @@ var socketWriteRows = []row{
 	{
 		name: "react", covers: []string{"EVENT"}, needs: writeData,
 		prepare: onSocket(func(s *socket) bool {
-			return s.publish(nostr.KindReaction, s.inChannel(), eTag(s.message), nostrtest.Content("+"))
+			return s.publish(nostr.KindReaction, s.inChannel(), eTag(s.message), nostrtest.Content(string(s.kind)))
 		}),
 	},
 	{

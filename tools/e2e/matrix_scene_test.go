@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/gitrepo"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/blossom"
@@ -34,6 +35,10 @@ const (
 // be called from the test's goroutine.
 type scene struct {
 	*testing.T
+	// withSession adds a holder that has session.
+	withSession bool
+	session     api.Token
+
 	c *e2e.Cluster
 
 	// host is the community with the data. The person is an admin of home, and sends requests to

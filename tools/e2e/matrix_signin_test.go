@@ -1,17 +1,25 @@
 package e2e_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 )
 
 var signInRows = []row{
+	routeRow(api.StartSession.Pattern, "", `{"name":"matrix"}`, holdKey, ""),
+	routeRow(api.RevokeTokens.Pattern, "?issuer="+nostrtest.PubKey("nobody").String(), "", moderate, ""),
+	loginRow(api.GetLogin.Route, ""),
+	loginRow(api.ApproveLogin.Route, "{}"),
+	loginRow(api.DenyLogin.Route, ""),
 	routeRow("GET "+api.ListPeople.Path(), "", "", moderate, ""),
 	{
 		name: "read the sign-in settings", covers: []string{"GET " + api.GetProvider.Path()}, needs: moderate,
@@ -20,6 +28,28 @@ var signInRows = []row{
 			return ok || strings.Contains(response, "has no company sign-in")
 		},
 	},
+}
+
+// loginRow returns the row for an operation on a device's pending login.
+func loginRow(route *api.Route, body string) row {
+	return row{name: route.Pattern, covers: []string{route.Pattern}, needs: enter, try: func(h *holder) bool {
+		form := http.Header{"Content-Type": {api.AuthorizeDevice.Consumes}}
+		response, ok := h.targetOwner().send(http.MethodPost, api.AuthorizeDevice.Path(), form,
+			"name=matrix&recipient="+h.cfg.PubKey().String())
+		require.True(h, ok, response)
+		var pending api.DeviceAuthorization
+		require.NoError(h, json.Unmarshal([]byte(response), &pending))
+		return h.can(route.Method(), strings.Replace(route.Path(), "{code}", pending.UserCode, 1), body)
+	}}
+}
+
+// revokeSession returns once the gateway has closed the session's sockets. It closes them together, so one
+// more socket shows that.
+func (s *scene) revokeSession() {
+	cfg := client.Config{Key: nostrtest.Key(s.key("person")), Token: s.session.Secret}
+	witness := s.newHolder(browser, s.target, cfg).dial()
+	require.True(s, s.targetOwner().can(http.MethodDelete, "/api/tokens/"+s.session.ID, ""))
+	witness.read(wire.LabelEOSE)
 }
 
 // leasePerson connects a provider, and links the person's key to an account.

@@ -19,7 +19,7 @@ import (
 
 // The access matrix tries every way to read or act (matrixRows) after every way to lack or lose
 // access (matrixColumns). Each column runs in its own community. Its rows are tried by a person, by
-// their agent and by their API tokens. A row must succeed exactly if the holder has all the rights
+// their agent, their session and their API tokens. A row must succeed exactly if the holder has all the rights
 // that it needs, so the columns that remove nothing show that no row passes vacuously.
 //
 // To run one column: go test ./tools/e2e -run 'TestAccessMatrix_Split/banned'
@@ -54,6 +54,8 @@ const (
 	sameCommunity
 	// sameChannel is set if the scene's channel ID still names the channel that has the scene's data.
 	sameChannel
+	// holdKey is set for a holder that signs its requests.
+	holdKey
 	// own is the community's owner role, and operate is the operator's key. No holder has either.
 	own
 	operate
@@ -75,6 +77,8 @@ type row struct {
 	scope string
 	// limitable is set if a token that is limited to the scene's channel can use the row.
 	limitable bool
+	// outlivesSession is set if the row uses something that belongs to the person, whichever session made it.
+	outlivesSession bool
 	// try makes the attempt and reports whether it succeeded. It fails the test on a server error.
 	try func(h *holder) bool
 	// prepare replaces try in a row that needs state from before the loss of access, such as an open
@@ -96,6 +100,10 @@ type column struct {
 	lacks rights
 	// The others are what the person alone, the agent, both tokens and the limited token also lack.
 	ownLacks, agentLacks, tokenLacks, limitedLacks rights
+	// session is set if the column is also tried with a session, which then lacks sessionLacks too. The
+	// others would only repeat the person's checks.
+	session      bool
+	sessionLacks rights
 }
 
 func TestAccessMatrix_AllInOne(t *testing.T) {
@@ -143,6 +151,7 @@ func runColumn(s *scene, col *column) {
 		try  func() bool
 	}
 	var cells []cell
+	s.withSession = col.session
 	for _, h := range s.holders() {
 		for _, r := range matrixRows {
 			if h.kind.isToken() && !slices.ContainsFunc(r.covers, isRoute) {
@@ -177,6 +186,11 @@ func (col *column) allows(kind holderKind, r *row) bool {
 		lacks |= col.ownLacks
 	case agent:
 		lacks |= col.agentLacks | moderate | subscribe
+	case browser:
+		lacks |= col.ownLacks | holdKey
+		if !r.outlivesSession {
+			lacks |= col.sessionLacks
+		}
 	case fullToken:
 		lacks |= col.tokenLacks
 	case limitedToken:

@@ -35,14 +35,15 @@ var webhookRows = []row{
 	},
 	{
 		name: "post through an own webhook", covers: []string{"POST /webhooks/{id}", "POST /webhooks/{id}/{secret}"},
-		needs: post | manageChannel | ownWorkflows,
+		needs: post | manageChannel | ownWorkflows, outlivesSession: true,
 		prepare: func(h *holder) func() bool {
 			created := h.createWebhook()
 			path := "/webhooks/" + created.ID.String()
 			return func() bool {
 				bearer := http.Header{"Authorization": {"Bearer " + created.Secret}}
-				_, inHeader := h.send(http.MethodPost, path, bearer, `{"text":"a"}`)
-				_, inPath := h.send(http.MethodPost, path+"/"+created.Secret, http.Header{}, `{"text":"b"}`)
+				sender := h.newHolder(person, h.target, client.Config{})
+				_, inHeader := sender.send(http.MethodPost, path, bearer, `{"text":"a"}`)
+				_, inPath := sender.send(http.MethodPost, path+"/"+created.Secret, http.Header{}, `{"text":"b"}`)
 				require.Equal(h, inHeader, inPath, h.lastResponse)
 				return inPath
 			}

@@ -42,7 +42,7 @@ func keepsOneKeyPerAccount(co *company) {
 
 func linksSelfHeldKeys(co *company) {
 	own, escrowed := co.key("own"), co.signIn("bob")
-	require.Empty(co, co.mustLink(own, "ada").Key)
+	require.False(co, co.mustLink(own, "ada").Escrowed)
 	require.NoError(co, co.enter(own))
 	for _, tt := range []struct {
 		key           *nostr.SecretKey

@@ -3,7 +3,6 @@ package e2e_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"net/url"
 	"strings"
 	"time"
 
@@ -99,13 +98,8 @@ func redirectsOnlyToClients(co *company) {
 		defer resp.Body.Close()
 		return resp.Header.Get("Location")
 	}
-	host := "&host=" + co.host
-	require.Equal(co, "../../#/sign-in?code=c"+host+"&state=0.s",
-		location("code=c&state=0.s&redirect_uri=https://evil.example&host=evil.example"))
-	require.Equal(co, "http://127.0.0.1:8000/?code=c"+host+"&state=8000.s", location("code=c&state=8000.s"))
-	for _, state := range []string{"", "80@evil.example", "//evil.example", "https://evil.example", "65536.s", "-1.s"} {
-		require.Empty(co, location("code=c&state="+url.QueryEscape(state)), state)
-	}
+	require.Equal(co, "../../#/sign-in?code=c&state=8000.s",
+		location("code=c&state=8000.s&redirect_uri=https://evil.example&host=evil.example"))
 	redirected := map[string]string{"redirect_uri": "//evil.example"}
 	err := co.call(co.owner, http.MethodPost, api.StartSignIn.Path(), redirected, nil)
 	require.ErrorContains(co, err, "unknown field")

@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
+	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/services/apiary"
@@ -85,13 +86,29 @@ func (co *company) finish(key *nostr.SecretKey, request api.SignInFinish) (resul
 	return result, err
 }
 
-func (co *company) trySignIn(subject string) (*nostr.SecretKey, error) {
+// trySession signs in as the web app does.
+func (co *company) trySession(subject string) (api.SignInFinished, error) {
 	once := nostrtest.Key(uuid.NewString())
-	result, err := co.finish(once, co.begin(once, false, subject))
+	return co.finish(once, co.begin(once, false, subject))
+}
+
+// trySignIn signs in and exports the key, which is the most that a client can hold.
+func (co *company) trySignIn(subject string) (*nostr.SecretKey, error) {
+	result, err := co.trySession(subject)
 	if err != nil {
 		return nil, err
 	}
-	text, err := nip44.Decrypt(once, result.PubKey, result.Key)
+	co.count(`UPDATE ingest.communities SET key_export = true WHERE id = @community AND NOT key_export`)
+	return co.export(co.with(result.PubKey, result.Session))
+}
+
+func (co *company) export(session *sdk.Client) (*nostr.SecretKey, error) {
+	once := nostrtest.Key(uuid.NewString())
+	sealed, err := api.ExportKey.Call(co.Context(), session, api.KeyRequest{Recipient: once.PubKey()})
+	if err != nil {
+		return nil, err
+	}
+	text, err := nip44.Decrypt(once, session.PubKey(), sealed.Text)
 	require.NoError(co, err)
 	return nostr.ParseSecretKey(text)
 }

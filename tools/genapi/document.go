@@ -131,6 +131,9 @@ func security(route *api.Route) []map[string][]string {
 	default:
 		list = append(list, map[string][]string{"nip98": {}})
 	}
+	if route.AcceptsSessions() {
+		list = append(list, map[string][]string{"apiToken": {api.ScopeAccount}})
+	}
 	for _, scope := range route.Scopes {
 		list = append(list, map[string][]string{"apiToken": {scope}})
 	}

@@ -36,6 +36,16 @@ const (
 	Timeout Code = "timeout"
 )
 
+// Codes for sessions.
+const (
+	// CredentialEnded (401) means that the session or API token is unknown, has expired or was revoked.
+	CredentialEnded Code = "credential_ended"
+	// KeyNotHeld (403) means that the relay cannot sign for the caller, because it does not hold the key.
+	KeyNotHeld Code = "key_not_held"
+	// RecentSignInRequired (403) means that the session is too old for the operation. Sign in again.
+	RecentSignInRequired Code = "recent_sign_in_required"
+)
+
 // Codes for the form of a request.
 const (
 	// UnknownParameter (400) means that the operation has no such query parameter or body field.

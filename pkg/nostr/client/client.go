@@ -34,7 +34,7 @@ type Client struct {
 	lastSubID int
 }
 
-// Connect dials the relay. If cfg.Key is set and the relay opens with a NIP-42 challenge, Connect
+// Connect dials the relay. If cfg has a user and the relay opens with a NIP-42 challenge, Connect
 // also authenticates; a rejection wraps ErrAuth. ctx does not limit the Client's lifetime, so the
 // caller must call Close or Shutdown.
 func Connect(ctx context.Context, cfg Config) (*Client, error) {
@@ -43,7 +43,7 @@ func Connect(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := New(ctx, conn)
-	if cfg.Key != nil {
+	if !cfg.PubKey().IsZero() {
 		if err := c.login(ctx); err != nil {
 			c.Close()
 			return nil, err

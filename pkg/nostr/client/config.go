@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 )
@@ -37,9 +38,11 @@ type Config struct {
 
 	// Key signs authentication events. A client without a key is anonymous.
 	Key *nostr.SecretKey
-	// Token is an API token that authenticates HTTP requests in place of Key. WebSocket connections do
-	// not use it.
+	// Token is an API token or a session's secret. It authenticates HTTP requests in place of Key.
 	Token string
+	// Issuer is the key that Token acts for. If it is set and Key is not, a session also authenticates
+	// WebSocket connections, and events are sent unsigned for the relay to sign with the key that it holds.
+	Issuer nostr.PubKey
 	// AuthTags are added to every authentication event. An agent puts its NIP-OA attestation here.
 	AuthTags nostr.Tags
 
@@ -70,6 +73,27 @@ func (c Config) transport() *http.Transport {
 	return t
 }
 
+// PubKey returns the user's public key, or the zero key for an anonymous client.
+func (c Config) PubKey() nostr.PubKey {
+	if c.Key == nil {
+		return c.Issuer
+	}
+	return c.Key.PubKey()
+}
+
+// Sign sets the event's author and ID, and its signature unless that is left to the relay.
+func (c Config) Sign(event *nostr.Event) error {
+	if c.Key != nil {
+		return event.Sign(c.Key)
+	}
+	if c.Issuer.IsZero() {
+		return errors.New("sign event: Config.Key is not set")
+	}
+	event.PubKey = c.Issuer
+	event.ID = event.ComputeID()
+	return nil
+}
+
 // signAuth signs a NIP-42, NIP-98 or BUD-11 authentication event.
 func (c Config) signAuth(kind nostr.Kind, content string, tags nostr.Tags) (*nostr.Event, error) {
 	if c.Key == nil {
@@ -82,9 +106,15 @@ func (c Config) signAuth(kind nostr.Kind, content string, tags nostr.Tags) (*nos
 	return event, nil
 }
 
-// AuthEvent returns the signed NIP-42 response to a challenge.
+// AuthEvent returns the NIP-42 response to a challenge. It has a signature, or else the session.
 func (c Config) AuthEvent(challenge string) (*nostr.Event, error) {
-	return c.signAuth(nostr.KindAuth, "", nostr.Tags{{"relay", c.URL}, {"challenge", challenge}})
+	if c.Key != nil || c.Issuer.IsZero() {
+		return c.signAuth(nostr.KindAuth, "", nostr.Tags{{"relay", c.URL}, {"challenge", challenge}})
+	}
+	event := &nostr.Event{
+		Kind: nostr.KindAuth, CreatedAt: time.Now().Unix(), Tags: nostr.Tags{{api.CredentialTag, c.Token}},
+	}
+	return event, c.Sign(event)
 }
 
 // Event is a verified event received from the relay.

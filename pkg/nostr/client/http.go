@@ -57,6 +57,9 @@ func NewHTTP(cfg Config) *HTTPClient {
 // Close closes idle connections.
 func (c *HTTPClient) Close() { c.http.CloseIdleConnections() }
 
+// Unauthenticated returns the underlying client, for a library that makes its own requests to the relay.
+func (c *HTTPClient) Unauthenticated() *http.Client { return c.http }
+
 // URL returns the absolute URL for path, which starts with a slash and may include a query.
 func (c *HTTPClient) URL(path string) string { return strings.TrimSuffix(c.cfg.URL, "/") + path }
 

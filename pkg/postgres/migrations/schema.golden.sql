@@ -1002,6 +1002,8 @@ CREATE TABLE ingest.communities (
     min_retention_days integer DEFAULT 30 NOT NULL,
     max_retention_days integer DEFAULT 0 NOT NULL,
     last_listed bytea,
+    session_days integer DEFAULT 30 NOT NULL,
+    key_export boolean DEFAULT false NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -1196,6 +1198,10 @@ CREATE TABLE ingest.api_tokens (
     expires_at timestamp with time zone NOT NULL,
     last_used_at timestamp with time zone,
     channel_ids bigint[] NOT NULL,
+    parent text,
+    sid text,
+    agents bytea[] DEFAULT '{}'::bytea[] NOT NULL,
+    signed_in boolean DEFAULT false NOT NULL,
     CONSTRAINT api_tokens_issuer_check CHECK ((octet_length(issuer) = 32)),
     CONSTRAINT api_tokens_secret_hash_check CHECK ((octet_length(secret_hash) = 32))
 );
@@ -1402,6 +1408,19 @@ CREATE TABLE ingest.deleted_channels (
     community_id bigint NOT NULL,
     channel_id bigint NOT NULL,
     deleted_at timestamp with time zone DEFAULT now() NOT NULL
+);
+
+CREATE TABLE ingest.device_logins (
+    community_id bigint NOT NULL,
+    user_code text NOT NULL,
+    device_hash bytea NOT NULL,
+    name text NOT NULL,
+    network text NOT NULL,
+    recipient bytea NOT NULL,
+    expires_at timestamp with time zone NOT NULL,
+    approver bytea,
+    parent text,
+    sealed_key text DEFAULT ''::text NOT NULL
 );
 
 CREATE TABLE ingest.leases (
@@ -2106,7 +2125,8 @@ CREATE TABLE workflow.devices (
     auth text NOT NULL,
     failures integer DEFAULT 0 NOT NULL,
     retry_at timestamp with time zone,
-    created_at timestamp with time zone DEFAULT now() NOT NULL
+    created_at timestamp with time zone DEFAULT now() NOT NULL,
+    session text
 );
 
 CREATE TABLE workflow.digest_items (
@@ -2456,6 +2476,12 @@ CREATE TABLE workflow.secrets (
     updated_at timestamp with time zone DEFAULT now() NOT NULL
 );
 
+CREATE VIEW workflow.sessions AS
+ SELECT api_tokens.community_id,
+    api_tokens.id
+   FROM ingest.api_tokens
+  WHERE (api_tokens.signed_in AND (api_tokens.expires_at > now()));
+
 CREATE TABLE workflow.skips (
     definition uuid NOT NULL,
     reason text NOT NULL,
@@ -2612,6 +2638,9 @@ ALTER TABLE ONLY ingest.decided_reports
 
 ALTER TABLE ONLY ingest.deleted_channels
     ADD CONSTRAINT deleted_channels_pkey PRIMARY KEY (community_id, channel_id);
+
+ALTER TABLE ONLY ingest.device_logins
+    ADD CONSTRAINT device_logins_pkey PRIMARY KEY (community_id, user_code);
 
 ALTER TABLE ONLY ingest.events
     ADD CONSTRAINT events_pkey PRIMARY KEY (community_id, seq);
@@ -2825,6 +2854,8 @@ CREATE INDEX api_tokens_expiry ON ingest.api_tokens USING btree (expires_at);
 
 CREATE INDEX api_tokens_issuer ON ingest.api_tokens USING btree (community_id, issuer);
 
+CREATE INDEX api_tokens_sid ON ingest.api_tokens USING btree (sid, community_id) WHERE (sid IS NOT NULL);
+
 CREATE INDEX archived_identities_email ON ingest.archived_identities USING btree (email_hash) WHERE (email_hash IS NOT NULL);
 
 CREATE INDEX attachments_edited ON ingest.attachments USING btree (edited_id) WHERE (edited_id IS NOT NULL);
@@ -2866,6 +2897,8 @@ CREATE INDEX community_members_order ON ingest.community_members USING btree (((
 CREATE INDEX community_members_owner ON ingest.community_members USING btree (pubkey) WHERE (role = 'owner'::text);
 
 CREATE INDEX deleted_channels_time ON ingest.deleted_channels USING btree (deleted_at);
+
+CREATE INDEX device_logins_expiry ON ingest.device_logins USING btree (expires_at);
 
 CREATE INDEX event_tags_action ON ingest.event_tags USING btree (key, ord) WHERE (kind = ANY (ARRAY[40007, 46010]));
 
@@ -3150,6 +3183,9 @@ ALTER TABLE ONLY ingest.decided_reports
 
 ALTER TABLE ONLY ingest.deleted_channels
     ADD CONSTRAINT deleted_channels_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.device_logins
+    ADD CONSTRAINT device_logins_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.group_channels
     ADD CONSTRAINT group_channels_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
@@ -3527,6 +3563,8 @@ GRANT SELECT ON TABLE ingest.decided_reports TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.deleted_channels TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.device_logins TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.leases TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.leases TO apiary_search;
 
@@ -3715,6 +3753,8 @@ GRANT USAGE ON SEQUENCE workflow.river_notification_id_seq TO apiary_workflow;
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.river_queue TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.secrets TO apiary_workflow;
+
+GRANT SELECT ON TABLE workflow.sessions TO apiary_workflow;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE workflow.skips TO apiary_workflow;
 

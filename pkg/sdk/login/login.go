@@ -1,136 +1,73 @@
-// Package login signs a native client in through a community's company sign-in, with a browser and a
-// loopback listener (RFC 8252).
+// Package login signs a program in as the person who approves it in a browser, which can be on any
+// machine (RFC 8628).
 package login
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
 	"net/url"
-	"strconv"
-	"time"
+
+	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
-	"github.com/apiary-relay/apiary/pkg/sdk"
-	"github.com/apiary-relay/apiary/pkg/tenant"
 )
 
-// Result is a completed sign-in.
-type Result struct {
-	api.SignInFinished
-	// SecretKey is the person's key.
-	SecretKey *nostr.SecretKey
-}
-
-// Run signs in, and waits until the person has finished or ctx is done. It links cfg.Key to the account,
-// or gets the key from escrow if cfg.Key is nil. open must show the provider's page in a browser on this
-// machine.
-func Run(ctx context.Context, cfg sdk.Config, open func(page string)) (result Result, err error) {
-	link := cfg.Key != nil
-	if !link {
-		if cfg.Key, err = nostr.GenerateSecretKey(); err != nil {
-			return result, err
-		}
-	}
-	relayURL, err := url.Parse(cfg.URL)
+// Run asks for approval, and waits until the person has decided or ctx is done. name identifies the device.
+// show must tell the person to open page and type code. Run returns cfg with Token and Issuer set, and with
+// Key if the person's browser holds it.
+func Run(ctx context.Context, cfg client.Config, name string, show func(page, code string)) (client.Config, error) {
+	once, err := nostr.GenerateSecretKey()
 	if err != nil {
-		return result, err
+		return cfg, err
 	}
-	host, err := tenant.NormalizeHost(relayURL.Host)
-	if err != nil {
-		return result, err
-	}
-	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return result, fmt.Errorf("listen for the browser: %w", err)
-	}
-	defer listener.Close()
-	relay := sdk.New(cfg)
+	relay := client.NewHTTP(cfg)
 	defer relay.Close()
-	start := api.SignInStart{Link: link, Port: uint16(listener.Addr().(*net.TCPAddr).Port)}
-	started, err := api.StartSignIn.Call(ctx, relay, start)
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, relay.Unauthenticated())
+	oauth := oauth2.Config{ClientID: "apiary", Endpoint: oauth2.Endpoint{
+		DeviceAuthURL: relay.URL(api.AuthorizeDevice.Path()), TokenURL: relay.URL(api.OAuthToken.Path()),
+		AuthStyle: oauth2.AuthStyleInParams,
+	}}
+	request, err := oauth.DeviceAuth(ctx,
+		oauth2.SetAuthURLParam("name", name), oauth2.SetAuthURLParam("recipient", once.PubKey().String()))
 	if err != nil {
-		return result, err
+		return cfg, explain(err)
 	}
-	if page, err := url.Parse(started.URL); err != nil || page.Scheme != "https" && page.Scheme != "http" {
-		return result, errors.New("the relay sent an invalid sign-in page")
-	}
-	answer, err := receive(ctx, listener, host, started.State, func() { open(started.URL) })
+	// The relay's own idea of its URL is not used, so that it cannot have the browser open anything else.
+	page, err := url.Parse(request.VerificationURI)
 	if err != nil {
-		return result, err
+		return cfg, errors.New("the relay sent an invalid page")
 	}
-	if answer.Get("code") == "" {
-		return result, fmt.Errorf("the provider refused the sign-in: %q", answer.Get("error"))
-	}
-	finish := api.SignInFinish{Code: answer.Get("code"), State: started.State}
-	if result.SignInFinished, err = api.FinishSignIn.Call(ctx, relay, finish); err != nil {
-		return result, err
-	}
-	result.SecretKey = cfg.Key
-	if link {
-		return result, nil
-	}
-	text, err := nip44.Decrypt(cfg.Key, result.PubKey, result.Key)
+	show(relay.URL("/#"+page.EscapedFragment()), request.UserCode)
+	token, err := oauth.DeviceAccessToken(ctx, request)
 	if err != nil {
-		return result, fmt.Errorf("decrypt key: %w", err)
+		return cfg, explain(err)
 	}
-	result.SecretKey, err = nostr.ParseSecretKey(text)
-	return result, err
+	cfg.Token = token.AccessToken
+	issuer, _ := token.Extra("pubkey").(string)
+	if cfg.Issuer, err = nostr.ParsePubKey(issuer); err != nil {
+		return cfg, fmt.Errorf("read the relay's response: %w", err)
+	}
+	sealed, _ := token.Extra("key").(string)
+	if sealed == "" {
+		return cfg, nil
+	}
+	text, err := nip44.Decrypt(once, cfg.Issuer, sealed)
+	if err != nil {
+		return cfg, fmt.Errorf("decrypt key: %w", err)
+	}
+	cfg.Key, err = nostr.ParseSecretKey(text)
+	return cfg, err
 }
 
-// receive calls open, and returns the parameters with which the browser comes back. They must name host,
-// or a malicious relay could pass off another relay's sign-in as its own and be sent the code.
-func receive(ctx context.Context, listener net.Listener, host, state string, open func()) (url.Values, error) {
-	answers := make(chan url.Values, 1)
-	server := &http.Server{
-		ReadHeaderTimeout: 10 * time.Second,
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			answer := r.URL.Query()
-			if answer.Get("state") != state || answer.Get("host") != host {
-				http.Error(w, "This page belongs to another sign-in.", http.StatusBadRequest)
-				return
-			}
-			const page = "You can close this page and return to your terminal."
-			w.Header().Set("Content-Length", strconv.Itoa(len(page)))
-			fmt.Fprint(w, page)
-			_ = http.NewResponseController(w).Flush() // the server is about to close
-			select {
-			case answers <- answer:
-			default:
-			}
-		}),
+// explain reduces an OAuth error to its message.
+func explain(err error) error {
+	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok && e.ErrorCode != "" {
+		return errors.New(cmp.Or(e.ErrorDescription, e.ErrorCode))
 	}
-	defer func() { _ = server.Close() }()
-	go func() { _ = server.Serve(listener) }()
-	open()
-	select {
-	case answer := <-answers:
-		return answer, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for the browser: %w", ctx.Err())
-	}
-}
-
-// FillProfile publishes the name and picture from the provider, unless the person has a profile. relay
-// must use the person's key.
-func (r Result) FillProfile(ctx context.Context, relay *sdk.Client) error {
-	names, err := relay.Names(ctx, r.PubKey)
-	if err != nil || names[r.PubKey] != "" || r.Name == "" {
-		return err
-	}
-	update := sdk.ProfileUpdate{Name: &r.Name}
-	if len(r.Picture) > 0 {
-		// The name is worth having even if the relay refuses the picture.
-		file, err := relay.Upload(ctx, bytes.NewReader(r.Picture), int64(len(r.Picture)), sdk.UploadOptions{})
-		if err == nil {
-			update.Picture = &file.URL
-		}
-	}
-	_, err = relay.UpdateProfile(ctx, update)
 	return err
 }

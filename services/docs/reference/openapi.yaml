@@ -21,7 +21,7 @@ paths:
       tags: [moderation]
       summary: Calls a method of the relay management API (NIP-86)
       description: 'Only supportedmethods is open to all members. Caller: moderator. Maximum body: 32 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/nostr+json+rpc: {schema: {$ref: '#/components/schemas/ManagementCall'}}
@@ -112,7 +112,7 @@ paths:
       tags: [group]
       summary: Lists the community's groups, or a guest's own
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: channel
           in: query
@@ -128,7 +128,7 @@ paths:
       tags: [group]
       summary: Creates a group
       description: 'Only an owner can create one that has a claim. Caller: moderator. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/GroupRequest'}}
@@ -145,7 +145,7 @@ paths:
       tags: [group]
       summary: Deletes a group and the channel memberships that it gave
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -157,7 +157,7 @@ paths:
       tags: [group]
       summary: Returns a group with its members and channels
       description: 'Guests cannot call it. Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -170,7 +170,7 @@ paths:
       tags: [group]
       summary: Renames a group or changes up to 100 of its members
       description: 'Caller: moderator. Maximum body: 16 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: handle, in: path, required: true, schema: {type: string}}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/GroupUpdate'}}}
@@ -186,7 +186,7 @@ paths:
       tags: [group]
       summary: Removes the members who were in a channel only through a group
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - {name: handle, in: path, required: true, schema: {type: string}}
         - {name: channel, in: path, required: true, schema: {type: string}}
@@ -200,7 +200,7 @@ paths:
       tags: [group]
       summary: Adds a group's present and future members to a channel that the caller administers
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - {name: handle, in: path, required: true, schema: {type: string}}
         - {name: channel, in: path, required: true, schema: {type: string}}
@@ -215,7 +215,7 @@ paths:
       tags: [readstate]
       summary: Returns a page of a timeline in arrival order
       description: 'Caller: member. Maximum body: 4 KiB.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/HistoryRequest'}}
@@ -231,7 +231,7 @@ paths:
       tags: [events]
       summary: Returns the readable events whose IDs have a prefix
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: prefix
           in: path
@@ -249,7 +249,7 @@ paths:
       tags: [invite]
       summary: Lists the invites that can still be claimed, latest expiry first
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/InviteList'}}}
@@ -260,7 +260,7 @@ paths:
       tags: [invite]
       summary: Creates an invite code
       description: 'Caller: moderator. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/InviteRequest'}}
@@ -293,7 +293,7 @@ paths:
       tags: [invite]
       summary: Makes the signing key a member
       description: 'Caller: any key. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Claim'}}}
         required: true
@@ -308,7 +308,7 @@ paths:
       tags: [invite]
       summary: Makes an invite unusable
       description: 'People who already claimed it remain members. Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -348,13 +348,115 @@ paths:
       responses:
         "200": {content: {text/html: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
+  /api/key/attest:
+    post:
+      operationId: AttestAgent
+      tags: [session]
+      summary: Signs an attestation (NIP-OA)
+      description: 'Revoking the session revokes the agent. Caller: member. Maximum body: 4 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/AttestRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Attested'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/key/decrypt:
+    post:
+      operationId: DecryptForSelf
+      tags: [session]
+      summary: Is the inverse of EncryptForSelf
+      description: 'Caller: member. Maximum body: 128 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Text'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Text'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/key/encrypt:
+    post:
+      operationId: EncryptForSelf
+      tags: [session]
+      summary: Encrypts text from the caller to the caller (NIP-44)
+      description: 'Caller: member. Maximum body: 128 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/Text'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Text'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/key/export:
+    post:
+      operationId: ExportKey
+      tags: [session]
+      summary: Returns the secret key, for use in another Nostr client
+      description: 'It requires the setting key_export, and a session from a company sign-in in the last ten minutes. It is audited. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/KeyRequest'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Text'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/logins/{code}:
+    delete:
+      operationId: DenyLogin
+      tags: [session]
+      summary: Ends a login that waits for approval
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: code, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    get:
+      operationId: GetLogin
+      tags: [session]
+      summary: Describes a login that waits for approval
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: code, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Login'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    put:
+      operationId: ApproveLogin
+      tags: [session]
+      summary: Lets the device act as the caller
+      description: 'Its session ends no later than the caller''s, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters: [{name: code, in: path, required: true, schema: {type: string}}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/LoginApproval'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/media/blocked/{blob}:
     delete:
       operationId: UnblockBlob
       tags: [media]
       summary: Allows a blocked file to be uploaded again
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: blob
           in: path
@@ -371,7 +473,7 @@ paths:
       tags: [media]
       summary: Deletes a file and rejects further uploads of it
       description: 'The file need not exist. Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: blob
           in: path
@@ -389,7 +491,7 @@ paths:
       tags: [media]
       summary: Returns the storage that the community and its 100 largest users use
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Usage'}}}
@@ -430,7 +532,7 @@ paths:
       tags: [notification]
       summary: Returns the caller's preferences, devices and email address
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content:
@@ -443,7 +545,7 @@ paths:
       tags: [notification]
       summary: Holds back push and email for 90 seconds, or stops doing so
       description: 'Caller: member. Maximum body: 1 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Activity'}}}
         required: true
@@ -458,7 +560,7 @@ paths:
       tags: [notification]
       summary: Registers a Web Push subscription that was created for the account's push key
       description: 'Caller: member. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/PushSubscription'}}
@@ -475,7 +577,7 @@ paths:
       tags: [notification]
       summary: Stops push notifications to a device
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -489,7 +591,7 @@ paths:
       tags: [notification]
       summary: Deletes the verified and pending addresses
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content:
@@ -501,7 +603,7 @@ paths:
       tags: [notification]
       summary: Asks for digests at an address
       description: 'Unless that is already verified, the relay mails it a code. Caller: member. Maximum body: 1 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/EmailRequest'}}
@@ -518,7 +620,7 @@ paths:
       tags: [notification]
       summary: Confirms the pending address
       description: 'A code allows five attempts within an hour. Caller: member. Maximum body: 1 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/EmailVerification'}}
@@ -535,7 +637,7 @@ paths:
       tags: [notification]
       summary: Changes the fields and channels that the body names
       description: 'Caller: member. Maximum body: 128 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/PreferencesChange'}}
@@ -552,7 +654,7 @@ paths:
       tags: [readstate]
       summary: Moves read positions, and returns what remains unread in their channels
       description: 'It skips marks that refer to anything missing or hidden. An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.'
-      security: [{nip98: []}, {apiToken: ['messages:write']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/ReadUpdate'}}}
         required: true
@@ -568,11 +670,38 @@ paths:
       tags: [group]
       summary: Reports how many provisioned users match a signed-in person
       description: 'Caller: owner.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content:
             application/json: {schema: {$ref: '#/components/schemas/Provisioning'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/session:
+    delete:
+      operationId: EndSession
+      tags: [session]
+      summary: Signs the calling session out
+      description: 'Unlike RevokeToken, it keeps the API tokens, agents and sessions that this one made. Caller: any key.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+    post:
+      operationId: StartSession
+      tags: [session]
+      summary: Exchanges one signature for a session
+      description: 'A session cannot start another. Caller: member. Maximum body: 1 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SessionRequest'}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Token'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/settings:
@@ -581,7 +710,7 @@ paths:
       tags: [settings]
       summary: Returns the settings that the caller may see
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content:
@@ -593,7 +722,7 @@ paths:
       tags: [settings]
       summary: Changes the settings in the body, and keeps the others
       description: 'If the caller may not change one of them, it changes none. Caller: moderator. Maximum body: 128 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Settings'}}}
         required: true
@@ -619,7 +748,7 @@ paths:
     get:
       operationId: SignInCallback
       tags: [signin]
-      summary: Redirects the browser to the web app or to a native client's loopback port
+      summary: Redirects the browser to the web app
       description: 'Register it with the provider. Caller: anyone.'
       security: []
       responses:
@@ -631,7 +760,7 @@ paths:
       tags: [signin]
       summary: Redeems the provider's code
       description: 'Caller: any key. Maximum body: 16 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/SignInFinish'}}
@@ -661,7 +790,7 @@ paths:
       tags: [signin]
       summary: Lists a page of the people who have signed in
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: after
           in: query
@@ -678,7 +807,7 @@ paths:
       tags: [signin]
       summary: Disconnects the provider
       description: 'Caller: owner.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
@@ -689,7 +818,7 @@ paths:
       tags: [signin]
       summary: Returns the provider's settings
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Provider'}}}
@@ -700,7 +829,7 @@ paths:
       tags: [signin]
       summary: Connects a provider or replaces its settings
       description: 'Caller: owner. Maximum body: 64 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Provider'}}}
         required: true
@@ -715,7 +844,7 @@ paths:
       tags: [signin]
       summary: Returns the provider's page
       description: 'Caller: any key. Maximum body: 16 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/SignInStart'}}}
         required: true
@@ -726,12 +855,28 @@ paths:
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/tokens:
+    delete:
+      operationId: RevokeTokens
+      tags: [token]
+      summary: Is like RevokeToken for all of a user's credentials, except the caller's own session
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: issuer
+          in: query
+          description: issuer defaults to the caller. Only owners and admins may name another user, and they do not see the tokens' channels.
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
     get:
       operationId: ListTokens
       tags: [token]
-      summary: Lists a user's unexpired tokens, oldest first
+      summary: Lists a user's unexpired API tokens and sessions, oldest first
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: issuer
           in: query
@@ -747,7 +892,7 @@ paths:
       tags: [token]
       summary: Creates an API token
       description: 'The secret in the response cannot be retrieved later. Caller: member. Maximum body: 8 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/TokenRequest'}}
@@ -761,9 +906,9 @@ paths:
     delete:
       operationId: RevokeToken
       tags: [token]
-      summary: Revokes a token immediately
+      summary: Revokes a credential immediately, with the credentials, push devices and agents that it made
       description: 'The caller must be its issuer, an owner or an admin. Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -776,7 +921,7 @@ paths:
       tags: [readstate]
       summary: Summarizes what the caller has not read
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: channel
           in: query
@@ -819,7 +964,7 @@ paths:
       tags: [webhook]
       summary: Lists a channel's webhooks for its admins, and for the community's
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: channel, in: query, schema: {type: string}}]
       responses:
         "200":
@@ -831,7 +976,7 @@ paths:
       tags: [webhook]
       summary: Creates a URL that posts to a channel that the caller administers
       description: 'Caller: member. Maximum body: 4 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/WebhookRequest'}}
@@ -847,7 +992,7 @@ paths:
       tags: [webhook]
       summary: Deletes a webhook immediately and keeps its messages
       description: 'It has ListWebhooks'' callers. Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -875,7 +1020,7 @@ paths:
       tags: [audit]
       summary: Returns the latest signed checkpoint
       description: 'Caller: member. Also served on the operator hosts.'
-      security: [{nip98: []}, {apiToken: ['audit:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['audit:read']}]
       responses:
         "200":
           content:
@@ -888,7 +1033,7 @@ paths:
       tags: [audit]
       summary: Lists a page of entries
       description: 'Caller: moderator. Also served on the operator hosts.'
-      security: [{nip98: []}, {apiToken: ['audit:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['audit:read']}]
       parameters:
         - name: from
           in: query
@@ -934,7 +1079,7 @@ paths:
       tags: [audit]
       summary: Proves that an entry is in the log, or that the log has only grown (RFC 6962)
       description: 'Caller: member. Also served on the operator hosts.'
-      security: [{nip98: []}, {apiToken: ['audit:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['audit:read']}]
       parameters:
         - name: size
           in: query
@@ -959,7 +1104,7 @@ paths:
       tags: [events]
       summary: Counts stored events (NIP-45)
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content:
           application/json:
@@ -976,7 +1121,7 @@ paths:
       tags: [events]
       summary: Publishes an event
       description: 'A rejection is an error with the text of the OK message, except that a conflict, such as a repeated reaction, gets status 200. Caller: publisher.'
-      security: [{nip98: []}, {apiToken: ['messages:write']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/Event'}}}
         required: true
@@ -991,7 +1136,11 @@ paths:
       tags: [media]
       summary: Receives a push
       description: 'Caller: Git client.'
-      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      security:
+        - {nip98: []}
+        - {apiToken: [account]}
+        - {apiToken: ['repos:read']}
+        - {apiToken: ['repos:write']}
       parameters:
         - {name: owner, in: path, required: true, schema: {type: string}}
         - {name: repo, in: path, required: true, schema: {type: string}}
@@ -1005,7 +1154,11 @@ paths:
       tags: [media]
       summary: Serves a fetch
       description: 'Caller: Git client.'
-      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      security:
+        - {nip98: []}
+        - {apiToken: [account]}
+        - {apiToken: ['repos:read']}
+        - {apiToken: ['repos:write']}
       parameters:
         - {name: owner, in: path, required: true, schema: {type: string}}
         - {name: repo, in: path, required: true, schema: {type: string}}
@@ -1019,7 +1172,11 @@ paths:
       tags: [media]
       summary: Advertises a repository's references
       description: 'Caller: Git client.'
-      security: [{nip98: []}, {apiToken: ['repos:read']}, {apiToken: ['repos:write']}]
+      security:
+        - {nip98: []}
+        - {apiToken: [account]}
+        - {apiToken: ['repos:read']}
+        - {apiToken: ['repos:write']}
       parameters:
         - {name: owner, in: path, required: true, schema: {type: string}}
         - {name: repo, in: path, required: true, schema: {type: string}}
@@ -1078,7 +1235,7 @@ paths:
       tags: [media]
       summary: Lists the caller's uploads, newest first (BUD-12)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:read']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:read']}]
       parameters:
         - name: cursor
           in: query
@@ -1114,7 +1271,7 @@ paths:
       tags: [media]
       summary: Reports whether an upload of media would be accepted (BUD-05)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       responses:
         "200": {description: OK}
         default: {$ref: '#/components/responses/Error'}
@@ -1123,7 +1280,7 @@ paths:
       tags: [media]
       summary: Stores an image or video without its metadata (BUD-05)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "200":
@@ -1136,7 +1293,7 @@ paths:
       tags: [media]
       summary: Stores media at the path that Buzz's clients use
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "200":
@@ -1149,7 +1306,7 @@ paths:
       tags: [media]
       summary: Returns a file at the path that Buzz's clients use
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:read']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:read']}]
       parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
       responses:
         "200": {content: {'*/*': {}}, description: OK}
@@ -1160,7 +1317,7 @@ paths:
       tags: [media]
       summary: Copies a file from another server (BUD-04)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/MirrorRequest'}}
@@ -1176,7 +1333,7 @@ paths:
       tags: [moderation]
       summary: Lists the moderation log, newest first
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: limit
           in: query
@@ -1195,7 +1352,7 @@ paths:
       tags: [moderation]
       summary: Lists reports (NIP-56), newest first
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: limit
           in: query
@@ -1217,7 +1374,7 @@ paths:
       tags: [moderation]
       summary: Lists the active bans and timeouts, newest first
       description: 'Caller: moderator.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: limit
           in: query
@@ -1228,6 +1385,33 @@ paths:
           content:
             application/json:
               schema: {items: {$ref: '#/components/schemas/Restriction'}, type: array}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /oauth/device:
+    post:
+      operationId: AuthorizeDevice
+      tags: [session]
+      summary: Starts a login
+      description: 'The form has the device''s label in "name", and a one-time public key in "recipient". Caller: anyone. Maximum body: 1 KiB.'
+      security: []
+      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/DeviceAuthorization'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /oauth/token:
+    post:
+      operationId: OAuthToken
+      tags: [session]
+      summary: Redeems a device code, once
+      description: 'Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 1 KiB.'
+      security: []
+      requestBody: {content: {application/x-www-form-urlencoded: {}}, required: true}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/OAuthGrant'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities:
@@ -1649,7 +1833,7 @@ paths:
       tags: [events]
       summary: Returns stored events
       description: 'Plain filters run together, as in a REQ. The results of each filter with extensions follow, in order. Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content:
           application/json:
@@ -1682,7 +1866,7 @@ paths:
       tags: [group]
       summary: Deletes a user or group
       description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [scim]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
       parameters: [{name: path, in: path, required: true, schema: {type: string}}]
       responses:
         "200": {content: {application/scim+json: {}}, description: OK}
@@ -1692,7 +1876,7 @@ paths:
       tags: [group]
       summary: Reads users, groups or the service's description
       description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [scim]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
       parameters: [{name: path, in: path, required: true, schema: {type: string}}]
       responses:
         "200": {content: {application/scim+json: {}}, description: OK}
@@ -1702,7 +1886,7 @@ paths:
       tags: [group]
       summary: Changes a user or group
       description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [scim]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
       parameters: [{name: path, in: path, required: true, schema: {type: string}}]
       requestBody: {content: {application/scim+json: {}}, required: true}
       responses:
@@ -1713,7 +1897,7 @@ paths:
       tags: [group]
       summary: Creates a user or group, or searches
       description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [scim]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
       parameters: [{name: path, in: path, required: true, schema: {type: string}}]
       requestBody: {content: {application/scim+json: {}}, required: true}
       responses:
@@ -1724,7 +1908,7 @@ paths:
       tags: [group]
       summary: Replaces a user or group
       description: 'Caller: owner. Maximum body: 1024 KiB.'
-      security: [{nip98: []}, {apiToken: [scim]}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: [scim]}]
       parameters: [{name: path, in: path, required: true, schema: {type: string}}]
       requestBody: {content: {application/scim+json: {}}, required: true}
       responses:
@@ -1736,7 +1920,7 @@ paths:
       tags: [events]
       summary: Returns a page of full-text matches with highlighted snippets
       description: 'Caller: member. Maximum body: 16 KiB.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       requestBody:
         content:
           application/json: {schema: {$ref: '#/components/schemas/SearchRequest'}}
@@ -1793,7 +1977,7 @@ paths:
       tags: [media]
       summary: Reports whether an upload would be accepted (BUD-06)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       responses:
         "200": {description: OK}
         default: {$ref: '#/components/responses/Error'}
@@ -1802,7 +1986,7 @@ paths:
       tags: [media]
       summary: Stores a file unchanged (BUD-02)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       requestBody: {content: {'*/*': {}}, required: true}
       responses:
         "200":
@@ -1841,7 +2025,7 @@ paths:
       tags: [workflow]
       summary: Checks a definition in YAML without saving it
       description: 'Caller: member. Maximum body: 64 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       requestBody:
         content: {application/yaml: {schema: {type: string}}}
         required: true
@@ -1856,7 +2040,7 @@ paths:
       tags: [workflow]
       summary: Returns a workflow's state
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -1874,7 +2058,7 @@ paths:
       tags: [workflow]
       summary: Suspends a workflow regardless of its definition
       description: 'It requires a channel admin. Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -1892,7 +2076,7 @@ paths:
       tags: [workflow]
       summary: Reverses DisableWorkflow
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -1910,7 +2094,7 @@ paths:
       tags: [workflow]
       summary: Lists a page of a workflow's runs, and its skipped triggers
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['workflows:read']}]
       parameters:
         - name: id
           in: path
@@ -1936,7 +2120,7 @@ paths:
       tags: [workflow]
       summary: Returns one run
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['workflows:read']}]
       parameters:
         - name: id
           in: path
@@ -1957,7 +2141,7 @@ paths:
       tags: [workflow]
       summary: Lists the approvals of a run
       description: 'Caller: member.'
-      security: [{nip98: []}, {apiToken: ['workflows:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['workflows:read']}]
       parameters:
         - name: id
           in: path
@@ -1979,7 +2163,7 @@ paths:
       tags: [workflow]
       summary: Cancels a run
       description: 'It requires the workflow''s owner or a channel admin. Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -2000,7 +2184,7 @@ paths:
       tags: [workflow]
       summary: Deletes a secret of one of the caller's workflows
       description: 'Caller: member.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -2018,7 +2202,7 @@ paths:
       tags: [workflow]
       summary: Creates or replaces a secret of one of the caller's workflows
       description: 'Caller: member. Maximum body: 64 KiB.'
-      security: [{nip98: []}]
+      security: [{nip98: []}, {apiToken: [account]}]
       parameters:
         - name: id
           in: path
@@ -2040,7 +2224,7 @@ paths:
       tags: [media]
       summary: Deletes the caller's upload (BUD-12)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:write']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:write']}]
       parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
       responses:
         "200":
@@ -2052,7 +2236,7 @@ paths:
       tags: [media]
       summary: Returns a file (BUD-01)
       description: 'Caller: Blossom client.'
-      security: [{blossom: []}, {apiToken: ['files:read']}]
+      security: [{blossom: []}, {apiToken: [account]}, {apiToken: ['files:read']}]
       parameters: [{name: blob, in: path, required: true, schema: {type: string}}]
       responses:
         "200": {content: {'*/*': {}}, description: OK}
@@ -2145,6 +2329,18 @@ components:
       type: object
       required: [community_id, host, archived_at, status]
       description: Archived is the result of archiving or unarchiving.
+    AttestRequest:
+      properties:
+        agent: {type: string, pattern: '^[0-9a-f]{64}$'}
+        conditions: {type: string, description: conditions has the syntax of NIP-OA.}
+      type: object
+      required: [agent]
+      description: AttestRequest describes an attestation to sign.
+    Attested:
+      properties: {tag: {items: {type: string}, type: array}}
+      type: object
+      required: [tag]
+      description: Attested holds the tag with which an agent authenticates.
     AuditCheckpoint:
       properties:
         checkpoint:
@@ -2292,6 +2488,9 @@ components:
         - unsupported
         - unavailable
         - timeout
+        - credential_ended
+        - key_not_held
+        - recent_sign_in_required
         - unknown_parameter
         - unknown_route
         - method_not_allowed
@@ -2365,6 +2564,9 @@ components:
         - `unsupported` (501) means that the relay does not implement the request.
         - `unavailable` (503) means that the relay is overloaded or lacks a dependency. Try again.
         - `timeout` (504) means that a deadline expired. A write may have taken effect.
+        - `credential_ended` (401) means that the session or API token is unknown, has expired or was revoked.
+        - `key_not_held` (403) means that the relay cannot sign for the caller, because it does not hold the key.
+        - `recent_sign_in_required` (403) means that the session is too old for the operation. Sign in again.
         - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
         - `unknown_route` (404) means that no community has the hostname, or that no operation has the path.
         - `method_not_allowed` (405) means that the path does not support the method.
@@ -2561,6 +2763,16 @@ components:
       type: object
       required: [id, name, created_at, failing]
       description: Device is a registered push subscription, without its secrets.
+    DeviceAuthorization:
+      properties:
+        device_code: {type: string}
+        user_code: {type: string}
+        verification_uri: {type: string}
+        expires_in: {type: integer, description: expires_in and interval are in seconds.}
+        interval: {type: integer}
+      type: object
+      required: [device_code, user_code, verification_uri, expires_in, interval]
+      description: DeviceAuthorization is the response of RFC 8628, section 3.2. It has no link that includes the user code, because anyone could send such a link to a victim.
     Email:
       properties:
         available:
@@ -2794,6 +3006,12 @@ components:
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        session_days:
+          type: integer
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        key_export:
+          type: boolean
+          description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
@@ -2867,6 +3085,15 @@ components:
       properties: {policy: {$ref: '#/components/schemas/JoinPolicy'}}
       type: object
       description: JoinPolicyResponse holds the relay's policy, if it has one.
+    KeyRequest:
+      properties:
+        recipient:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: recipient is a one-time key. The response has the hex secret key, encrypted by itself to this one.
+      type: object
+      required: [recipient]
+      description: KeyRequest asks for the caller's secret key.
     Keys:
       properties:
         p256dh: {type: string, description: p256dh is an uncompressed P-256 point.}
@@ -2874,6 +3101,27 @@ components:
       type: object
       required: [p256dh, auth]
       description: Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding.
+    Login:
+      properties:
+        name: {type: string, description: name is the device's own claim.}
+        network:
+          type: string
+          description: network is the device's IPv4 address or IPv6 prefix. same_network is true if it is also the caller's.
+        same_network: {type: boolean}
+        recipient:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: recipient is the device's one-time key.
+      type: object
+      required: [name, network, same_network, recipient]
+      description: Login describes a device that asks to be signed in.
+    LoginApproval:
+      properties:
+        key:
+          type: string
+          description: key is the caller's hex secret key, encrypted by itself to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person.
+      type: object
+      description: LoginApproval approves the login with a user code.
     ManagementCall:
       properties: {method: {type: string}, params: {items: true, type: array}}
       type: object
@@ -3010,6 +3258,19 @@ components:
         - `all` adds every top-level message to Mentions.
         - `mentions` covers mentions, keywords, approval requests and replies in followed threads.
         - `none` mutes the channel.
+    OAuthGrant:
+      properties:
+        access_token: {type: string}
+        token_type: {type: string}
+        expires_in: {type: integer, description: expires_in is in seconds.}
+        pubkey:
+          type: string
+          pattern: ^[0-9a-f]{64}$
+          description: pubkey is the key that the session acts for.
+        key: {type: string, description: key is LoginApproval.Key.}
+      type: object
+      required: [access_token, token_type, expires_in, pubkey]
+      description: OAuthGrant is the response of RFC 6749, section 5.1.
     OwnedCommunities:
       properties:
         owner_pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -3462,6 +3723,14 @@ components:
       type: object
       required: [origin, value]
       description: SecretValue is a secret to store.
+    SessionRequest:
+      properties:
+        name:
+          type: string
+          description: name identifies the device in the list of sessions.
+      type: object
+      required: [name]
+      description: SessionRequest describes a session to start.
     Settings:
       properties:
         name:
@@ -3497,6 +3766,12 @@ components:
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        session_days:
+          type: integer
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        key_export:
+          type: boolean
+          description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
@@ -3550,6 +3825,12 @@ components:
         agents:
           type: string
           description: 'agents is admit if a closed community admits its members'' agents (NIP-OA), or refuse. Changed by: owner.'
+        session_days:
+          type: integer
+          description: 'session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner.'
+        key_export:
+          type: boolean
+          description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
@@ -3574,7 +3855,12 @@ components:
       required: [editable]
       description: SettingsView is a community's settings as one caller sees them.
     SignInFinish:
-      properties: {code: {type: string}, state: {type: string}}
+      properties:
+        code: {type: string}
+        state: {type: string}
+        device:
+          type: string
+          description: device identifies the new session in the person's list. The default is "Company sign-in".
       type: object
       required: [code, state]
       description: SignInFinish completes a sign-in. A state is accepted once.
@@ -3585,9 +3871,7 @@ components:
           pattern: ^[0-9a-f]{64}$
           description: pubkey is the person's key, and role is its role in the community.
         role: {type: string}
-        key:
-          type: string
-          description: key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a sign-in with Link.
+        session: {type: string, description: session is the secret of the new session.}
         escrowed:
           type: boolean
           description: escrowed is true if the relay keeps the key. Otherwise the person must keep a copy.
@@ -3596,7 +3880,7 @@ components:
           description: name and picture come from the provider. The client publishes them if the key has no profile. picture is a PNG or JPEG file, and is sent only at the first sign-in.
         picture: {type: string, contentEncoding: base64}
       type: object
-      required: [pubkey, role, escrowed]
+      required: [pubkey, role, session, escrowed]
       description: SignInFinished is the response to [SignInFinish].
     SignInInfo:
       properties:
@@ -3616,10 +3900,7 @@ components:
       properties:
         link:
           type: boolean
-          description: link makes the signing key the person's own. Otherwise it is a one-time key, to which the relay encrypts the key from escrow.
-        port:
-          type: integer
-          description: port is where a native client listens for the code, on 127.0.0.1 (RFC 8252). 0 selects the web app.
+          description: link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the person's key in escrow.
       type: object
       description: SignInStart begins a sign-in.
     SignInStarted:
@@ -3666,6 +3947,11 @@ components:
       type: object
       required: [address]
       description: TestEmail names a recipient.
+    Text:
+      properties: {text: {type: string}}
+      type: object
+      required: [text]
+      description: Text is a plaintext or a NIP-44 payload.
     Token:
       properties:
         id: {type: string}
@@ -3683,10 +3969,16 @@ components:
         expires_at: {type: integer}
         last_used_at:
           type: integer
-          description: last_used_at is accurate to a minute. It is zero if the token was never used.
+          description: last_used_at is accurate to a minute. It is zero if the token was never used. A session counts as used when it opens a socket.
+        parent:
+          type: string
+          description: parent is the id of the session that made this credential, if one did. It may have ended since.
+        current:
+          type: boolean
+          description: current is true for the session that made the request.
       type: object
       required: [id, name, issuer, scopes, created_at, expires_at]
-      description: Token describes an API token. Times are in Unix seconds.
+      description: Token describes an API token or a session. Times are in Unix seconds.
     TokenList:
       properties: {tokens: {items: {$ref: '#/components/schemas/Token'}, type: array}}
       type: object

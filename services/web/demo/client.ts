@@ -56,8 +56,12 @@ export class Client {
     return this.sendJson("PATCH", path, data);
   }
 
-  private sendJson<T>(method: string, path: string, data: unknown): Promise<T> {
-    const body = JSON.stringify(data);
+  delete<T>(path: string): Promise<T> {
+    return this.sendJson("DELETE", path);
+  }
+
+  private sendJson<T>(method: string, path: string, data?: unknown): Promise<T> {
+    const body = JSON.stringify(data) ?? "";
     const tags = [
       ["u", this.origin + path],
       ["method", method],

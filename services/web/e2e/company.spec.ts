@@ -1,10 +1,16 @@
+import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { createInterface } from "node:readline";
 import { expect, type Page } from "@playwright/test";
 import Provider from "oidc-provider";
+import { repositoryRoot } from "../demo/server";
 import { Kind } from "../src/relay/events";
-import { button, composer, field, message, openAdmin, openAs, say, test } from "./fixtures";
+import { check } from "./check";
+import { run } from "./cluster";
+import { button, composer, field, message, openAdmin, openAs, say, submitDialog, test } from "./fixtures";
 
 const picture = Buffer.from(
   "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==",
@@ -54,6 +60,33 @@ async function signInAs(page: Page, name: string) {
   await button(page, "Continue").click();
 }
 
+/** Returns the CLI of a machine that has no browser. */
+function commandLine(origin: string, keyFile: string) {
+  const flags = ["--relay", origin, "--connect", `127.0.0.1:${new URL(origin).port}`, "--key", keyFile];
+  return {
+    run: (...args: string[]) => run("bin/apiary", ...args, ...flags),
+    async login(page: Page) {
+      const args = ["login", "--no-browser", "--name", "terminal", ...flags];
+      const child = spawn("bin/apiary", args, { cwd: repositoryRoot });
+      const exited = once(child, "exit");
+      const lines = createInterface(child.stderr)[Symbol.asyncIterator]();
+      const lastWord = async () => (await lines.next()).value.split(" ").at(-1);
+      await page.goto(await lastWord());
+      await field(page, "Code").fill(await lastWord());
+      await button(page, "Continue").click();
+      await check(page, "approve-device", "It calls itself");
+      await button(page, "Approve").click();
+      expect(await exited).toEqual([0, null]);
+    },
+  };
+}
+
+test("without a provider, the command line signs in as the browser's user", async ({ owner, newPage }, info) => {
+  const cli = commandLine(owner.origin, info.outputPath("cli.key"));
+  await cli.login(await openAs(await newPage(), owner));
+  expect(cli.run("client", "whoami")).toContain(owner.pubkey);
+});
+
 test("a company account is the same person in a new browser", async ({ owner, newPage }, info) => {
   const provider = await startProvider(owner.origin);
   await owner.publish(Kind.CreateChannel, { h: "general", name: "general" });
@@ -79,7 +112,25 @@ test("a company account is the same person in a new browser", async ({ owner, ne
   const session = () => page.evaluate(() => JSON.parse(localStorage.session).state.pubkey);
   const pubkey = await session();
 
-  await test.step("the key is never shown", async () => {
+  await test.step("the command line signs in as the same person, until it is revoked", async () => {
+    const cli = commandLine(owner.origin, info.outputPath("cli.key"));
+    await cli.login(page);
+    expect(cli.run("client", "whoami")).toContain(pubkey);
+    cli.run("client", "send", "--channel", "general", "from the terminal");
+    await page.goto(`${owner.origin}/#/channels/general`);
+    await expect(message(page, "from the terminal")).toBeVisible();
+    expect(existsSync(info.outputPath("cli.key"))).toBe(false);
+    await page.getByTitle("Account").click();
+    await page.getByRole("menuitem", { name: "Sessions" }).click();
+    await check(page, "sessions", "This browser");
+    await button(page.getByRole("row").filter({ hasText: "terminal" }), "Revoke").click();
+    await submitDialog(page, "Revoke");
+    expect(() => cli.run("client", "history", "--channel", "general")).toThrow(/run apiary login/);
+  });
+
+  await test.step("the browser has no key", async () => {
+    const saved = await page.evaluate(() => JSON.parse(localStorage.session).state);
+    expect(saved.credentials).toEqual({ type: "session", secret: expect.stringMatching(/^apiary_/) });
     await page.getByTitle("Account").click();
     await expect(page.getByRole("menuitem", { name: "Back up key" })).toBeHidden();
     await page.getByRole("menuitem", { name: "Sign out" }).click();
@@ -96,6 +147,11 @@ test("a company account is the same person in a new browser", async ({ owner, ne
     await signInAs(page, "Ada");
     await expect(composer(page)).toBeVisible();
     expect(await session()).toBe(pubkey);
+  });
+
+  await test.step("a revoked browser must sign in again", async () => {
+    await owner.delete(`/api/tokens?issuer=${pubkey}`);
+    await expect(page.getByText("Your session has ended.")).toBeVisible();
   });
 
   await test.step("a member from before links their key", async () => {

@@ -9,6 +9,7 @@ import { type Community, useCommunity } from "./state/community";
 import { Async } from "./ui/states";
 import { Workspace } from "./workspace/Workspace";
 
+const ApproveDevice = lazy(() => import("./account/ApproveDevice"));
 const Operator = lazy(() => import("./operator/Operator"));
 
 /** signingIn is set if the user has just returned from their company's provider. */
@@ -22,9 +23,11 @@ function Screen({ community }: { community: Community | null }) {
   const signedIn = useSession((session) => Boolean(session.pubkey));
   const [pairing] = useRoute("/pair/*");
   const [invited, invite] = useRoute("/invite/:code");
+  const [approving] = useRoute("/device");
   if (!signedIn && pairing) return <PairingPage />;
   if (!signedIn) return <SignIn community={community} invited={invited} />;
   if (!community) return <Operator />;
   if (invite) return <Join code={invite.code} />;
+  if (approving) return <ApproveDevice />;
   return <Workspace relayKey={community.self ?? ""} />;
 }

@@ -7,7 +7,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
-	"net/http"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +19,12 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/pkg/postgres/local"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 )
@@ -32,27 +37,51 @@ func (s *site) serveWithProviders(settings ...string) *server {
 	return server
 }
 
-// login runs "apiary login" and acts as the browser. It returns the key that was saved.
-func (s *site) login(provider *oidctest.Provider, subject, file string) string {
+// browser signs in as the web app does, and returns a client that has the session.
+func (s *site) browser(provider *oidctest.Provider, subject string) *client.HTTPClient {
+	once := client.NewHTTP(client.Config{URL: s.url, Key: nostrtest.Key("once")})
+	defer once.Close()
+	started, err := api.StartSignIn.Call(s.Context(), once, api.SignInStart{})
+	require.NoError(s, err)
+	code := provider.Approve(s, started.URL, subject).Query().Get("code")
+	finished, err := api.FinishSignIn.Call(s.Context(), once, api.SignInFinish{Code: code, State: started.State})
+	require.NoError(s, err)
+	session := client.NewHTTP(client.Config{URL: s.url, Token: finished.Session})
+	s.Cleanup(session.Close)
+	return session
+}
+
+// login runs "apiary login" and approves it as subject. It returns the session that was saved.
+func (s *site) login(provider *oidctest.Provider, subject, file string) (pubkey, secret string) {
 	cmd := command(s.Context(), s.dir, "login", "--no-browser", "--relay", s.url, "--key", file)
 	stderr, err := cmd.StderrPipe()
 	require.NoError(s, err)
 	require.NoError(s, cmd.Start())
 	var notes string
 	for lines := bufio.NewScanner(stderr); lines.Scan(); notes += lines.Text() {
-		if !strings.HasPrefix(lines.Text(), provider.URL) {
-			continue
+		if _, code, ok := strings.Cut(lines.Text(), "code there: "); ok {
+			_, err := api.ApproveLogin.Call(s.Context(), s.browser(provider, subject), api.LoginApproval{Code: code})
+			require.NoError(s, err)
 		}
-		callback := provider.Approve(s, lines.Text(), subject)
-		req, err := http.NewRequestWithContext(s.Context(), http.MethodGet, callback.String(), nil)
-		require.NoError(s, err)
-		resp, err := (&http.Client{Timeout: startTimeout}).Do(req)
-		require.NoError(s, err)
-		resp.Body.Close()
-		require.Equal(s, http.StatusOK, resp.StatusCode)
 	}
 	require.NoError(s, cmd.Wait(), notes)
-	return s.read(file)
+	var saved map[string]map[string]string
+	require.NoError(s, json.Unmarshal([]byte(s.read(strings.TrimSuffix(file, ".key")+".sessions")), &saved))
+	session := saved["http"+strings.TrimPrefix(s.url, "ws")]
+	return session["pubkey"], session["secret"]
+}
+
+// exportKey returns the subject's secret key in hex.
+func (s *site) exportKey(provider *oidctest.Provider, subject, pubkey string) string {
+	s.exec(`UPDATE ingest.communities SET key_export = true`)
+	once := nostrtest.Key("once")
+	sealed, err := api.ExportKey.Call(s.Context(), s.browser(provider, subject), api.KeyRequest{Recipient: once.PubKey()})
+	require.NoError(s, err)
+	author, err := nostr.ParsePubKey(pubkey)
+	require.NoError(s, err)
+	key, err := nip44.Decrypt(once, author, sealed.Text)
+	require.NoError(s, err)
+	return key
 }
 
 func (s *site) read(name string) string {
@@ -80,11 +109,12 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 		provider.URL, oidctest.ClientID, provider.Settings().ClientSecret)
 
 	previous := s.read("alice.key")
-	key := s.login(provider, "ada", "alice.key")
-	kept, err := filepath.Glob(filepath.Join(s.dir, "alice.key.*"))
-	require.NoError(t, err)
-	require.Equal(t, previous, s.read(filepath.Base(kept[0])), "login must not destroy a key")
-	require.Contains(t, s.run("client profile get"), "Ada Lovelace")
+	pubkey, session := s.login(provider, "ada", "alice.key")
+	require.Equal(t, previous, s.read("alice.key"), "login must not destroy a key")
+	require.Contains(t, s.run("client whoami"), pubkey)
+	s.run("client publish hello")
+	require.Contains(t, s.run("client attest %s", nostrtest.PubKey("agent")), pubkey)
+	key := s.exportKey(provider, "ada", pubkey)
 
 	// The provider's error repeats the client secret and the refresh token.
 	provider.Fail("invalid_client")
@@ -110,7 +140,7 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	seen["log"] = first.banner + first.stderr.String()
 	oldSecret := s.read("data/escrow.key")
 	for name, output := range seen {
-		for _, secret := range append(provider.Secrets(), key, oldSecret) {
+		for _, secret := range append(provider.Secrets(), key, session, oldSecret) {
 			for _, form := range []string{
 				secret, hex.EncodeToString([]byte(secret)), base64.RawStdEncoding.EncodeToString([]byte(secret))[:32],
 			} {
@@ -138,6 +168,13 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	target.write("alice.key", key)
 	_, err = target.try("client profile get")
 	require.ErrorContains(t, err, "sign in with your company account", "a restore must end every lease")
-	require.Equal(t, key, target.login(provider, "ada", "laptop.key"))
+	restored, _ := target.login(provider, "ada", "laptop.key")
+	require.Equal(t, pubkey, restored)
 	target.run("client profile get")
+	target.run("client publish signed --key laptop.key")
+	old := client.NewHTTP(client.Config{URL: target.url, Token: session})
+	defer old.Close()
+	_, err = api.GetSettings.Call(t.Context(), old, api.Empty{})
+	require.ErrorIs(t, err, client.ErrAuth, "a restore must end every session")
+	require.Contains(t, target.run("logout --key laptop.key"), "true")
 }

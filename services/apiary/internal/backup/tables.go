@@ -66,7 +66,7 @@ var tables = slices.Concat(
 		{name: "commitlog.gaps", key: communityID, where: `community_id = $1 AND community_id <> 0`},
 		{name: auditRecords, key: communityID, where: `community_id = $1`, order: "id", omit: []string{"id"}, lingers: true},
 	},
-	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents", "api_tokens",
+	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents",
 		"channel_members", "channel_invites", "deleted_channels", "read_positions",
 		"key_notices", "verified_emails",
 		"addresses", "tombstones", "address_tombstones", "vanished", "imported_records",
@@ -74,6 +74,7 @@ var tables = slices.Concat(
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	[]table{
+		{name: "ingest.api_tokens", key: communityID, session: []string{"signed_in"}},
 		{name: "ingest.identity_providers", key: communityID},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.

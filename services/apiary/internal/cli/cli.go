@@ -24,7 +24,8 @@ import (
 type Commands struct {
 	Serve     serveCmd           `cmd:"" group:"Run a relay" help:"Run all services in one process."`
 	Client    member.Client      `cmd:"" group:"Work in a community" help:"Read and publish events as a Nostr client."`
-	Login     member.Login       `cmd:"" group:"Work in a community" help:"Sign in with your company account through a browser, and save your key."`
+	Login     member.Login       `cmd:"" group:"Work in a community" help:"Sign in as the person that you are in the web app."`
+	Logout    member.Logout      `cmd:"" group:"Work in a community" help:"End the session that login started."`
 	SignIn    member.SignIn      `cmd:"" group:"Administer a community" name:"sign-in" help:"Manage a community's company sign-in."`
 	MCP       member.MCP         `cmd:"" group:"Work in a community" name:"mcp" help:"Serve workspace tools to a Model Context Protocol (MCP) client on standard input and output."`
 	Agent     member.Agent       `cmd:"" group:"Work in a community" help:"Run an AI agent as a workspace member."`

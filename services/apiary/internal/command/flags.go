@@ -19,7 +19,7 @@ import (
 
 // KeyFlag selects the signing key.
 type KeyFlag struct {
-	Key string `help:"Secret key file. A new key is generated if the file does not exist. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
+	Key string `help:"Secret key file. A new key is generated if the file does not exist, unless apiary login has saved a session beside it. Default: apiary/client.key in the user's configuration directory." placeholder:"FILE"`
 }
 
 // Path returns the name of the key file.
@@ -73,11 +73,20 @@ func (f *ClientFlags) Target() (client.Config, error) {
 	return client.Config{URL: f.Relay, Addr: f.Connect}, nil
 }
 
-// Config is like Target, but also loads the key.
+// Config is like Target, but also loads the session for the relay, or else the key.
 func (f *ClientFlags) Config(env Env) (client.Config, error) {
 	cfg, err := f.Target()
 	if err != nil {
 		return cfg, err
+	}
+	sessions, err := f.Sessions()
+	if err != nil {
+		return cfg, err
+	}
+	if session, ok := sessions[SessionURL(cfg)]; ok {
+		cfg.Issuer = session.PubKey
+		cfg.Token = session.Secret
+		return cfg, nil
 	}
 	if cfg.Key, err = f.Load(env); err != nil {
 		return cfg, err

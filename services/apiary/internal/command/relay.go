@@ -12,6 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -105,6 +106,9 @@ func (e *opError) Unwrap() error { return e.err }
 
 func (e *opError) Error() string {
 	text := e.op + ": " + Printable(e.cause())
+	if refusal, ok := errors.AsType[*client.RejectedError](e.err); ok && refusal.Code == errcode.CredentialEnded {
+		return text + "; run apiary login"
+	}
 	if errors.Is(e.err, sdk.ErrDenied) && !e.user.IsZero() {
 		text += " (your key: " + e.user.String() + ")" // an admin needs it to grant access
 	}

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/nip19"
 	"github.com/apiary-relay/apiary/pkg/sdk"
@@ -10,22 +11,31 @@ import (
 )
 
 type attestCmd struct {
-	command.KeyFlag `embed:""`
-	Agent           string `arg:"" help:"Public key of the agent, in hex or as npub."`
-	Conditions      string `help:"Restrictions on the attestation, joined by &: kind=N, created_at<UNIX_TIME or created_at>UNIX_TIME." env:"-" placeholder:"TEXT"`
+	command.RequestFlags `embed:""`
+	Agent                string `arg:"" help:"Public key of the agent, in hex or as npub."`
+	Conditions           string `help:"Restrictions on the attestation, joined by &: kind=N, created_at<UNIX_TIME or created_at>UNIX_TIME." env:"-" placeholder:"TEXT"`
 }
 
 // Run prints the NIP-OA tag as JSON, for the agent to pass to --attestation.
-func (c *attestCmd) Run(_ context.Context, env command.Env) error {
+func (c *attestCmd) Run(ctx context.Context, env command.Env) error {
 	agent, err := nip19.ParsePubKey(c.Agent)
 	if err != nil {
 		return command.Usagef("%q: %v", c.Agent, err)
 	}
-	key, err := c.Load(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
-	tag, err := auth.Attest(key, agent, c.Conditions)
+	if cfg.Key == nil {
+		return c.Do(ctx, env, "attest", func(ctx context.Context, relay *sdk.Client) error {
+			attested, err := api.AttestAgent.Call(ctx, relay, api.AttestRequest{Agent: agent, Conditions: c.Conditions})
+			if err != nil {
+				return err
+			}
+			return command.WriteJSON(env.Out, attested.Tag)
+		})
+	}
+	tag, err := auth.Attest(cfg.Key, agent, c.Conditions)
 	if err != nil {
 		return command.WithCode(command.Usage, err)
 	}

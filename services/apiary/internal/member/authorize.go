@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
@@ -20,6 +21,16 @@ type authorizeCmd struct {
 func (c *authorizeCmd) Run(_ context.Context, env command.Env) error {
 	if u, err := url.Parse(c.URL); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return command.Usagef("%q is not an http:// or https:// URL", c.URL)
+	}
+	sessions, err := c.Sessions()
+	if err != nil {
+		return err
+	}
+	for relay, session := range sessions {
+		if strings.HasPrefix(c.URL, relay+"/") {
+			header := "Bearer " + session.Secret
+			return env.Print(command.Fields{"authorization": header}, "Authorization: %s", header)
+		}
 	}
 	key, err := c.Load(env)
 	if err != nil {

@@ -45,7 +45,7 @@ type Client struct {
 	Channel   channelCommands  `cmd:"" help:"Manage channels and their members."`
 	DM        dmCommands       `cmd:"" name:"dm" help:"Manage direct message conversations."`
 	Huddle    huddleCommands   `cmd:"" help:"List, start and end huddles (voice rooms)."`
-	Token     tokenCmd         `cmd:"" help:"Manage API tokens for scripts."`
+	Token     tokenCmd         `cmd:"" help:"Manage API tokens and sessions."`
 	Invite    inviteCmd        `cmd:"" help:"Create an invite link for the community."`
 	Join      joinCmd          `cmd:"" help:"Join the community with an invite link or code."`
 	Invites   invitesCommands  `cmd:"" help:"List and revoke the community's invites."`
@@ -65,20 +65,20 @@ type Client struct {
 }
 
 type whoamiCmd struct {
-	command.KeyFlag `embed:""`
+	command.ClientFlags `embed:""`
 }
 
 // Run prints the public key in hex and as npub (NIP-19).
 func (c *whoamiCmd) Run(_ context.Context, env command.Env) error {
-	key, err := c.Load(env)
+	cfg, err := c.Config(env)
 	if err != nil {
 		return err
 	}
-	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: key.PubKey()}.Encode()
+	npub, err := nip19.Ref{Type: nip19.PubKey, PubKey: cfg.PubKey()}.Encode()
 	if err != nil {
 		return err
 	}
-	return env.Print(command.Fields{"pubkey": key.PubKey(), "npub": npub}, "%s\n%s", key.PubKey(), npub)
+	return env.Print(command.Fields{"pubkey": cfg.PubKey(), "npub": npub}, "%s\n%s", cfg.PubKey(), npub)
 }
 
 // filterFlags select and format events. An event must satisfy every filter flag that is set.

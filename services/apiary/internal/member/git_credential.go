@@ -45,7 +45,7 @@ func (c *setupCmd) Run(ctx context.Context, env command.Env) error {
 			return fmt.Errorf("run git config: %w: %s", err, strings.TrimSpace(string(output)))
 		}
 	}
-	return env.Print(command.Fields{"url": url, "pubkey": cfg.Key.PubKey()}, "git now uses your key for %s", url)
+	return env.Print(command.Fields{"url": url, "pubkey": cfg.PubKey()}, "git now uses your key for %s", url)
 }
 
 // helper returns the value of credential.helper, which git passes to a shell.
@@ -100,10 +100,13 @@ func (c *credentialCmd) Run(_ context.Context, env command.Env) error {
 	if !repositoryPath.MatchString(strings.TrimPrefix(url, client.NewHTTP(cfg).URL(""))) {
 		return command.Usagef("%q is not a repository on %s", url, c.Relay)
 	}
-	header, err := cfg.Authorization(http.MethodGet, url, nil)
-	if err != nil {
-		return err
+	password := cfg.Token
+	if cfg.Key != nil {
+		header, err := cfg.Authorization(http.MethodGet, url, nil)
+		if err != nil {
+			return err
+		}
+		password = strings.TrimPrefix(header, "Nostr ")
 	}
-	password := strings.TrimPrefix(header, "Nostr ")
 	return env.Print(command.Fields{"username": "nostr", "password": password}, "username=nostr\npassword=%s", password)
 }

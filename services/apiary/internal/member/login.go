@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,43 +11,33 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"time"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/datadir"
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/client"
 	"github.com/apiary-relay/apiary/pkg/sdk/login"
 	"github.com/apiary-relay/apiary/services/apiary/internal/command"
 )
 
-// loginTimeout is how long the relay waits for a sign-in.
-const loginTimeout = 10 * time.Minute
-
 // Login is "apiary login".
 type Login struct {
 	command.ClientFlags `embed:""`
-	Link                bool `help:"Link the key in --key to your account, instead of getting your key from the relay." env:"-"`
-	NoBrowser           bool `help:"Only print the address of the sign-in page." env:"-"`
+	Name                string `help:"Name of this device in your list of sessions. Default: the host name." env:"-"`
+	NoBrowser           bool   `help:"Only print the address of the page." env:"-"`
 }
 
 // Run implements command.Command.
 func (c *Login) Run(ctx context.Context, env command.Env) error {
-	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
-	defer cancel()
-	cfg, err := c.Target()
-	if c.Link {
-		cfg, err = c.Config(env)
-	}
+	target, err := c.Target()
 	if err != nil {
 		return err
 	}
-	path, err := c.Path()
-	if err != nil {
-		return err
-	}
-	result, err := login.Run(ctx, cfg, func(page string) {
-		env.Notef("Sign in with a browser on this machine:")
-		env.Notef("%s", page)
+	host, _ := os.Hostname() // the name is only a label
+	cfg, err := login.Run(ctx, target, cmp.Or(c.Name, "CLI on "+host), func(page, code string) {
+		env.Notef("Open this page on any device: %s", page)
+		env.Notef("Enter this code there: %s", code)
 		if !c.NoBrowser {
 			openBrowser(ctx, page)
 		}
@@ -54,16 +45,61 @@ func (c *Login) Run(ctx context.Context, env command.Env) error {
 	if err != nil {
 		return c.Explain("sign in", err)
 	}
-	if err := saveKey(env, path, result.SecretKey); err != nil {
-		return fmt.Errorf("save key: %w", err)
+	if cfg.Key != nil {
+		path, err := c.Path()
+		if err == nil {
+			err = saveKey(env, path, cfg.Key)
+		}
+		if err != nil {
+			return fmt.Errorf("save key: %w", err)
+		}
+		env.Notef("Your key is in %s.", path)
+		_ = endSession(ctx, cfg) // the key makes it unnecessary, and it expires anyway
+		cfg.Token = ""
 	}
-	err = c.With(ctx, env, "publish profile", result.FillProfile)
+	if err := c.SaveSession(cfg); err != nil {
+		return fmt.Errorf("save session: %w", err)
+	}
+	return env.Print(command.Fields{"pubkey": cfg.Issuer}, "Signed in as %s.", cfg.Issuer)
+}
+
+// Logout is "apiary logout".
+type Logout struct {
+	command.ClientFlags `embed:""`
+}
+
+// Run implements command.Command.
+func (c *Logout) Run(ctx context.Context, env command.Env) error {
+	target, err := c.Target()
 	if err != nil {
-		env.Notef("warning: %v", err)
+		return err
 	}
-	fields := command.Fields{"pubkey": result.PubKey, "name": result.Name, "role": result.Role, "key_file": path}
-	return env.Print(fields, "Signed in as %s (%s). Your key is in %s.",
-		command.Printable(strings.TrimSpace(result.Name+" "+result.PubKey.String()[:8])), result.Role, path)
+	sessions, err := c.Sessions()
+	if err != nil {
+		return err
+	}
+	session, ok := sessions[command.SessionURL(target)]
+	if !ok {
+		return env.Print(command.Fields{"signed_out": false}, "There is no session for %s.", c.Relay)
+	}
+	cfg := target
+	cfg.Token = session.Secret
+	if err := endSession(ctx, cfg); err != nil && !errors.Is(err, client.ErrAuth) { // it may have ended already
+		return c.Explain("sign out", err)
+	}
+	if err := c.SaveSession(target); err != nil {
+		return err
+	}
+	return env.Print(command.Fields{"signed_out": true}, "Signed out of %s.", c.Relay)
+}
+
+func endSession(ctx context.Context, cfg client.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	relay := client.NewHTTP(cfg)
+	defer relay.Close()
+	_, err := api.EndSession.Call(ctx, relay, api.Empty{})
+	return err
 }
 
 // openBrowser ignores failures, because the address has been printed.

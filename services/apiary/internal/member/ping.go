@@ -73,7 +73,7 @@ func pingOnce(ctx context.Context, cfg client.Config) (roundTrip, error) {
 		Kind: nostr.KindText, CreatedAt: now.Unix(), Content: "ping " + strconv.FormatInt(now.UnixNano(), 10),
 		Tags: nostr.Tags{{"expiration", strconv.FormatInt(now.Add(pingTTL).Unix(), 10)}},
 	}
-	if err := event.Sign(cfg.Key); err != nil {
+	if err := cfg.Sign(event); err != nil {
 		return roundTrip{}, err
 	}
 	sub, err := subscriber.Subscribe(ctx, nostr.Filter{

@@ -13,8 +13,8 @@ import (
 
 type tokenCmd struct {
 	Create tokenCreateCmd `cmd:"" help:"Create an API token and print its secret."`
-	List   tokenListCmd   `cmd:"" help:"List API tokens."`
-	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token immediately."`
+	List   tokenListCmd   `cmd:"" help:"List API tokens and sessions. A session has the scope account."`
+	Revoke tokenRevokeCmd `cmd:"" help:"Revoke an API token or a session immediately, with all that it has made."`
 }
 
 type tokenCreateCmd struct {
@@ -79,14 +79,25 @@ func (c *tokenListCmd) Run(ctx context.Context, env command.Env) error {
 type tokenRevokeCmd struct {
 	command.RequestFlags `embed:""`
 
-	ID string `arg:"" help:"Token ID, as shown by client token list."`
+	ID     string       `arg:"" optional:"" help:"Token ID, as shown by client token list."`
+	All    bool         `help:"Revoke all API tokens and sessions, except this device's session." env:"-"`
+	Issuer command.User `help:"With --all, revoke this user's instead of yours. Requires the owner or admin role." placeholder:"USER" env:"-"`
 }
 
 func (c *tokenRevokeCmd) Run(ctx context.Context, env command.Env) error {
 	if strings.HasPrefix(c.ID, api.TokenPrefix) {
 		return command.Usagef(`pass the token's ID, not its secret; run "apiary client token list" to find it`)
 	}
+	if c.All == (c.ID != "") {
+		return command.Usagef("pass either a token's ID or --all")
+	}
 	return c.Do(ctx, env, "revoke token", func(ctx context.Context, relay *sdk.Client) error {
+		if c.All {
+			if _, err := api.RevokeTokens.Call(ctx, relay, api.TokenQuery{Issuer: c.Issuer.Key}); err != nil {
+				return err
+			}
+			return env.Print(command.Fields{"all": true}, "Revoked all API tokens and sessions.")
+		}
 		if _, err := api.RevokeToken.Call(ctx, relay, api.TokenRef{ID: c.ID}); err != nil {
 			return err
 		}

@@ -84,8 +84,11 @@ func (r *Recorder) WebSocket(community int64, actor nostr.PubKey, ip netip.Addr,
 }
 
 // HTTP counts a request that ended with err, which may be nil. Errors unrelated to access are
-// ignored.
+// ignored. So are a session's successful requests, because its start was recorded.
 func (r *Recorder) HTTP(caller httpapi.Caller, err error) {
+	if err == nil && caller.Session != "" {
+		return
+	}
 	r.count(group{int64(caller.Community), outcomes[fault.ReasonOf(err)], "http"}, caller.PubKey, caller.IP)
 }
 

@@ -68,6 +68,7 @@ const maxConcurrentChecks = 8
 type Deps struct {
 	Search      searchv1.SearchServiceClient
 	Agents      ingestv1.AgentServiceClient
+	Tokens      ingestv1.TokenServiceClient
 	Revocations *RevocationLog
 	Meter       metric.Meter
 }
@@ -78,12 +79,14 @@ type Authorizer struct {
 
 	timeout time.Duration
 	checks  *limit.Shares
+	lookups *limit.Shares
 }
 
 // New returns an Authorizer that limits each RPC to timeout.
 func New(timeout time.Duration, deps Deps) *Authorizer {
 	checks := limit.NewShares(deps.Meter, "gateway.access-checks", limit.Turns(maxConcurrentChecks))
-	return &Authorizer{Deps: deps, timeout: timeout, checks: checks}
+	lookups := limit.NewShares(deps.Meter, "gateway.token-checks", limit.Turns(maxConcurrentChecks))
+	return &Authorizer{Deps: deps, timeout: timeout, checks: checks, lookups: lookups}
 }
 
 // Authorize checks that key is not banned and, in a closed community, that it is a member or a

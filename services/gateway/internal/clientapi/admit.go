@@ -35,7 +35,7 @@ func (a *API) Handler(route *api.Route) http.Handler {
 	case backend != nil:
 		h = a.forward(route, backend)
 	}
-	if h != nil && len(route.Scopes) > 0 {
+	if h != nil && route.AcceptsSessions() {
 		h = a.allowToken(h, route.Scopes)
 	}
 	if route == api.Manage.Route {

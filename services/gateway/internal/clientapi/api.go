@@ -11,7 +11,6 @@ import (
 
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
-	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/nostrpb"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -67,7 +66,6 @@ type API struct {
 	cfg Config
 	// Operators have their own Authenticator, so that the communities' load cannot lock them out.
 	members, operators *httpapi.Authenticator
-	tokenChecks        *limit.Shares
 }
 
 // New returns an API. The caller must add the gateway's raw routes to its Mux.
@@ -76,9 +74,8 @@ func New(cfg Config, deps Deps) *API {
 	meter := deps.Metrics.Meter()
 	a := &API{
 		Deps: deps, cfg: cfg,
-		members:     httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
-		operators:   httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
-		tokenChecks: limit.NewShares(meter, "gateway.token-checks", limit.Turns(maxTokenChecks)),
+		members:   httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
+		operators: httpapi.NewAuthenticator(deps.Tokens, cfg.MaxRequests, cfg.Timeout, meter),
 	}
 	a.members.Observe = deps.AccessLog.HTTP
 	a.operators.Observe = deps.AccessLog.HTTP

@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/quota"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/submit"
 )
 
@@ -57,6 +58,10 @@ func (a *API) publish(ctx context.Context, c httpapi.Caller, body api.RawEvent) 
 		return out, err
 	}
 	req := a.newRequest(ctx, c)
+	credential, _ := ctx.Value(credentialKey{}).(*authz.Credential)
+	if raw, err = a.Authz.Sign(ctx, req.community.ID, credential, ev, raw); err != nil {
+		return out, withPrefix(err)
+	}
 	v := a.Publisher.Publish(ctx, submit.Event{
 		Community: req.community.ID, Principal: req.principal(), Person: req.Person(), ID: ev.ID, Raw: raw,
 	})

@@ -12,26 +12,26 @@ import (
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
-	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 )
 
-// maxTokenChecks limits concurrent lookups, which unauthenticated clients can cause.
-const maxTokenChecks = 8
+// credentialKey is the context key of a request's *authz.Credential.
+type credentialKey struct{}
 
-// allowToken lets a route accept API tokens that have at least one of scopes. It sets PubKey and
-// Grant in the request's [httpapi.Caller]. next must still check the key's access and enforce
-// Grant.Channels. Requests without an API token pass through unchanged.
+// allowToken lets a route accept sessions, and API tokens that have at least one of scopes. It sets PubKey
+// and Grant in the request's [httpapi.Caller]. next must still check the key's access and enforce
+// Grant.Channels. Requests without a credential pass through unchanged.
 func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		secret, ok := api.TokenSecret(r)
 		caller := httpapi.CallerFrom(r.Context())
-		if !ok || caller.Community == 0 { // operators have no API tokens
+		if !ok || caller.Community == 0 { // operators have no credentials
 			next.ServeHTTP(w, r)
 			return
 		}
-		err := a.verifyToken(r.Context(), &caller, secret)
-		if err == nil && !slices.ContainsFunc(scopes, caller.Grant.HasScope) {
-			err = lacksScope(scopes...)
+		credential, err := a.Authz.Verify(r.Context(), caller.Payer(), secret, false)
+		if err == nil {
+			err = useCredential(r, &caller, credential, scopes)
 		}
 		a.Metrics.TokenChecked(r.Context(), fault.ReasonOf(err))
 		if err != nil {
@@ -43,7 +43,7 @@ func (a *API) allowToken(next http.Handler, scopes []string) http.HandlerFunc {
 			httpapi.Fail(w, a.Mux.Public(r, err))
 			return
 		}
-		r = r.Clone(httpapi.WithCaller(r.Context(), caller))
+		r = r.Clone(context.WithValue(httpapi.WithCaller(r.Context(), caller), credentialKey{}, credential))
 		r.Header.Del("Authorization") // other services have no use for the secret
 		next.ServeHTTP(w, r)
 	}
@@ -54,21 +54,21 @@ func lacksScope(scopes ...string) error {
 		WithCode(errcode.ScopeRequired)
 }
 
-func (a *API) verifyToken(ctx context.Context, caller *httpapi.Caller, secret string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, a.cfg.Timeout, fault.New(fault.Overloaded, ""))
-	defer cancel()
-	slot, err := a.tokenChecks.Acquire(ctx, caller.Payer(), 1)
-	if err != nil {
-		return err
+// useCredential records c in the caller, and checks that it may call a route with the given scopes.
+func useCredential(r *http.Request, caller *httpapi.Caller, c *authz.Credential, scopes []string) error {
+	caller.PubKey = c.Issuer
+	caller.Grant = &c.Grant
+	switch {
+	case c.Grant.IsSession():
+		caller.Session = c.ID
+		if origin := r.Header.Get("Origin"); origin == "https://"+caller.Host {
+			caller.SignedURL = origin
+		}
+	case len(scopes) == 0:
+		return httpapi.ErrSignatureRequired
+	case !slices.ContainsFunc(scopes, c.Grant.HasScope):
+		return lacksScope(scopes...)
 	}
-	defer slot.Release()
-	resp, err := a.Tokens.VerifyToken(ctx,
-		&ingestv1.VerifyTokenRequest{Community: int64(caller.Community), Secret: []byte(secret)})
-	if err != nil {
-		return err
-	}
-	copy(caller.PubKey[:], resp.GetIssuer())
-	caller.Grant = &api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}
 	return nil
 }
 
@@ -91,7 +91,7 @@ func (r request) checkTokenRead(filters ...nostr.Filter) error {
 func (r request) checkTokenWrite(ev *nostr.Event) error {
 	rules := kind.Of(ev.Kind)
 	switch {
-	case r.Grant == nil:
+	case r.Grant == nil, r.Grant.IsSession():
 		return nil
 	case ev.PubKey != r.PubKey:
 		return fault.New(fault.Restricted, "the event must be signed by the API token's issuer")

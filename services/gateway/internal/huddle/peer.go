@@ -42,6 +42,7 @@ type peer struct {
 	authTimer *time.Timer
 	hosts     atomic.Pointer[[]string]
 	principal atomic.Pointer[commonv1.Principal]
+	session   atomic.Pointer[authz.Credential]
 	closing   atomic.Bool
 
 	// The read loop sets these. The room reads them only after add.
@@ -234,8 +235,16 @@ func (p *peer) admit(req *request) *refusal {
 func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.PubKey, _ *refusal) {
 	now := time.Now()
 	ev, err := wire.DecodeEvent(raw, wire.DefaultLimits())
+	mark := p.srv.Revocations.Mark()
 	if err == nil {
-		err = auth.CheckAuthEvent(ev, p.challenge, *p.hosts.Load(), now, p.srv.cfg.AuthWindow)
+		var session *authz.Credential
+		payer := limit.Payer{Community: tenant.ID(p.community.ID), Network: p.client.Network()}
+		session, err = p.srv.Authz.Authenticate(ctx, payer, ev,
+			authz.Challenge{Text: p.challenge, Hosts: *p.hosts.Load(), Window: p.srv.cfg.AuthWindow})
+		p.session.Store(session)
+	}
+	if authz.IsOutage(err) {
+		return key, owner, unavailable
 	}
 	if err != nil {
 		p.client.RecordViolation(now)
@@ -246,7 +255,6 @@ func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.P
 	if a, err := auth.AttestationOf(ev); err == nil && a.Covers(ev.CreatedAt) {
 		attestation = &a
 	}
-	mark := p.srv.Revocations.Mark()
 	owner, err = p.srv.Authz.Authorize(ctx, *p.community, p.client, ev.PubKey, attestation, nil)
 	if err == nil {
 		err = p.client.Admit(p.community.ID)
@@ -259,6 +267,14 @@ func (p *peer) authenticate(ctx context.Context, raw []byte) (key, owner nostr.P
 	p.principal.Store(&commonv1.Principal{Pubkeys: [][]byte{ev.PubKey[:]}})
 	p.RevalidateIfChanged(mark)
 	return ev.PubKey, owner, nil
+}
+
+// SessionID returns the ID of the credential that authenticated the peer, or "".
+func (p *peer) SessionID() string {
+	if c := p.session.Load(); c != nil {
+		return c.ID
+	}
+	return ""
 }
 
 // cleanup leaves the room. It runs after the read loop has ended.

@@ -31,8 +31,8 @@ func (r *Revalidator) recordChange(community int64, change *busv1.AccessChange) 
 	}
 }
 
-// checkPeriodically checks the hosts and networks of all sessions, and the keys whose access may have
-// changed since the previous call. It does not rely on NATS: a version that was not announced makes
+// checkPeriodically checks the hosts, networks and credentials of all sessions, and the keys whose access
+// may have changed since the previous call. It does not rely on NATS: a version that was not announced makes
 // it check every key.
 func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	communities := byCommunity(r.openSessions())
@@ -50,6 +50,7 @@ func (r *Revalidator) checkPeriodically(ctx context.Context) {
 	for id, sessions := range communities {
 		ctx := tenant.With(ctx, tenant.ID(id))
 		admitted[id] = r.checkChanged(ctx, id, r.checkHosts(ctx, id, sessions), r.admitted[id])
+		r.checkCredentials(ctx, id, sessions)
 	}
 	r.admitted = admitted
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/telemetry"
 	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
 	searchv1 "github.com/apiary-relay/apiary/proto/gen/apiary/search/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/edge"
@@ -41,6 +42,8 @@ type Client interface {
 	Addr() netip.Addr
 	// Principal returns the authenticated and authorized keys, or nil.
 	Principal() *commonv1.Principal
+	// SessionID returns the ID of the credential that authenticated the client, or "".
+	SessionID() string
 	// SetHosts updates the hosts that an authentication event may name.
 	SetHosts(hosts []string)
 	// Revoke reports err to the client and closes the connection.
@@ -60,6 +63,7 @@ type Deps struct {
 	Log         *slog.Logger
 	Bus         Bus
 	Search      searchv1.SearchServiceClient
+	Tokens      ingestv1.TokenServiceClient
 	Directory   *edge.Directory
 	Conns       *hub.Conns
 	Revocations *authz.RevocationLog
@@ -143,9 +147,10 @@ func (r *Revalidator) checkSessions(ctx context.Context, sessions iter.Seq[Clien
 	}
 }
 
-// checkCommunity checks the hosts, networks and keys of sessions in one community.
+// checkCommunity checks the hosts, networks, keys and credentials of sessions in one community.
 func (r *Revalidator) checkCommunity(ctx context.Context, community int64, sessions []Client) {
 	r.checkKeys(ctx, community, r.checkHosts(ctx, community, sessions), r.Revocations.Version(community))
+	r.checkCredentials(ctx, community, sessions)
 }
 
 func (r *Revalidator) openSessions() iter.Seq[Client] {

@@ -82,7 +82,9 @@ func (r *Revalidator) handleRevocation(ctx context.Context, msg bus.Msg) {
 				return bytes.Equal(k, target.Pubkey)
 			})
 		}
-		r.checkKeys(ctx, community, r.findSessions(community, hasKey), revocation.GetAclVersion())
+		sessions := r.findSessions(community, hasKey)
+		r.checkKeys(ctx, community, sessions, revocation.GetAclVersion())
+		r.checkCredentials(ctx, community, sessions)
 	case *busv1.Revocation_Community:
 		r.checkCommunity(ctx, community, r.findSessions(community, func(Client) bool { return true }))
 	case *busv1.Revocation_Reconnect:

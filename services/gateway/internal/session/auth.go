@@ -16,10 +16,12 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/pkg/telemetry"
+	"github.com/apiary-relay/apiary/pkg/tenant"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	"github.com/apiary-relay/apiary/services/gateway/internal/authz"
 	"github.com/apiary-relay/apiary/services/gateway/internal/metrics"
@@ -42,6 +44,8 @@ type authState struct {
 	challenge string
 	principal atomic.Pointer[commonv1.Principal]
 	agents    atomic.Pointer[map[nostr.PubKey]nostr.PubKey] // agent to owner; nil if there are none
+	// credential is the session that authenticated the connection, if one did.
+	credential atomic.Pointer[authz.Credential]
 
 	nonMembers      []nostr.PubKey // guarded by Session.mu
 	timer           *time.Timer    // enforces Config.AuthTimeout; guarded by Session.mu
@@ -112,8 +116,18 @@ func (s *Session) handleAuth(f *wire.Frame) {
 	if s.ctx.Err() != nil {
 		return
 	}
+	mark := s.srv.Revocations.Mark()
+	s.auth.checking.Store(true)
+	defer s.auth.checking.Store(false)
+	var credential *authz.Credential
 	if err == nil {
-		err = auth.CheckAuthEvent(ev, s.auth.challenge, *s.hosts.Load(), start, s.srv.cfg.AuthWindow)
+		payer := limit.Payer{Community: tenant.ID(s.community.ID), Network: s.client.Network()}
+		credential, err = s.srv.Authz.Authenticate(context.WithoutCancel(s.ctx), payer, ev,
+			authz.Challenge{Text: s.auth.challenge, Hosts: *s.hosts.Load(), Window: s.srv.cfg.AuthWindow})
+		if authz.IsOutage(err) {
+			reject(err)
+			return
+		}
 	}
 	if errors.Is(err, auth.ErrRelay) {
 		err = fmt.Errorf("%w (expected wss://%s or ws://%[2]s)", err, s.community.Host)
@@ -124,7 +138,12 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		s.srv.Log.LogAttrs(s.ctx, slog.LevelDebug, "authentication failed",
 			slog.Uint64(telemetry.KeyConn, s.id), slog.Any(telemetry.KeyError, err))
 		s.recordAccess(nostr.PubKey{}, fault.AuthRequired)
-		reject(fault.New(fault.AuthRequired, "verification failed: "+authErrorMessage(err)).WithCode(auth.CodeOf(err)))
+		reject(verificationError(err))
+		return
+	}
+	// The connection closes when its session ends. A second one would be left unchecked.
+	if credential != nil && !s.auth.credential.CompareAndSwap(nil, credential) && s.SessionID() != credential.ID {
+		reject(fault.New(fault.Restricted, "this connection already has a session"))
 		return
 	}
 	keys := s.Principal().GetPubkeys()
@@ -139,9 +158,6 @@ func (s *Session) handleAuth(f *wire.Frame) {
 		return
 	}
 	attestation := validAttestation(ev)
-	mark := s.srv.Revocations.Mark()
-	s.auth.checking.Store(true)
-	defer s.auth.checking.Store(false)
 	owner, err := s.authorize(ev.PubKey, attestation)
 	if err == nil {
 		err = s.client.Admit(s.community.ID)
@@ -203,14 +219,25 @@ func (s *Session) RevalidateIfChanged(mark uint64) {
 	}
 }
 
-// authErrorMessage returns the client-facing text of an error from package wire or auth. These
-// errors contain no internal details.
-func authErrorMessage(err error) string {
-	var de *wire.DecodeError
-	if errors.As(err, &de) {
-		return de.Msg
+// verificationError returns the client's error for a failed AUTH. The errors of packages wire and auth
+// contain no internal details.
+func verificationError(err error) error {
+	if refusal, ok := errors.AsType[*fault.Error](err); ok && refusal.Reason == fault.AuthRequired {
+		return refusal
 	}
-	return err.Error()
+	message := err.Error()
+	if malformed, ok := errors.AsType[*wire.DecodeError](err); ok {
+		message = malformed.Msg
+	}
+	return fault.New(fault.AuthRequired, "verification failed: "+message).WithCode(auth.CodeOf(err))
+}
+
+// SessionID returns the ID of the credential that authenticated the connection, or "".
+func (s *Session) SessionID() string {
+	if c := s.auth.credential.Load(); c != nil {
+		return c.ID
+	}
+	return ""
 }
 
 // addKey adds an authorized key to the principal. owner is zero unless the key is an agent.

@@ -22,6 +22,10 @@ const probationEvents = 16
 func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	id := f.EventID
 	principal, onAccept, err := s.authorizeEvent(f, start)
+	var raw []byte
+	if err == nil {
+		raw, err = s.signed(f)
+	}
 	if err != nil {
 		s.respond(id, submit.Rejection(err), start)
 		return
@@ -37,7 +41,7 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	}
 	s.srv.Live.Expedite(s.community.ID)
 	ev := submit.Event{
-		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: id, Raw: f.RawEvent,
+		Community: s.community.ID, Principal: principal, Person: s.sender(principal).Person(), ID: id, Raw: raw,
 	}
 	err = s.srv.Publisher.PublishAsync(s.ctx, s.id, ev, func(v submit.Verdict) {
 		defer finish()
@@ -52,6 +56,20 @@ func (s *Session) handleEvent(f *wire.Frame, start time.Time) {
 	if err != nil {
 		finish() // the connection has closed
 	}
+}
+
+// signed returns the JSON of f's event, which the relay signs if the connection has a session. It blocks the
+// read loop, which keeps the connection's events in order.
+func (s *Session) signed(f *wire.Frame) ([]byte, error) {
+	credential := s.auth.credential.Load()
+	if credential == nil {
+		return f.RawEvent, nil
+	}
+	ev, _ := s.decodeEvent(f)
+	if ev == nil {
+		return f.RawEvent, nil // ingest rejects malformed events
+	}
+	return s.srv.Authz.Sign(s.ctx, s.community.ID, credential, ev, f.RawEvent)
 }
 
 // repeatDisconnect reports a closed session's keys as disconnected again. A status that was still

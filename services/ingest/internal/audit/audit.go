@@ -82,7 +82,7 @@ const (
 	KindAllowed    Action = "kind.allowed"
 	KindDisallowed Action = "kind.disallowed"
 
-	KeyReleased Action = "key.released" // from escrow, after a sign-in
+	KeyReleased Action = "key.released" // exported from escrow
 
 	LeaseEnded Action = "lease.ended"
 

@@ -49,6 +49,9 @@ type Handler[P any] struct {
 // Registry maps kinds to handlers. The zero value is empty. It is safe for concurrent use once
 // registration is complete.
 type Registry struct {
+	// RevokeAgents runs at the end of a Tx that has set Effects.RevokedAgents. It may emit events.
+	RevokeAgents func(context.Context, *txn.Tx) error
+
 	handlers  map[nostr.Kind]handler
 	onVanish  []func(context.Context, *txn.Tx) error
 	onDelete  DeleteFunc

@@ -69,7 +69,7 @@ var purgeStatements = []string{
 	purgeTable("report_decisions"),
 	purgeTable("moderation_actions"), purgeTable("timeouts"), purgeTable("allowed_kinds"), purgeTable("blocked_networks"),
 	purgeTable("vanished"), purgeTable("reminders"), purgeTable("http_tokens"), purgeTable("commands"),
-	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("archived_identities"),
+	purgeTable("invites"), purgeTable("api_tokens"), purgeTable("device_logins"), purgeTable("archived_identities"),
 	purgeTable("people"), purgeTable("leases"), purgeTable("identity_providers"),
 	purgeTable("imported_records"),
 	purgeTable("agents"), purgeTable("revoked_agents"), purgeTable("community_members"),

@@ -122,6 +122,11 @@ func (t *transaction) newTx(conn *pgx.Conn) *txn.Tx {
 // applyEffects adds tx's effects to the transaction. budget is the number of bytes reserved for the
 // events that tx emits.
 func (t *transaction) applyEffects(ctx context.Context, tx *txn.Tx, traceparent string, budget int) error {
+	if len(tx.Effects.RevokedAgents) > 0 {
+		if err := t.cfg.Commands.RevokeAgents(ctx, tx); err != nil {
+			return err
+		}
+	}
 	if err := t.cfg.Commands.AccessChanged(ctx, tx); err != nil {
 		return err
 	}

@@ -24,4 +24,5 @@ func Register(r *command.Registry) {
 	command.Register(r, untimeoutHandler)
 	command.Register(r, resolveReportHandler)
 	command.Register(r, revokeAgentHandler)
+	r.RevokeAgents = revokeAgents
 }

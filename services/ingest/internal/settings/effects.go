@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -40,6 +41,11 @@ var (
 func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
 	if changed.RetentionDays != nil {
 		if err := ScheduleSweep(ctx, tx, "", *changed.RetentionDays); err != nil {
+			return err
+		}
+	}
+	if changed.SessionDays != nil {
+		if err := tokens.ShortenSessions(ctx, tx, *changed.SessionDays); err != nil {
 			return err
 		}
 	}

@@ -89,11 +89,16 @@ type Effects struct {
 	Audit       []*busv1.AuditRecord
 	Revocations []Revocation
 	Access      AccessChange
+	// RevokedAgents holds the agents to revoke as if their owners had asked.
+	RevokedAgents []Agent
 	// Rosters holds the huddle rosters to announce after the commit.
 	Rosters []*busv1.HuddleRoster
 	// Committed holds functions to call after the commit. They must not block.
 	Committed []func()
 }
+
+// Agent is an agent's key with that of its owner.
+type Agent struct{ Key, Owner nostr.PubKey }
 
 // Enter takes a community's lock, binds tx to the community and loads its state.
 // It returns ErrNoCommunity if the community is being deleted, so that no rows are added

@@ -6,11 +6,13 @@ import {
   ChevronsUpDown,
   KeyRound,
   LogOut,
+  MonitorSmartphone,
   QrCode,
   SunMoon,
   UserPen,
 } from "lucide-react";
 import type { PropsWithChildren } from "react";
+import { Link } from "wouter";
 import { openNotificationSettings } from "../notifications";
 import { forgetDevice } from "../notifications/push";
 import { openPairing } from "../pairing";
@@ -72,6 +74,11 @@ export function AccountMenu({ onEditProfile, children }: PropsWithChildren<{ onE
         {onEditProfile && (
           <Menu.Item leftSection={<BotOff />} onClick={openRevokeAgent}>
             Revoke an agent
+          </Menu.Item>
+        )}
+        {onEditProfile && (
+          <Menu.Item leftSection={<MonitorSmartphone />} component={Link} to="/sessions">
+            Sessions
           </Menu.Item>
         )}
         {onEditProfile && !escrowed && <LinkAccount />}

@@ -4,13 +4,14 @@ import { nsecEncode } from "nostr-tools/nip19";
 import { hexToBytes } from "nostr-tools/utils";
 import { CopyField } from "../ui/actions";
 
-export function KeyBackup({ secret }: { secret: string }) {
+export function KeyBackup({ secret, exported }: { secret: string; exported?: boolean }) {
   const nsec = nsecEncode(hexToBytes(secret));
   return (
     <Stack>
       <Text>
-        This key is stored only in this browser. Keep a copy in your password manager, because only an admin
-        can replace it. Anyone who has it can act as you.
+        {!exported &&
+          "This key is stored only in this browser. Keep a copy in your password manager, because only an admin can replace it. "}
+        Anyone who has it can act as you.
       </Text>
       <CopyField label="Secret key" value={nsec} />
       <Button

@@ -4,7 +4,7 @@ import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { Kind, now, parseObject } from "../relay/events";
 import { api, query, relayUrl, useApi } from "../relay/http";
 import { upload } from "../relay/media";
-import { me, sign, useSession } from "../relay/session";
+import { deviceName, me, sign, useSession } from "../relay/session";
 import { saveProfile } from "../state/people";
 
 export const useSignInInfo = () => useApi("GET /api/sign-in", { signer: null });
@@ -31,7 +31,7 @@ function signerOf(secret?: string): typeof sign {
     finalizeEvent({ kind, tags, content: "", created_at: now() }, hexToBytes(secret));
 }
 
-/** Leaves for the provider. link makes the current key the account's, instead of getting one from escrow. */
+/** Leaves for the provider. link makes the current key the account's, instead of using one in escrow. */
 export async function startSignIn(link: boolean) {
   const secret = link ? undefined : bytesToHex(generateSecretKey());
   const { url, state } = await api("POST /api/sign-in/start", { body: { link }, signer: signerOf(secret) });
@@ -57,19 +57,16 @@ async function finish(answer: URLSearchParams, { state, secret }: Partial<Pendin
     throw new Error("This sign-in was not started in this browser.");
   const code = answer.get("code");
   if (!code) throw new Error(`Your company's provider refused the sign-in (${answer.get("error")}).`);
-  const { pubkey, key, escrowed, name, picture } = await api("POST /api/sign-in/finish", {
-    body: { code, state },
+  const { pubkey, session, escrowed, name, picture } = await api("POST /api/sign-in/finish", {
+    body: { code, state, device: deviceName() },
     signer: signerOf(secret),
   });
-  let { credentials } = useSession.getState();
-  if (secret && key) {
-    const { decrypt, getConversationKey } = await import("nostr-tools/nip44");
-    credentials = { type: "key", secret: decrypt(key, getConversationKey(hexToBytes(secret), pubkey)) };
-  }
+  const { credentials } = useSession.getState();
   if (pubkey !== me()) localStorage.clear(); // drafts and unsent messages belong to the previous key
   useSession.setState({
     pubkey,
-    credentials,
+    credentials: escrowed ? { type: "session", secret: session } : credentials,
+    bearer: escrowed ? undefined : session,
     escrowed,
     companyProfile: name ? { name, picture } : undefined,
   });

@@ -126,6 +126,29 @@ function Sections(props: Props) {
       </Section>
       <Section
         {...props}
+        title="Sessions"
+        submit="Save session settings"
+        read={(field) => ({ session_days: Number(field("session_days")), key_export: field("key_export") === "true" })}
+      >
+        <TextInput
+          key={key("session_days")}
+          {...bind("session_days")}
+          type="number"
+          label="Days until a device must sign in again"
+          min={1}
+          max={365}
+          required
+        />
+        <NativeSelect
+          key={key("key_export")}
+          {...bind("key_export")}
+          label="Export of keys that the relay holds"
+          description="People need their key only for other Nostr clients. Revoking a session does not stop an exported key."
+          data={optionsOf({ false: "Off", true: "Allowed and audited" })}
+        />
+      </Section>
+      <Section
+        {...props}
         title="Retention"
         submit="Save retention"
         read={(field) => ({ retention_days: Number(field("retention_days")) })}

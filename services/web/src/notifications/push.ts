@@ -3,6 +3,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import { HttpError } from "../relay/http";
+import { deviceName, relaySigns, sign } from "../relay/session";
 import { type Account, callAccount, useAccount } from "../state/notifications";
 import { showWarning } from "../ui/actions";
 import { closeNotifications, registration } from "./worker";
@@ -31,22 +32,6 @@ const subscription = async () => (await registration())?.pushManager?.getSubscri
 const timeout = (ms: number) =>
   new Promise<never>((_, reject) => setTimeout(reject, ms, new Error("The request timed out.")));
 
-function deviceName(): string {
-  const find = (names: Record<string, string>) =>
-    Object.entries(names).find(([token]) => navigator.userAgent.includes(token))?.[1];
-  const browser = find({ Edg: "Edge", Firefox: "Firefox", Chrome: "Chrome", Safari: "Safari" }) ?? "Browser";
-  const system = find({
-    iPhone: "iPhone",
-    iPad: "iPad",
-    Android: "Android",
-    Windows: "Windows",
-    Mac: "Mac",
-    CrOS: "ChromeOS",
-    Linux: "Linux",
-  });
-  return system ? `${browser} on ${system}` : browser;
-}
-
 async function subscribe(applicationServerKey: string): Promise<PushSubscription> {
   const { pushManager } = await navigator.serviceWorker.ready;
   await (await pushManager.getSubscription())?.unsubscribe(); // it may be for another key
@@ -61,6 +46,8 @@ async function register({ push_key }: Account) {
   localStorage.setItem(storageKey, idOf(created));
   await callAccount("POST /api/notifications/devices", {
     body: { name: deviceName(), endpoint: created.endpoint, keys: { p256dh, auth } },
+    // A device ends with the session that registers it. A key replaces its sessions silently.
+    signer: relaySigns() ? undefined : sign,
   }).catch((error) => {
     localStorage.removeItem(storageKey);
     throw error;

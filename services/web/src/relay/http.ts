@@ -3,11 +3,11 @@ import { bytesToHex, randomBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 import { base64 } from "@scure/base";
 import useSWR, { mutate, type SWRConfiguration } from "swr";
 import { isClockError, observeDate } from "./clock";
-import { RelayError } from "./errors";
+import { codeOf, RelayError } from "./errors";
 import { type Event, Kind, parseObject } from "./events";
 import type { Arguments, Options, Output, Route, Wildcards } from "./routes";
 import type { Code, Error as ErrorBody, paths } from "./schema";
-import { sign } from "./session";
+import { dropSession, relaySigns, sessionSecret, sign } from "./session";
 
 const requestTimeoutMs = 30_000;
 
@@ -71,26 +71,50 @@ interface AnyInput extends Options {
   body?: unknown;
 }
 
-async function call(route: string, { body: data, signer = sign, ...parameters }: AnyInput = {}) {
+/**
+ * Calls send with the Authorization header of the user's session. If there is none, or it has ended, signed
+ * makes the header instead.
+ */
+export async function authorized(
+  send: (header: string) => Promise<Response>,
+  signed: () => Promise<string>,
+): Promise<Response> {
+  const secret = await sessionSecret();
+  if (!secret) return send(await signed());
+  return send(`Bearer ${secret}`).catch(async (error) => {
+    if (codeOf(error) !== "credential_ended" || relaySigns()) throw error;
+    dropSession(secret);
+    return send(await signed());
+  });
+}
+
+async function call(route: string, { body: data, signer, ...parameters }: AnyInput = {}) {
   const [method = "", template = ""] = route.split(" ");
   const url = buildUrl(template, parameters);
   const body = typeof data === "string" ? data : JSON.stringify(data);
-  const send = async () => {
+  const signed = async () => {
+    const tags = [["u", url], ["method", method], nonceTag()];
+    if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
+    return authorization(await (signer ?? sign)(Kind.HttpAuth, tags));
+  };
+  const sendWith = (header?: string) => {
     const headers = new Headers({
       "Content-Type": `application/${typeof data === "string" ? "yaml" : "json"}`,
     });
-    const tags = [["u", url], ["method", method], nonceTag()];
-    if (method !== "GET") tags.push(["payload", bytesToHex(sha256(utf8ToBytes(body ?? "")))]);
-    if (signer) headers.set("Authorization", authorization(await signer(Kind.HttpAuth, tags)));
+    if (header) headers.set("Authorization", header);
     const signal = AbortSignal.timeout(requestTimeoutMs);
     return request(url, { method, headers, body, signal, cache: "no-store" });
+  };
+  const send = async () => {
+    if (signer === undefined) return authorized(sendWith, signed);
+    return sendWith(signer ? await signed() : undefined);
   };
   // The refusal's Date header has corrected the clock.
   const response = await send().catch((error) => (isClockError(error) ? send() : Promise.reject(error)));
   return response.json();
 }
 
-/** Calls an operation with a NIP-98 signature. A body is sent as JSON, or as YAML if it is a string. */
+/** Calls an operation as the user. A body is sent as JSON, or as YAML if it is a string. */
 export const api = <R extends Route>(route: R, ...[input]: Arguments<R>): Promise<Output<R>> =>
   call(route, input as AnyInput);
 

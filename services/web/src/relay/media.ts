@@ -1,7 +1,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type Event, isHex32, Kind, now, tagsNamed } from "./events";
-import { apiUrl, authorization, request, type Transport } from "./http";
+import { apiUrl, authorization, authorized, request, type Transport } from "./http";
 import type { Output } from "./routes";
 import { sign } from "./session";
 
@@ -83,27 +83,24 @@ export async function upload(
 ): Promise<Attachment> {
   const hash = sha256.create();
   await file.stream().pipeTo(new WritableStream({ write: (chunk) => void hash.update(chunk) }), { signal });
-  const headers = { Authorization: await token("media", ["x", bytesToHex(hash.digest())]) };
   const target = apiUrl("/media") + (warn ? "?fallback=original" : "");
-  const init = { method: "PUT", headers, body: file, signal };
-  const response = await request(target, init, withProgress(onProgress));
+  const init = { method: "PUT", body: file, signal };
+  const response = await authorized(
+    (Authorization) => request(target, { ...init, headers: { Authorization } }, withProgress(onProgress)),
+    () => token("media", ["x", bytesToHex(hash.digest())]),
+  );
   const { nip94 = [], url, sha256: x, warning }: Output<"PUT /media"> = await response.json();
   if (warning) warn?.(`${file.name}: ${warning}.`);
   return { ...Object.fromEntries(nip94), url, x, filename: file.name.replace(/[/\\\p{Cc}]/gu, "_") };
 }
 
-let downloadToken = { header: Promise.resolve(""), renewAt: 0 };
-
 /** Downloads a blob and returns an object URL for it, which the caller should revoke. */
 export async function download(name: string, signal?: AbortSignal): Promise<string> {
-  if (downloadToken.renewAt <= now()) {
-    downloadToken = { header: token("get"), renewAt: now() + tokenLifetimeSeconds / 2 };
-    downloadToken.header.catch(() => {
-      downloadToken.renewAt = 0;
-    });
-  }
-  const headers = { Authorization: await downloadToken.header };
-  const blob = await (await request(apiUrl("/{blob}", { blob: name }), { headers, signal })).blob();
+  const response = await authorized(
+    (Authorization) => request(apiUrl("/{blob}", { blob: name }), { headers: { Authorization }, signal }),
+    () => token("get"),
+  );
+  const blob = await response.blob();
   // An object URL has the app's origin, so HTML and SVG must never keep their type.
   const isInert = isRasterImage(blob.type) || isPlayable(blob.type);
   return URL.createObjectURL(isInert ? blob : new Blob([blob], { type: "application/octet-stream" }));

@@ -16,7 +16,7 @@ type Operation<R> = R extends `${infer M} ${infer P extends keyof paths}`
 type Body<O> = O extends { requestBody: { content: infer C } } ? { body: C[keyof C] } : { body?: never };
 
 export interface Options {
-  /** Replaces the user's signer. With null, the request is not signed. */
+  /** Signs the request (NIP-98) in place of the user's session. With null, the request is anonymous. */
   signer?: typeof sign | null;
 }
 

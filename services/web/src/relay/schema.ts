@@ -348,6 +348,114 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/key/attest": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Signs an attestation (NIP-OA)
+         * @description Revoking the session revokes the agent. Caller: member. Maximum body: 4 KiB.
+         */
+        post: operations["AttestAgent"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/key/decrypt": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Is the inverse of EncryptForSelf
+         * @description Caller: member. Maximum body: 128 KiB.
+         */
+        post: operations["DecryptForSelf"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/key/encrypt": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Encrypts text from the caller to the caller (NIP-44)
+         * @description Caller: member. Maximum body: 128 KiB.
+         */
+        post: operations["EncryptForSelf"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/key/export": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the secret key, for use in another Nostr client
+         * @description It requires the setting key_export, and a session from a company sign-in in the last ten minutes. It is audited. Caller: member. Maximum body: 1 KiB.
+         */
+        post: operations["ExportKey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/logins/{code}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Describes a login that waits for approval
+         * @description Caller: member.
+         */
+        get: operations["GetLogin"];
+        /**
+         * Lets the device act as the caller
+         * @description Its session ends no later than the caller's, and cannot approve other logins. Caller: member. Maximum body: 1 KiB.
+         */
+        put: operations["ApproveLogin"];
+        post?: never;
+        /**
+         * Ends a login that waits for approval
+         * @description Caller: member.
+         */
+        delete: operations["DenyLogin"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/media/blocked/{blob}": {
         parameters: {
             query?: never;
@@ -596,6 +704,30 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/session": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Exchanges one signature for a session
+         * @description A session cannot start another. Caller: member. Maximum body: 1 KiB.
+         */
+        post: operations["StartSession"];
+        /**
+         * Signs the calling session out
+         * @description Unlike RevokeToken, it keeps the API tokens, agents and sessions that this one made. Caller: any key.
+         */
+        delete: operations["EndSession"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/settings": {
         parameters: {
             query?: never;
@@ -648,7 +780,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Redirects the browser to the web app or to a native client's loopback port
+         * Redirects the browser to the web app
          * @description Register it with the provider. Caller: anyone.
          */
         get: operations["SignInCallback"];
@@ -776,7 +908,7 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists a user's unexpired tokens, oldest first
+         * Lists a user's unexpired API tokens and sessions, oldest first
          * @description Caller: member.
          */
         get: operations["ListTokens"];
@@ -786,7 +918,11 @@ export interface paths {
          * @description The secret in the response cannot be retrieved later. Caller: member. Maximum body: 8 KiB.
          */
         post: operations["CreateToken"];
-        delete?: never;
+        /**
+         * Is like RevokeToken for all of a user's credentials, except the caller's own session
+         * @description Caller: member.
+         */
+        delete: operations["RevokeTokens"];
         options?: never;
         head?: never;
         patch?: never;
@@ -803,7 +939,7 @@ export interface paths {
         put?: never;
         post?: never;
         /**
-         * Revokes a token immediately
+         * Revokes a credential immediately, with the credentials, push devices and agents that it made
          * @description The caller must be its issuer, an owner or an admin. Caller: member.
          */
         delete: operations["RevokeToken"];
@@ -1334,6 +1470,46 @@ export interface paths {
         get: operations["ListRestrictions"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oauth/device": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Starts a login
+         * @description The form has the device's label in "name", and a one-time public key in "recipient". Caller: anyone. Maximum body: 1 KiB.
+         */
+        post: operations["AuthorizeDevice"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oauth/token": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Redeems a device code, once
+         * @description Its errors have the form of RFC 6749. Caller: anyone. Maximum body: 1 KiB.
+         */
+        post: operations["OAuthToken"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2267,6 +2443,16 @@ export interface components {
             /** @description status is archived or unarchived. */
             status: string;
         };
+        /** @description AttestRequest describes an attestation to sign. */
+        AttestRequest: {
+            agent: string;
+            /** @description conditions has the syntax of NIP-OA. */
+            conditions?: string;
+        };
+        /** @description Attested holds the tag with which an agent authenticates. */
+        Attested: {
+            tag: string[];
+        };
         /** @description AuditCheckpoint is the signed state of a log. */
         AuditCheckpoint: {
             /** @description checkpoint is a signed note in the C2SP checkpoint format. */
@@ -2380,6 +2566,9 @@ export interface components {
          *     - `unsupported` (501) means that the relay does not implement the request.
          *     - `unavailable` (503) means that the relay is overloaded or lacks a dependency. Try again.
          *     - `timeout` (504) means that a deadline expired. A write may have taken effect.
+         *     - `credential_ended` (401) means that the session or API token is unknown, has expired or was revoked.
+         *     - `key_not_held` (403) means that the relay cannot sign for the caller, because it does not hold the key.
+         *     - `recent_sign_in_required` (403) means that the session is too old for the operation. Sign in again.
          *     - `unknown_parameter` (400) means that the operation has no such query parameter or body field.
          *     - `unknown_route` (404) means that no community has the hostname, or that no operation has the path.
          *     - `method_not_allowed` (405) means that the path does not support the method.
@@ -2439,7 +2628,7 @@ export interface components {
          *     - `successor_required` means that the transfer must name the new key.
          * @enum {string}
          */
-        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
         /** @description Community is an entry in the list of all communities. Times are in Unix seconds. */
         Community: {
             community_id: string;
@@ -2545,6 +2734,15 @@ export interface components {
             created_at: number;
             /** @description failing is set if the push service did not accept the latest notification. */
             failing: boolean;
+        };
+        /** @description DeviceAuthorization is the response of RFC 8628, section 3.2. It has no link that includes the user code, because anyone could send such a link to a victim. */
+        DeviceAuthorization: {
+            device_code: string;
+            user_code: string;
+            verification_uri: string;
+            /** @description expires_in and interval are in seconds. */
+            expires_in: number;
+            interval: number;
         };
         /** @description Email is the state of a user's email notifications. */
         Email: {
@@ -2716,6 +2914,10 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            session_days?: number;
+            /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
+            key_export?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
@@ -2772,12 +2974,32 @@ export interface components {
         JoinPolicyResponse: {
             policy?: components["schemas"]["JoinPolicy"];
         };
+        /** @description KeyRequest asks for the caller's secret key. */
+        KeyRequest: {
+            /** @description recipient is a one-time key. The response has the hex secret key, encrypted by itself to this one. */
+            recipient: string;
+        };
         /** @description Keys holds a subscription's encryption keys (RFC 8291), in base64url without padding. */
         Keys: {
             /** @description p256dh is an uncompressed P-256 point. */
             p256dh: string;
             /** @description auth has 16 bytes. */
             auth: string;
+        };
+        /** @description Login describes a device that asks to be signed in. */
+        Login: {
+            /** @description name is the device's own claim. */
+            name: string;
+            /** @description network is the device's IPv4 address or IPv6 prefix. same_network is true if it is also the caller's. */
+            network: string;
+            same_network: boolean;
+            /** @description recipient is the device's one-time key. */
+            recipient: string;
+        };
+        /** @description LoginApproval approves the login with a user code. */
+        LoginApproval: {
+            /** @description key is the caller's hex secret key, encrypted by itself to Login.Recipient (NIP-44). Only a browser that holds the key sends it, because the relay cannot sign for that person. */
+            key?: string;
         };
         /** @description ManagementCall is a NIP-86 request. Unknown fields are ignored. */
         ManagementCall: {
@@ -2878,6 +3100,17 @@ export interface components {
          * @enum {string}
          */
         NotificationLevel: "default" | "all" | "mentions" | "none";
+        /** @description OAuthGrant is the response of RFC 6749, section 5.1. */
+        OAuthGrant: {
+            access_token: string;
+            token_type: string;
+            /** @description expires_in is in seconds. */
+            expires_in: number;
+            /** @description pubkey is the key that the session acts for. */
+            pubkey: string;
+            /** @description key is LoginApproval.Key. */
+            key?: string;
+        };
         /** @description OwnedCommunities lists the communities of one owner, except those that are being deleted. */
         OwnedCommunities: {
             owner_pubkey: string;
@@ -3181,6 +3414,11 @@ export interface components {
             origin: string;
             value: string;
         };
+        /** @description SessionRequest describes a session to start. */
+        SessionRequest: {
+            /** @description name identifies the device in the list of sessions. */
+            name: string;
+        };
         /** @description Settings holds a community's settings. In an update, an absent field keeps its value. Each field is the column of ingest.communities that has its JSON name. The role tag is the lowest role that may change it. Only moderators see the operator's fields. */
         Settings: {
             /** @description name is shown to clients (NIP-11). Changed by: moderator. */
@@ -3205,6 +3443,10 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            session_days?: number;
+            /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
+            key_export?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
@@ -3240,6 +3482,10 @@ export interface components {
             retention_days?: number;
             /** @description agents is admit if a closed community admits its members' agents (NIP-OA), or refuse. Changed by: owner. */
             agents?: string;
+            /** @description session_days is the maximum age of a session. Lowering it also shortens the existing ones. Changed by: owner. */
+            session_days?: number;
+            /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
+            key_export?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
@@ -3257,14 +3503,16 @@ export interface components {
         SignInFinish: {
             code: string;
             state: string;
+            /** @description device identifies the new session in the person's list. The default is "Company sign-in". */
+            device?: string;
         };
         /** @description SignInFinished is the response to [SignInFinish]. */
         SignInFinished: {
             /** @description pubkey is the person's key, and role is its role in the community. */
             pubkey: string;
             role: string;
-            /** @description key is the hex secret key, encrypted by itself to the one-time key (NIP-44). It is empty after a sign-in with Link. */
-            key?: string;
+            /** @description session is the secret of the new session. */
+            session: string;
             /** @description escrowed is true if the relay keeps the key. Otherwise the person must keep a copy. */
             escrowed: boolean;
             /** @description name and picture come from the provider. The client publishes them if the key has no profile. picture is a PNG or JPEG file, and is sent only at the first sign-in. */
@@ -3282,10 +3530,8 @@ export interface components {
         };
         /** @description SignInStart begins a sign-in. */
         SignInStart: {
-            /** @description link makes the signing key the person's own. Otherwise it is a one-time key, to which the relay encrypts the key from escrow. */
+            /** @description link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the person's key in escrow. */
             link?: boolean;
-            /** @description port is where a native client listens for the code, on 127.0.0.1 (RFC 8252). 0 selects the web app. */
-            port?: number;
         };
         /** @description SignInStarted is the response to [SignInStart]. It is valid for ten minutes. */
         SignInStarted: {
@@ -3321,7 +3567,11 @@ export interface components {
         TestEmail: {
             address: string;
         };
-        /** @description Token describes an API token. Times are in Unix seconds. */
+        /** @description Text is a plaintext or a NIP-44 payload. */
+        Text: {
+            text: string;
+        };
+        /** @description Token describes an API token or a session. Times are in Unix seconds. */
         Token: {
             id: string;
             /** @description token is the credential. The relay returns it only when it creates the token. */
@@ -3333,8 +3583,12 @@ export interface components {
             channels?: string[];
             created_at: number;
             expires_at: number;
-            /** @description last_used_at is accurate to a minute. It is zero if the token was never used. */
+            /** @description last_used_at is accurate to a minute. It is zero if the token was never used. A session counts as used when it opens a socket. */
             last_used_at?: number;
+            /** @description parent is the id of the session that made this credential, if one did. It may have ended since. */
+            parent?: string;
+            /** @description current is true for the session that made the request. */
+            current?: boolean;
         };
         /** @description TokenList lists tokens. */
         TokenList: {
@@ -3495,6 +3749,8 @@ export type AliasRequest = components['schemas']['AliasRequest'];
 export type Approval = components['schemas']['Approval'];
 export type ApprovalList = components['schemas']['ApprovalList'];
 export type Archived = components['schemas']['Archived'];
+export type AttestRequest = components['schemas']['AttestRequest'];
+export type Attested = components['schemas']['Attested'];
 export type AuditCheckpoint = components['schemas']['AuditCheckpoint'];
 export type AuditEntry = components['schemas']['AuditEntry'];
 export type AuditPage = components['schemas']['AuditPage'];
@@ -3517,6 +3773,7 @@ export type Deletion = components['schemas']['Deletion'];
 export type DeletionRequest = components['schemas']['DeletionRequest'];
 export type Descriptor = components['schemas']['Descriptor'];
 export type Device = components['schemas']['Device'];
+export type DeviceAuthorization = components['schemas']['DeviceAuthorization'];
 export type Email = components['schemas']['Email'];
 export type EmailRequest = components['schemas']['EmailRequest'];
 export type EmailVerification = components['schemas']['EmailVerification'];
@@ -3541,7 +3798,10 @@ export type InviteList = components['schemas']['InviteList'];
 export type InviteRequest = components['schemas']['InviteRequest'];
 export type JoinPolicy = components['schemas']['JoinPolicy'];
 export type JoinPolicyResponse = components['schemas']['JoinPolicyResponse'];
+export type KeyRequest = components['schemas']['KeyRequest'];
 export type Keys = components['schemas']['Keys'];
+export type Login = components['schemas']['Login'];
+export type LoginApproval = components['schemas']['LoginApproval'];
 export type ManagementCall = components['schemas']['ManagementCall'];
 export type ManagementResult = components['schemas']['ManagementResult'];
 export type Mark = components['schemas']['Mark'];
@@ -3553,6 +3813,7 @@ export type ModerationAction = components['schemas']['ModerationAction'];
 export type NewInvite = components['schemas']['NewInvite'];
 export type NotificationAccount = components['schemas']['NotificationAccount'];
 export type NotificationLevel = components['schemas']['NotificationLevel'];
+export type OAuthGrant = components['schemas']['OAuthGrant'];
 export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
@@ -3587,6 +3848,7 @@ export type SearchHit = components['schemas']['SearchHit'];
 export type SearchPage = components['schemas']['SearchPage'];
 export type SearchRequest = components['schemas']['SearchRequest'];
 export type SecretValue = components['schemas']['SecretValue'];
+export type SessionRequest = components['schemas']['SessionRequest'];
 export type Settings = components['schemas']['Settings'];
 export type SettingsView = components['schemas']['SettingsView'];
 export type SignInFinish = components['schemas']['SignInFinish'];
@@ -3599,6 +3861,7 @@ export type StepResult = components['schemas']['StepResult'];
 export type Tag = components['schemas']['Tag'];
 export type Tags = components['schemas']['Tags'];
 export type TestEmail = components['schemas']['TestEmail'];
+export type Text = components['schemas']['Text'];
 export type Token = components['schemas']['Token'];
 export type TokenList = components['schemas']['TokenList'];
 export type TokenRequest = components['schemas']['TokenRequest'];
@@ -4153,6 +4416,179 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    AttestAgent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AttestRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Attested"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    DecryptForSelf: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Text"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Text"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    EncryptForSelf: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Text"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Text"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ExportKey: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["KeyRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Text"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetLogin: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                code: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Login"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ApproveLogin: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                code: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["LoginApproval"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    DenyLogin: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                code: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     BlockBlob: {
         parameters: {
             query?: never;
@@ -4488,6 +4924,52 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    StartSession: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SessionRequest"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Token"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    EndSession: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     GetSettings: {
         parameters: {
             query?: never;
@@ -4784,6 +5266,30 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Token"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    RevokeTokens: {
+        parameters: {
+            query?: {
+                /** @description issuer defaults to the caller. Only owners and admins may name another user, and they do not see the tokens' channels. */
+                issuer?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];
@@ -5509,6 +6015,56 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Restriction"][];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    AuthorizeDevice: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/x-www-form-urlencoded": unknown;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeviceAuthorization"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    OAuthToken: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/x-www-form-urlencoded": unknown;
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["OAuthGrant"];
                 };
             };
             default: components["responses"]["Error"];

@@ -1,9 +1,10 @@
 import { decode } from "nostr-tools/nip19";
-import { type EventTemplate, finalizeEvent, generateSecretKey, getPublicKey } from "nostr-tools/pure";
+import { type EventTemplate, finalizeEvent, generateSecretKey, getEventHash, getPublicKey } from "nostr-tools/pure";
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";
-import { type Event, isHex32, now, parseObject } from "./events";
+import { type Event, isHex32, Kind, now, parseObject } from "./events";
+import { api } from "./http";
 
 interface Signer {
   getPublicKey(): Promise<string>;
@@ -24,17 +25,22 @@ declare global {
   }
 }
 
-/** How the user signs. Secrets are hex and never leave the browser. */
+/** How the user signs. Secret keys are in hex. With a session, the relay holds the key and signs. */
 type Credentials =
-  { type: "key"; secret: string } | { type: "extension" } | { type: "remote"; url: string; secret: string };
+  | { type: "key"; secret: string }
+  | { type: "extension" }
+  | { type: "remote"; url: string; secret: string }
+  | { type: "session"; secret: string };
 
 interface Session {
   pubkey?: string;
   credentials?: Credentials;
   /** The name chosen at sign-up, until it has been published. */
   pendingName?: string;
-  /** The relay keeps the key and releases it after company sign-in, so the user needs no backup. */
+  /** The relay keeps the key, so the user needs no backup. */
   escrowed?: boolean;
+  /** The secret of the session that saves a user who holds their key from signing each request. */
+  bearer?: string;
   /** The name and Base64 picture from company sign-in, until they have been published. */
   companyProfile?: { name: string; picture?: string };
 }
@@ -51,6 +57,7 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
     if (!window.nostr) throw new Error("No Nostr extension was found in this browser.");
     return window.nostr;
   }
+  if (credentials.type === "session") return relaySigner(credentials.secret);
   const secret = hexToBytes(credentials.secret);
   if (credentials.type === "key") {
     return {
@@ -71,6 +78,22 @@ async function openSigner(credentials: Credentials, firstUse = false): Promise<S
   return Object.assign(remote, {
     nip44: { encrypt: remote.nip44Encrypt.bind(remote), decrypt: remote.nip44Decrypt.bind(remote) },
   });
+}
+
+/** Leaves events unsigned, because the relay signs them when they are published. */
+function relaySigner(secret: string): Signer {
+  return {
+    getPublicKey: async () => me(),
+    signEvent: async (template) => {
+      const tags = template.kind === Kind.SocketAuth ? [["credential", secret]] : template.tags;
+      const event = { ...template, tags, pubkey: me() };
+      return { ...event, id: getEventHash(event), sig: "0".repeat(128) };
+    },
+    nip44: {
+      encrypt: async (_, text) => (await api("POST /api/key/encrypt", { body: { text } })).text,
+      decrypt: async (_, text) => (await api("POST /api/key/decrypt", { body: { text } })).text,
+    },
+  };
 }
 
 function localCipher(secret: Uint8Array): Cipher {
@@ -100,8 +123,67 @@ export async function signIn(credentials: Credentials, pendingName?: string) {
   useSession.setState({ credentials, pendingName, pubkey: await (await signer).getPublicKey() });
 }
 
-/** Erases the key, drafts, unsent messages and saved profiles from this browser. */
-export function signOut() {
+/** Reports whether the relay signs for this browser. */
+export const relaySigns = () => useSession.getState().credentials?.type === "session";
+
+/** Returns a name for this browser, for the user's lists of sessions and devices. */
+export function deviceName(): string {
+  const find = (names: Record<string, string>) =>
+    Object.entries(names).find(([token]) => navigator.userAgent.includes(token))?.[1];
+  const browser = find({ Edg: "Edge", Firefox: "Firefox", Chrome: "Chrome", Safari: "Safari" }) ?? "Browser";
+  const system = find({
+    iPhone: "iPhone",
+    iPad: "iPad",
+    Android: "Android",
+    Windows: "Windows",
+    Mac: "Mac",
+    CrOS: "ChromeOS",
+    Linux: "Linux",
+  });
+  return system ? `${browser} on ${system}` : browser;
+}
+
+const retrySessionMs = 30_000;
+let starting: { result: Promise<void>; at: number } | undefined;
+
+async function startSession() {
+  const { token = "" } = await api("POST /api/session", { body: { name: deviceName() }, signer: sign });
+  if (!useSession.getState().escrowed) return void useSession.setState({ bearer: token });
+  // An earlier version gave this browser the key from escrow, which it no longer needs.
+  useSession.setState({ credentials: { type: "session", secret: token } });
+  signer = undefined;
+}
+
+function savedSecret() {
+  const { credentials, bearer } = useSession.getState();
+  return credentials?.type === "session" ? credentials.secret : bearer;
+}
+
+/**
+ * Returns the secret of this browser's session, and starts one if necessary. There is none for a user
+ * without access or on an operator host, so the request must then be signed.
+ */
+export async function sessionSecret(): Promise<string | undefined> {
+  if (savedSecret() || !me()) return savedSecret();
+  if (!starting || Date.now() - starting.at > retrySessionMs)
+    starting = { result: startSession().catch(() => {}), at: Date.now() };
+  await starting.result;
+  return savedSecret();
+}
+
+/** Forgets a session that the relay has refused, if the user's key can start another. */
+export function dropSession(secret: string) {
+  if (useSession.getState().bearer !== secret) return;
+  useSession.setState({ bearer: undefined });
+  starting = undefined;
+}
+
+const signOutTimeoutMs = 3000;
+
+/** Ends the session, and erases the key, drafts, unsent messages and saved profiles from this browser. */
+export async function signOut() {
+  const timeout = new Promise((resolve) => setTimeout(resolve, signOutTimeoutMs));
+  if (savedSecret()) await Promise.race([api("DELETE /api/session").catch(console.warn), timeout]);
   localStorage.clear();
   sessionStorage.clear();
   location.reload();
@@ -113,7 +195,9 @@ export function restoreSession() {
   // Tabs sign in and out together. A tab left on the sign-in screen could otherwise overwrite the key.
   addEventListener("storage", () => {
     const { state } = parseObject<{ state: Session }>(localStorage.getItem("session") ?? "");
-    if ((state?.pubkey ?? "") === me()) return;
+    const { credentials } = useSession.getState();
+    const hasNewSession = relaySigns() && JSON.stringify(state?.credentials) !== JSON.stringify(credentials);
+    if ((state?.pubkey ?? "") === me() && !hasNewSession) return;
     sessionStorage.clear();
     location.reload();
   });

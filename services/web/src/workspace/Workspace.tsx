@@ -14,7 +14,7 @@ import { freeImages } from "../relay/blobs";
 import { isClockError } from "../relay/clock";
 import { codeOf } from "../relay/errors";
 import { HttpError } from "../relay/http";
-import { useSession } from "../relay/session";
+import { relaySigns, useSession } from "../relay/session";
 import { connect, onOnline, useConnection } from "../relay/socket";
 import { type Channel, isUnavailable, onChannels, syncChannels, useChannels } from "../state/channels";
 import { useCommunityName } from "../state/community";
@@ -41,6 +41,7 @@ const People = lazy(() => import("./People"));
 const Canvas = lazy(() => import("../canvas/Canvas"));
 const Search = lazy(() => import("../chat/Search"));
 const Repositories = lazy(() => import("../repositories/Repositories"));
+const Sessions = lazy(() => import("../account/Sessions"));
 const Workflows = lazy(() => import("../workflows/Workflows"));
 
 let started = false;
@@ -68,7 +69,7 @@ export function Workspace({ relayKey }: { relayKey: string }) {
   if (!relayKey)
     return <NoAccess reason="The web app needs a relay key. An operator can set --ingest.relay-key." />;
   if (status === "denied") return <NoAccess reason={reason} />;
-  if (channels.error instanceof HttpError && channels.error.status === 403)
+  if (channels.error instanceof HttpError && (channels.error.status === 403 || codeOf(channels.error) === "credential_ended"))
     return <NoAccess reason={channels.error} />;
   return <Async result={channels}>{(all) => <Screens channels={all} />}</Async>;
 }
@@ -100,6 +101,7 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
         <Route path="/repositories" component={Repositories} />
         <Route path="/search/*?" component={Search} />
+        <Route path="/sessions" component={Sessions} />
         <Route path="/workflows/*?" component={Workflows} />
         <Route path="/admin/*?" component={Admin} />
         <Route path="/browse">{() => <Browse />}</Route>
@@ -119,7 +121,9 @@ function NoAccess({ reason }: { reason: unknown }) {
     eraseProfiles();
     freeImages();
   }, []);
-  const lapsed = codeOf(reason) === "sign_in_required";
+  const ended = codeOf(reason) === "credential_ended";
+  const lapsed = ended || codeOf(reason) === "sign_in_required";
+  const cause = ended ? "Your session has ended." : "Your company needs to confirm that you still have access.";
   if (isClockError(reason)) {
     return (
       <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">
@@ -130,11 +134,11 @@ function NoAccess({ reason }: { reason: unknown }) {
   return (
     <Welcome
       title={lapsed ? "Sign in to continue" : "You don't have access"}
-      subtitle={lapsed ? "Your company needs to confirm that you still have access." : describeError(reason)}
+      subtitle={lapsed ? cause : describeError(reason)}
     >
       {!lapsed && <Text ta="center">If you have an invite link, open it in this browser.</Text>}
       {/* A key from escrow that is refused for another reason may have been replaced. */}
-      {company?.enabled && <CompanyButton link={lapsed || !escrowed || !company.escrow} />}
+      {company?.enabled && <CompanyButton link={!relaySigns() && (lapsed || !escrowed || !company.escrow)} />}
       <Button variant={company?.enabled ? "default" : "filled"} onClick={() => location.reload()}>
         Try again
       </Button>

@@ -37,7 +37,7 @@ SELECT c.public_key, ` + hidesText + `,
     coalesce((SELECT address FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2), ''),
     (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
         'created_at', floor(extract(epoch FROM created_at))) ORDER BY created_at), '[]')
-    FROM workflow.devices WHERE community_id = $1 AND pubkey = $2)
+    FROM workflow.devices d WHERE community_id = $1 AND pubkey = $2 AND ` + isSignedIn + `)
 FROM workflow.notification_settings c
 LEFT JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = $2
 LEFT JOIN workflow.email_addresses a ON a.community_id = $1 AND a.pubkey = $2
@@ -57,12 +57,20 @@ ON CONFLICT (community_id, pubkey) DO UPDATE SET base_url = excluded.base_url`
 UPDATE workflow.subscribers SET preferences = $3, keywords = coalesce($4::text[], '{}'), watched = $5, terms = $6
 WHERE community_id = $1 AND pubkey = $2`
 
-	// Another user can take over a device only with its secret, as a browser's next user has it.
+	// Device d was registered with a signature, or by a session that has not ended.
+	isSignedIn = `(d.session IS NULL
+    OR EXISTS (SELECT FROM workflow.sessions x WHERE x.community_id = d.community_id AND x.id = d.session OFFSET 0))`
+
+	// Another user can take over a device only with its secret, as a browser's next user has it. The user's
+	// devices whose sessions have ended make room.
 	sqlAddDevice = `
-INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth)
-SELECT $1, $2, $3, $4, $5, $6, $7
-WHERE (SELECT count(*) FROM workflow.devices WHERE community_id = $1 AND pubkey = $2 AND id <> $3) < $8
-ON CONFLICT (community_id, id) DO UPDATE SET pubkey = $2, name = $4, p256dh = $6, auth = $7
+WITH ended AS (
+    DELETE FROM workflow.devices d WHERE community_id = $1 AND pubkey = $2 AND id <> $3 AND NOT ` + isSignedIn + `)
+INSERT INTO workflow.devices AS d (community_id, pubkey, id, name, endpoint, p256dh, auth, session)
+SELECT $1, $2, $3, $4, $5, $6, $7, nullif($9, '')
+WHERE (SELECT count(*) FROM workflow.devices d
+    WHERE community_id = $1 AND pubkey = $2 AND id <> $3 AND ` + isSignedIn + `) < $8
+ON CONFLICT (community_id, id) DO UPDATE SET pubkey = $2, name = $4, p256dh = $6, auth = $7, session = excluded.session
 WHERE d.pubkey = $2 OR d.auth = $7`
 
 	sqlReportActivity = `
@@ -167,7 +175,7 @@ func (s *Service) AddDevice(ctx context.Context, caller httpapi.Caller, sub api.
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
 		tag, err := tx.Exec(ctx, sqlAddDevice, int64(caller.Community), caller.PubKey[:], hex.EncodeToString(hash[:16]),
 			oneLine(sub.Name, api.MaxDeviceName), sub.Endpoint, sub.Keys.P256dh, sub.Keys.Auth,
-			api.MaxDevices)
+			api.MaxDevices, caller.Session)
 		if err == nil && tag.RowsAffected() == 0 {
 			return fault.New(fault.Restricted, fmt.Sprintf(
 				"a user can have at most %d devices, and an endpoint one user; remove a device first", api.MaxDevices)).

@@ -44,7 +44,7 @@ SELECT ` + previewColumns + `, d.endpoint, d.p256dh, d.auth, d.failures, s.prefe
     greatest(d.retry_at, s.active_until, now()) - now()
 FROM workflow.devices d, workflow.subscribers s, workflow.notification_settings c, workflow.recent_messages m
 WHERE d.community_id = $1 AND d.pubkey = $2 AND d.id = $3 AND s.community_id = $1 AND s.pubkey = $2
-    AND c.community_id = $1 AND m.community_id = $1 AND m.id = $4`
+    AND c.community_id = $1 AND m.community_id = $1 AND m.id = $4 AND ` + isSignedIn
 
 	sqlSetBackoff = `
 UPDATE workflow.devices SET failures = $3, retry_at = greatest(retry_at, now() + $4::interval)

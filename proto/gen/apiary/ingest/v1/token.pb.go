@@ -28,7 +28,10 @@ type VerifyTokenRequest struct {
 	// community is the tenant.
 	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
 	// secret is the credential as the client sent it.
-	Secret        []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// connecting is true if the client opens a socket. Only that counts as a use of a session, so that
+	// reads write nothing.
+	Connecting    bool `protobuf:"varint,3,opt,name=connecting,proto3" json:"connecting,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -77,6 +80,13 @@ func (x *VerifyTokenRequest) GetSecret() []byte {
 	return nil
 }
 
+func (x *VerifyTokenRequest) GetConnecting() bool {
+	if x != nil {
+		return x.Connecting
+	}
+	return false
+}
+
 // VerifyTokenResponse is the response for VerifyToken.
 type VerifyTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -85,7 +95,9 @@ type VerifyTokenResponse struct {
 	// scopes are defined in package api.
 	Scopes []string `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	// channels limits the token to these channel IDs, unless it is empty.
-	Channels      []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
+	Channels []string `protobuf:"bytes,4,rep,name=channels,proto3" json:"channels,omitempty"`
+	// id is the credential's public ID.
+	Id            string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -141,6 +153,224 @@ func (x *VerifyTokenResponse) GetChannels() []string {
 	return nil
 }
 
+func (x *VerifyTokenResponse) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// CheckSessionsRequest is the request for CheckSessions.
+type CheckSessionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// ids holds up to 4,096 public IDs of credentials.
+	Ids           []string `protobuf:"bytes,2,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckSessionsRequest) Reset() {
+	*x = CheckSessionsRequest{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckSessionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckSessionsRequest) ProtoMessage() {}
+
+func (x *CheckSessionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckSessionsRequest.ProtoReflect.Descriptor instead.
+func (*CheckSessionsRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *CheckSessionsRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *CheckSessionsRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// CheckSessionsResponse is the response for CheckSessions.
+type CheckSessionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ended holds the IDs that have expired or were revoked.
+	Ended         []string `protobuf:"bytes,1,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckSessionsResponse) Reset() {
+	*x = CheckSessionsResponse{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckSessionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckSessionsResponse) ProtoMessage() {}
+
+func (x *CheckSessionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckSessionsResponse.ProtoReflect.Descriptor instead.
+func (*CheckSessionsResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *CheckSessionsResponse) GetEnded() []string {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+// SignEventRequest is the request for SignEvent.
+type SignEventRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// community is the tenant.
+	Community int64 `protobuf:"varint,1,opt,name=community,proto3" json:"community,omitempty"`
+	// secret is the credential as the client sent it.
+	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	// event is the JSON of an event whose ID is correct and whose signature is all zeros.
+	Event         []byte `protobuf:"bytes,3,opt,name=event,proto3" json:"event,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignEventRequest) Reset() {
+	*x = SignEventRequest{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignEventRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignEventRequest) ProtoMessage() {}
+
+func (x *SignEventRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignEventRequest.ProtoReflect.Descriptor instead.
+func (*SignEventRequest) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SignEventRequest) GetCommunity() int64 {
+	if x != nil {
+		return x.Community
+	}
+	return 0
+}
+
+func (x *SignEventRequest) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+func (x *SignEventRequest) GetEvent() []byte {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
+// SignEventResponse is the response for SignEvent.
+type SignEventResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// event is the JSON of the signed event.
+	Event         []byte `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignEventResponse) Reset() {
+	*x = SignEventResponse{}
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignEventResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignEventResponse) ProtoMessage() {}
+
+func (x *SignEventResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignEventResponse.ProtoReflect.Descriptor instead.
+func (*SignEventResponse) Descriptor() ([]byte, []int) {
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SignEventResponse) GetEvent() []byte {
+	if x != nil {
+		return x.Event
+	}
+	return nil
+}
+
 // ConsumeTokenRequest is the request for ConsumeToken.
 type ConsumeTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -159,7 +389,7 @@ type ConsumeTokenRequest struct {
 
 func (x *ConsumeTokenRequest) Reset() {
 	*x = ConsumeTokenRequest{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +401,7 @@ func (x *ConsumeTokenRequest) String() string {
 func (*ConsumeTokenRequest) ProtoMessage() {}
 
 func (x *ConsumeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[2]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +414,7 @@ func (x *ConsumeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeTokenRequest.ProtoReflect.Descriptor instead.
 func (*ConsumeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{2}
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ConsumeTokenRequest) GetCommunity() int64 {
@@ -224,7 +454,7 @@ type ConsumeTokenResponse struct {
 
 func (x *ConsumeTokenResponse) Reset() {
 	*x = ConsumeTokenResponse{}
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +466,7 @@ func (x *ConsumeTokenResponse) String() string {
 func (*ConsumeTokenResponse) ProtoMessage() {}
 
 func (x *ConsumeTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_apiary_ingest_v1_token_proto_msgTypes[3]
+	mi := &file_apiary_ingest_v1_token_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,21 +479,36 @@ func (x *ConsumeTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsumeTokenResponse.ProtoReflect.Descriptor instead.
 func (*ConsumeTokenResponse) Descriptor() ([]byte, []int) {
-	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{3}
+	return file_apiary_ingest_v1_token_proto_rawDescGZIP(), []int{7}
 }
 
 var File_apiary_ingest_v1_token_proto protoreflect.FileDescriptor
 
 const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"\n" +
-	"\x1capiary/ingest/v1/token.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"J\n" +
+	"\x1capiary/ingest/v1/token.proto\x12\x10apiary.ingest.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"j\n" +
 	"\x12VerifyTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"g\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x1e\n" +
+	"\n" +
+	"connecting\x18\x03 \x01(\bR\n" +
+	"connecting\"w\n" +
 	"\x13VerifyTokenResponse\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\fR\x06issuer\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1a\n" +
-	"\bchannels\x18\x04 \x03(\tR\bchannelsJ\x04\b\x01\x10\x02\"\xa8\x01\n" +
+	"\bchannels\x18\x04 \x03(\tR\bchannels\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02idJ\x04\b\x01\x10\x02\"F\n" +
+	"\x14CheckSessionsRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\tR\x03ids\"-\n" +
+	"\x15CheckSessionsResponse\x12\x14\n" +
+	"\x05ended\x18\x01 \x03(\tR\x05ended\"^\n" +
+	"\x10SignEventRequest\x12\x1c\n" +
+	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x16\n" +
+	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x14\n" +
+	"\x05event\x18\x03 \x01(\fR\x05event\")\n" +
+	"\x11SignEventResponse\x12\x14\n" +
+	"\x05event\x18\x01 \x01(\fR\x05event\"\xa8\x01\n" +
 	"\x13ConsumeTokenRequest\x12\x1c\n" +
 	"\tcommunity\x18\x01 \x01(\x03R\tcommunity\x12\x19\n" +
 	"\bevent_id\x18\x02 \x01(\fR\aeventId\x129\n" +
@@ -271,9 +516,11 @@ const file_apiary_ingest_v1_token_proto_rawDesc = "" +
 	"expires_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tR\trequestId\"\x16\n" +
-	"\x14ConsumeTokenResponse2\xc9\x01\n" +
+	"\x14ConsumeTokenResponse2\x81\x03\n" +
 	"\fTokenService\x12Z\n" +
-	"\vVerifyToken\x12$.apiary.ingest.v1.VerifyTokenRequest\x1a%.apiary.ingest.v1.VerifyTokenResponse\x12]\n" +
+	"\vVerifyToken\x12$.apiary.ingest.v1.VerifyTokenRequest\x1a%.apiary.ingest.v1.VerifyTokenResponse\x12`\n" +
+	"\rCheckSessions\x12&.apiary.ingest.v1.CheckSessionsRequest\x1a'.apiary.ingest.v1.CheckSessionsResponse\x12T\n" +
+	"\tSignEvent\x12\".apiary.ingest.v1.SignEventRequest\x1a#.apiary.ingest.v1.SignEventResponse\x12]\n" +
 	"\fConsumeToken\x12%.apiary.ingest.v1.ConsumeTokenRequest\x1a&.apiary.ingest.v1.ConsumeTokenResponseBDZBgithub.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1;ingestv1b\x06proto3"
 
 var (
@@ -288,22 +535,30 @@ func file_apiary_ingest_v1_token_proto_rawDescGZIP() []byte {
 	return file_apiary_ingest_v1_token_proto_rawDescData
 }
 
-var file_apiary_ingest_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_apiary_ingest_v1_token_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_apiary_ingest_v1_token_proto_goTypes = []any{
 	(*VerifyTokenRequest)(nil),    // 0: apiary.ingest.v1.VerifyTokenRequest
 	(*VerifyTokenResponse)(nil),   // 1: apiary.ingest.v1.VerifyTokenResponse
-	(*ConsumeTokenRequest)(nil),   // 2: apiary.ingest.v1.ConsumeTokenRequest
-	(*ConsumeTokenResponse)(nil),  // 3: apiary.ingest.v1.ConsumeTokenResponse
-	(*timestamppb.Timestamp)(nil), // 4: google.protobuf.Timestamp
+	(*CheckSessionsRequest)(nil),  // 2: apiary.ingest.v1.CheckSessionsRequest
+	(*CheckSessionsResponse)(nil), // 3: apiary.ingest.v1.CheckSessionsResponse
+	(*SignEventRequest)(nil),      // 4: apiary.ingest.v1.SignEventRequest
+	(*SignEventResponse)(nil),     // 5: apiary.ingest.v1.SignEventResponse
+	(*ConsumeTokenRequest)(nil),   // 6: apiary.ingest.v1.ConsumeTokenRequest
+	(*ConsumeTokenResponse)(nil),  // 7: apiary.ingest.v1.ConsumeTokenResponse
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_apiary_ingest_v1_token_proto_depIdxs = []int32{
-	4, // 0: apiary.ingest.v1.ConsumeTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
+	8, // 0: apiary.ingest.v1.ConsumeTokenRequest.expires_at:type_name -> google.protobuf.Timestamp
 	0, // 1: apiary.ingest.v1.TokenService.VerifyToken:input_type -> apiary.ingest.v1.VerifyTokenRequest
-	2, // 2: apiary.ingest.v1.TokenService.ConsumeToken:input_type -> apiary.ingest.v1.ConsumeTokenRequest
-	1, // 3: apiary.ingest.v1.TokenService.VerifyToken:output_type -> apiary.ingest.v1.VerifyTokenResponse
-	3, // 4: apiary.ingest.v1.TokenService.ConsumeToken:output_type -> apiary.ingest.v1.ConsumeTokenResponse
-	3, // [3:5] is the sub-list for method output_type
-	1, // [1:3] is the sub-list for method input_type
+	2, // 2: apiary.ingest.v1.TokenService.CheckSessions:input_type -> apiary.ingest.v1.CheckSessionsRequest
+	4, // 3: apiary.ingest.v1.TokenService.SignEvent:input_type -> apiary.ingest.v1.SignEventRequest
+	6, // 4: apiary.ingest.v1.TokenService.ConsumeToken:input_type -> apiary.ingest.v1.ConsumeTokenRequest
+	1, // 5: apiary.ingest.v1.TokenService.VerifyToken:output_type -> apiary.ingest.v1.VerifyTokenResponse
+	3, // 6: apiary.ingest.v1.TokenService.CheckSessions:output_type -> apiary.ingest.v1.CheckSessionsResponse
+	5, // 7: apiary.ingest.v1.TokenService.SignEvent:output_type -> apiary.ingest.v1.SignEventResponse
+	7, // 8: apiary.ingest.v1.TokenService.ConsumeToken:output_type -> apiary.ingest.v1.ConsumeTokenResponse
+	5, // [5:9] is the sub-list for method output_type
+	1, // [1:5] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
 	1, // [1:1] is the sub-list for extension extendee
 	0, // [0:1] is the sub-list for field type_name
@@ -320,7 +575,7 @@ func file_apiary_ingest_v1_token_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_apiary_ingest_v1_token_proto_rawDesc), len(file_apiary_ingest_v1_token_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   4,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

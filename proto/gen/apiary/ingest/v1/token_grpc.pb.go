@@ -19,8 +19,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	TokenService_VerifyToken_FullMethodName  = "/apiary.ingest.v1.TokenService/VerifyToken"
-	TokenService_ConsumeToken_FullMethodName = "/apiary.ingest.v1.TokenService/ConsumeToken"
+	TokenService_VerifyToken_FullMethodName   = "/apiary.ingest.v1.TokenService/VerifyToken"
+	TokenService_CheckSessions_FullMethodName = "/apiary.ingest.v1.TokenService/CheckSessions"
+	TokenService_SignEvent_FullMethodName     = "/apiary.ingest.v1.TokenService/SignEvent"
+	TokenService_ConsumeToken_FullMethodName  = "/apiary.ingest.v1.TokenService/ConsumeToken"
 )
 
 // TokenServiceClient is the client API for TokenService service.
@@ -32,6 +34,11 @@ type TokenServiceClient interface {
 	// VerifyToken looks up an API token's secret. It returns AUTH_REQUIRED if that is unknown or has
 	// expired. The caller checks that the issuer has access to the community.
 	VerifyToken(ctx context.Context, in *VerifyTokenRequest, opts ...grpc.CallOption) (*VerifyTokenResponse, error)
+	// CheckSessions reports which sessions have ended.
+	CheckSessions(ctx context.Context, in *CheckSessionsRequest, opts ...grpc.CallOption) (*CheckSessionsResponse, error)
+	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
+	// credential's scopes, and must not give the signature to the client before the event is accepted.
+	SignEvent(ctx context.Context, in *SignEventRequest, opts ...grpc.CallOption) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(ctx context.Context, in *ConsumeTokenRequest, opts ...grpc.CallOption) (*ConsumeTokenResponse, error)
 }
@@ -48,6 +55,26 @@ func (c *tokenServiceClient) VerifyToken(ctx context.Context, in *VerifyTokenReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(VerifyTokenResponse)
 	err := c.cc.Invoke(ctx, TokenService_VerifyToken_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *tokenServiceClient) CheckSessions(ctx context.Context, in *CheckSessionsRequest, opts ...grpc.CallOption) (*CheckSessionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckSessionsResponse)
+	err := c.cc.Invoke(ctx, TokenService_CheckSessions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *tokenServiceClient) SignEvent(ctx context.Context, in *SignEventRequest, opts ...grpc.CallOption) (*SignEventResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SignEventResponse)
+	err := c.cc.Invoke(ctx, TokenService_SignEvent_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -73,6 +100,11 @@ type TokenServiceServer interface {
 	// VerifyToken looks up an API token's secret. It returns AUTH_REQUIRED if that is unknown or has
 	// expired. The caller checks that the issuer has access to the community.
 	VerifyToken(context.Context, *VerifyTokenRequest) (*VerifyTokenResponse, error)
+	// CheckSessions reports which sessions have ended.
+	CheckSessions(context.Context, *CheckSessionsRequest) (*CheckSessionsResponse, error)
+	// SignEvent signs an event with the escrowed key that a credential acts for. The caller checks the
+	// credential's scopes, and must not give the signature to the client before the event is accepted.
+	SignEvent(context.Context, *SignEventRequest) (*SignEventResponse, error)
 	// ConsumeToken marks a NIP-98 token as used. It returns RESTRICTED if another request used it.
 	ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error)
 	mustEmbedUnimplementedTokenServiceServer()
@@ -87,6 +119,12 @@ type UnimplementedTokenServiceServer struct{}
 
 func (UnimplementedTokenServiceServer) VerifyToken(context.Context, *VerifyTokenRequest) (*VerifyTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method VerifyToken not implemented")
+}
+func (UnimplementedTokenServiceServer) CheckSessions(context.Context, *CheckSessionsRequest) (*CheckSessionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckSessions not implemented")
+}
+func (UnimplementedTokenServiceServer) SignEvent(context.Context, *SignEventRequest) (*SignEventResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SignEvent not implemented")
 }
 func (UnimplementedTokenServiceServer) ConsumeToken(context.Context, *ConsumeTokenRequest) (*ConsumeTokenResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ConsumeToken not implemented")
@@ -130,6 +168,42 @@ func _TokenService_VerifyToken_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TokenService_CheckSessions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckSessionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TokenServiceServer).CheckSessions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TokenService_CheckSessions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TokenServiceServer).CheckSessions(ctx, req.(*CheckSessionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TokenService_SignEvent_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SignEventRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TokenServiceServer).SignEvent(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: TokenService_SignEvent_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TokenServiceServer).SignEvent(ctx, req.(*SignEventRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _TokenService_ConsumeToken_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ConsumeTokenRequest)
 	if err := dec(in); err != nil {
@@ -158,6 +232,14 @@ var TokenService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "VerifyToken",
 			Handler:    _TokenService_VerifyToken_Handler,
+		},
+		{
+			MethodName: "CheckSessions",
+			Handler:    _TokenService_CheckSessions_Handler,
+		},
+		{
+			MethodName: "SignEvent",
+			Handler:    _TokenService_SignEvent_Handler,
 		},
 		{
 			MethodName: "ConsumeToken",

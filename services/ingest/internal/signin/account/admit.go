@@ -15,6 +15,7 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -135,6 +136,8 @@ type Login struct {
 	RefreshToken string
 	// OwnKey is a key that the client has proved to hold. If it is zero, the key comes from escrow.
 	OwnKey nostr.PubKey
+	// Device is the name of the session to start.
+	Device string
 }
 
 // Admission is the result of a sign-in.
@@ -143,12 +146,12 @@ type Admission struct {
 	Role   access.Role
 	// First is true if the account had no key before, and Escrowed if the relay keeps its key now.
 	First, Escrowed bool
-	// Key is the key from escrow, or nil after a sign-in with OwnKey.
-	Key *nostr.SecretKey
+	// Session is the secret of the new session.
+	Session string
 }
 
-// SignIn makes the account's key a member with a lease. A refusal changes nothing, and is a
-// [fault.Error].
+// SignIn makes the account's key a member with a lease, and starts a session. A refusal changes
+// nothing, and is a [fault.Error].
 func (s *Store) SignIn(ctx context.Context, l Login) (a Admission, err error) {
 	_, err = s.db.ModifyActive(ctx, l.Provider.Community, nostr.PubKey{}, func(tx *txn.Tx) (err error) {
 		a, err = s.signIn(ctx, tx, l)
@@ -183,7 +186,7 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	case deactivated:
 		return a, ErrDeactivated
 	case l.OwnKey.IsZero():
-		a.Key, err = s.release(provider, &p)
+		err = s.useEscrow(provider, &p)
 	default:
 		err = link(ctx, tx, provider, &p, l.OwnKey)
 	}
@@ -195,9 +198,11 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 	}
 	tx.Actor = p.PubKey
 	tx.Audit(audit.PersonSignedIn, p.object().With("escrowed", strconv.FormatBool(p.Escrowed)))
-	if a.Key != nil {
-		tx.Audit(audit.KeyReleased, p.object())
+	session, err := tokens.StartSession(ctx, tx, tokens.Session{Issuer: p.PubKey, Name: l.Device, SID: l.Claims.SessionID})
+	if err != nil {
+		return a, err
 	}
+	a.Session = session.Secret
 	a.PubKey = p.PubKey
 	a.Escrowed = p.Escrowed
 	p.Name = cmp.Or(l.Claims.Name, p.Name)
@@ -247,28 +252,26 @@ func isDeactivated(ctx context.Context, tx *txn.Tx, p Person, c Claims) (deactiv
 	return deactivated, nil
 }
 
-// release returns p's key from escrow. It sets a new one in p if there is none.
-func (s *Store) release(provider Provider, p *Person) (key *nostr.SecretKey, err error) {
+// useEscrow checks that the relay holds p's key. It sets a new one in p if there is none.
+func (s *Store) useEscrow(provider Provider, p *Person) error {
 	switch {
 	case provider.ForbidEscrow:
-		return nil, ErrNoEscrow
+		return ErrNoEscrow
 	case p.Escrowed:
-		text, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...)
-		if err != nil {
-			return nil, err
-		}
-		return nostr.ParseSecretKey(text)
+		_, err := s.openKey(*p) // a session is useless if the escrow secret is wrong
+		return err
 	case !p.PubKey.IsZero():
 		// The lease is not renewed either. An admin may have rebound the account to someone else's key.
-		return nil, ErrSelfHeld
+		return ErrSelfHeld
 	}
-	key, p.sealedKey, err = s.generateKey(*p)
+	key, sealed, err := s.generateKey(*p)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	p.sealedKey = sealed
 	p.PubKey = key.PubKey()
 	p.Escrowed = true
-	return key, nil
+	return nil
 }
 
 // link sets a key that the client holds in p.

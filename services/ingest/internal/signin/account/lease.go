@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
+	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
@@ -122,8 +123,19 @@ func leaseFor(key nostr.PubKey) time.Duration {
 }
 
 // EndLease denies access to a person's key and its agents until the next sign-in, and closes their
-// connections. Memberships remain.
+// connections. It also revokes the person's credentials, or that sign-in would revive a thief's.
+// Memberships remain.
 func EndLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
+	return endLease(ctx, tx, p, reason, tokens.Selection{})
+}
+
+// endLease is like EndLease, but revokes only some credentials.
+func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credentials tokens.Selection) error {
+	if reason != KeyReplaced { // that key never gets a lease again, and its agents pass to the new one
+		if err := tokens.Revoke(ctx, tx, p.PubKey, credentials); err != nil {
+			return err
+		}
+	}
 	if err := tx.Exec(ctx, "end session", sqlEndSession, tx.Community, p.ID); err != nil {
 		return err
 	}
@@ -276,24 +288,34 @@ func (s *Store) inSession(ctx context.Context, p Person, fn func(*txn.Tx, Person
 	return err
 }
 
-// LogOut ends the lease of the account with the given subject or, without one, of the session sid. It
-// ignores an unknown account, and returns ErrReplayed if the token has been used.
+// LogOut ends the lease of the account with the given subject or, without one, of the sign-in sid. It
+// revokes what that sign-in has made, or all credentials if sid is empty. It ignores an unknown account,
+// and returns ErrReplayed if the token has been used.
 func (s *Store) LogOut(ctx context.Context, provider Provider, subject, sid string, token Once) error {
 	_, err := s.db.Modify(ctx, provider.Community, nostr.PubKey{}, func(tx *txn.Tx) error {
 		if err := token.use(ctx, tx); err != nil {
 			return err
 		}
-		p, err := queryPerson(ctx, tx.Reader, sqlBySubject, provider.Issuer, subject)
-		if subject == "" {
+		holder, err := tokens.IssuerOfSID(ctx, tx.Reader, sid)
+		if err != nil {
+			return err
+		}
+		var p Person
+		switch {
+		case subject != "":
+			p, err = queryPerson(ctx, tx.Reader, sqlBySubject, provider.Issuer, subject)
+		case holder.IsZero():
 			p, err = queryPerson(ctx, tx.Reader, sqlBySID, provider.Issuer, sid)
+		default:
+			p, err = ByKey(ctx, tx.Reader, holder)
 		}
 		switch {
-		case errors.Is(err, ErrNotFound):
+		case errors.Is(err, ErrNotFound), err == nil && p.Issuer != provider.Issuer:
 			return nil
 		case err != nil:
 			return err
 		}
-		return EndLease(ctx, tx, p, LoggedOut)
+		return endLease(ctx, tx, p, LoggedOut, tokens.Selection{SID: sid})
 	})
 	return err
 }

@@ -238,3 +238,23 @@ func (s *Store) generateKey(p Person) (*nostr.SecretKey, []byte, error) {
 	sealed, err := s.keyring.Seal(key.Hex(), p.label(purposeKey)...)
 	return key, sealed, err
 }
+
+func (s *Store) openKey(p Person) (*nostr.SecretKey, error) {
+	text, err := s.keyring.Open(p.sealedKey, p.label(purposeKey)...)
+	if err != nil {
+		return nil, err
+	}
+	return nostr.ParseSecretKey(text)
+}
+
+// EscrowedKey returns the secret key of user, or nil if the relay does not hold it.
+func (s *Store) EscrowedKey(ctx context.Context, r txn.Reader, user nostr.PubKey) (*nostr.SecretKey, error) {
+	p, err := ByKey(ctx, r, user)
+	switch {
+	case errors.Is(err, ErrNotFound), err == nil && !p.Escrowed:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return s.openKey(p)
+}

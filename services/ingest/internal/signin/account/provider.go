@@ -109,8 +109,8 @@ func (p Provider) label() []string { return []string{purposeClientSecret, p.comm
 // StateLabel returns labels for Keyring.Seal that bind the state of a sign-in to the community, and to
 // this connection of its provider. Connecting the same issuer again voids the state. Otherwise an owner
 // could start a sign-in, switch to a provider that intercepts a victim's code for it, and switch back.
-func (p Provider) StateLabel(extra string) []string {
-	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret), extra}
+func (p Provider) StateLabel() []string {
+	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret)}
 }
 
 // roleOf returns the role that groups give, or "" if they are not admitted.

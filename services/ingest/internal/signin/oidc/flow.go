@@ -1,13 +1,12 @@
 package oidc
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -17,7 +16,6 @@ import (
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
-	"github.com/apiary-relay/apiary/pkg/nostr/nip44"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
 
@@ -34,7 +32,7 @@ var (
 )
 
 // state is what the relay must remember during a sign-in. It travels sealed in the state parameter,
-// after the client's port and a dot, so that any replica can finish the sign-in.
+// so that any replica can finish the sign-in.
 type state struct {
 	// Key signed the start request.
 	Key      nostr.PubKey `json:"k"`
@@ -52,6 +50,9 @@ func (s *Server) start(
 	if err != nil {
 		return out, err
 	}
+	if caller.Grant != nil {
+		return out, httpapi.ErrSignatureRequired // a session does not prove that its client holds a key
+	}
 	if c.ForbidEscrow && !req.Link {
 		return out, account.ErrNoEscrow
 	}
@@ -60,12 +61,11 @@ func (s *Server) start(
 		Redirect: caller.BaseURL() + api.SignInCallback.Path(), Expiry: time.Now().Add(stateTTL).Unix(),
 	}
 	encoded, _ := json.Marshal(st) // always succeeds
-	port := strconv.Itoa(int(req.Port))
-	sealed, err := s.Keyring.Seal(string(encoded), c.StateLabel(port)...)
+	sealed, err := s.Keyring.Seal(string(encoded), c.StateLabel()...)
 	if err != nil {
 		return out, err
 	}
-	text := port + "." + base64.RawURLEncoding.EncodeToString(sealed)
+	text := base64.RawURLEncoding.EncodeToString(sealed)
 	c.oauth.RedirectURL = st.Redirect
 	// Google asks for access_type instead of the offline_access scope. Others ignore it.
 	options := []oauth2.AuthCodeOption{
@@ -79,12 +79,11 @@ func (s *Server) start(
 
 // openState returns the state of a sign-in that key has started at c, or errState.
 func (s *Server) openState(c *client, text string, key nostr.PubKey) (st state, err error) {
-	port, encoded, _ := strings.Cut(text, ".")
-	sealed, err := base64.RawURLEncoding.DecodeString(encoded)
+	sealed, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {
 		return st, errState
 	}
-	opened, err := s.Keyring.Open(sealed, c.StateLabel(port)...)
+	opened, err := s.Keyring.Open(sealed, c.StateLabel()...)
 	if err != nil || json.Unmarshal([]byte(opened), &st) != nil || st.Key != key || time.Now().Unix() >= st.Expiry {
 		return st, errState
 	}
@@ -122,21 +121,19 @@ func (s *Server) redeem(
 	if err != nil {
 		return result, s.providerFault(ctx, fault.Restricted, err)
 	}
+	l.Device = cmp.Or(req.Device, "Company sign-in")
 	admitted, err := s.People.SignIn(ctx, l)
 	if err != nil {
 		return result, err
 	}
 	result = api.SignInFinished{
 		PubKey: admitted.PubKey, Role: string(admitted.Role), Escrowed: admitted.Escrowed, Name: l.Claims.Name,
+		Session: admitted.Session,
 	}
 	if admitted.First {
 		result.Picture = s.providers.fetchPicture(ctx, l.Claims.Picture)
 	}
-	if admitted.Key != nil {
-		// Gateways and proxies see only the ciphertext.
-		result.Key, err = nip44.Encrypt(admitted.Key, st.Key, admitted.Key.Hex())
-	}
-	return result, err
+	return result, nil
 }
 
 // exchange redeems a code and verifies the ID token.

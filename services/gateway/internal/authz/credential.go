@@ -1,0 +1,99 @@
+package authz
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/fault"
+	"github.com/apiary-relay/apiary/pkg/limit"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	ingestv1 "github.com/apiary-relay/apiary/proto/gen/apiary/ingest/v1"
+)
+
+// ErrSessionEnded closes a socket whose session has expired or was revoked.
+var ErrSessionEnded = fault.New(fault.AuthRequired, "your session has ended; sign in again").
+	WithCode(errcode.CredentialEnded)
+
+// Credential is a session or API token that ingest has accepted.
+type Credential struct {
+	ID     string
+	Issuer nostr.PubKey
+	Grant  api.Grant
+
+	secret string
+}
+
+// Verify looks up a credential. connecting is true for a socket. The caller must still check the issuer's
+// access. Unauthenticated clients can cause lookups, so their concurrency is limited.
+func (a *Authorizer) Verify(
+	ctx context.Context, payer limit.Payer, secret string, connecting bool,
+) (*Credential, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
+	defer cancel()
+	slot, err := a.lookups.Acquire(ctx, payer, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer slot.Release()
+	resp, err := a.Tokens.VerifyToken(ctx,
+		&ingestv1.VerifyTokenRequest{Community: int64(payer.Community), Secret: []byte(secret), Connecting: connecting})
+	if err != nil {
+		return nil, err
+	}
+	c := &Credential{
+		ID: resp.GetId(), Grant: api.Grant{Scopes: resp.GetScopes(), Channels: resp.GetChannels()}, secret: secret,
+	}
+	copy(c.Issuer[:], resp.GetIssuer())
+	return c, nil
+}
+
+// Challenge is what a NIP-42 event must answer.
+type Challenge struct {
+	Text string
+	// Hosts lists the hosts that the event may name, and Window is the tolerance for its time.
+	Hosts  []string
+	Window time.Duration
+}
+
+// Authenticate verifies a socket's NIP-42 event. If that has a session in place of a signature, it returns
+// the session. An error from package auth, or one with reason fault.AuthRequired, is the client's fault.
+func (a *Authorizer) Authenticate(
+	ctx context.Context, payer limit.Payer, ev *nostr.Event, c Challenge,
+) (*Credential, error) {
+	secret, ok := ev.Tags.First(api.CredentialTag)
+	if !ok || ev.Kind != nostr.KindAuth {
+		return nil, auth.CheckAuthEvent(ev, c.Text, c.Hosts, time.Now(), c.Window)
+	}
+	// Nothing signs the other tags, so an attestation among them must not make the key an agent.
+	ev.Tags = nil
+	session, err := a.Verify(ctx, payer, secret, true)
+	if err == nil && (!session.Grant.IsSession() || session.Issuer != ev.PubKey) {
+		return nil, fault.New(fault.AuthRequired, "the credential must be a session of the event's author")
+	}
+	return session, err
+}
+
+// IsOutage reports whether an error from Authenticate says nothing about the client.
+func IsOutage(err error) bool {
+	e, ok := errors.AsType[*fault.Error](err)
+	return ok && e.Reason != fault.AuthRequired
+}
+
+// Sign returns raw, the JSON of ev, with a signature. If ev has none, ingest signs it with the key that it
+// holds for c. c may be nil.
+func (a *Authorizer) Sign(
+	ctx context.Context, community int64, c *Credential, ev *nostr.Event, raw []byte,
+) ([]byte, error) {
+	if c == nil || ev.Sig != (nostr.Sig{}) {
+		return raw, nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, fault.New(fault.Overloaded, ""))
+	defer cancel()
+	resp, err := a.Tokens.SignEvent(ctx,
+		&ingestv1.SignEventRequest{Community: community, Secret: []byte(c.secret), Event: raw})
+	return resp.GetEvent(), err
+}

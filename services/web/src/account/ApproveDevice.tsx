@@ -1,0 +1,73 @@
+import { Anchor, Text, TextInput } from "@mantine/core";
+import { encrypt, getConversationKey } from "nostr-tools/nip44";
+import { hexToBytes } from "nostr-tools/utils";
+import { useState } from "react";
+import { Link } from "wouter";
+import { api } from "../relay/http";
+import type { Login } from "../relay/schema";
+import { relaySigns, useSession } from "../relay/session";
+import { ActionButton, Form } from "../ui/actions";
+import { Welcome } from "../ui/layout";
+
+/** Returns the key that this browser holds, if the relay cannot sign for the user. */
+function ownKey() {
+  const { credentials, escrowed } = useSession.getState();
+  return credentials?.type === "key" && !escrowed ? credentials.secret : undefined;
+}
+
+async function approve(code: string, { recipient }: Login) {
+  const secret = ownKey();
+  const key = secret && encrypt(secret, getConversationKey(hexToBytes(secret), recipient));
+  await api("PUT /api/logins/{code}", { path: { code }, body: { key } });
+}
+
+function consequence() {
+  if (relaySigns()) return "It will be able to do all that you can, until you revoke it under Sessions.";
+  if (ownKey()) return "It gets a copy of your secret key, which cannot be taken back.";
+  return "It will be able to read, and to use files and Git. It cannot post, because only your signer has your key.";
+}
+
+/** The page on which a user approves "apiary login". The code is never in the URL, which anyone can send. */
+export default function ApproveDevice() {
+  const [pending, setPending] = useState<{ code: string; login: Login }>();
+  const [outcome, setOutcome] = useState<string>();
+  const back = (
+    <Anchor component={Link} to="/" size="sm" ta="center">
+      Back to the workspace
+    </Anchor>
+  );
+  if (outcome) {
+    return (
+      <Welcome title={outcome} subtitle="You can return to your terminal.">
+        {back}
+      </Welcome>
+    );
+  }
+  if (!pending) {
+    const find = async (code: string) =>
+      setPending({ code, login: await api("GET /api/logins/{code}", { path: { code } }) });
+    return (
+      <Welcome title="Sign in a device" subtitle="Enter the code that apiary login shows in your own terminal.">
+        <Form submit="Continue" onSubmit={(field) => find(field("code"))}>
+          <TextInput name="code" label="Code" placeholder="ABCD-EFGH" autoComplete="off" required autoFocus />
+        </Form>
+        {back}
+      </Welcome>
+    );
+  }
+  const { code, login } = pending;
+  const deny = () => api("DELETE /api/logins/{code}", { path: { code } }).then(() => setOutcome("Denied"));
+  return (
+    <Welcome title="Let this device act as you?" subtitle={consequence()}>
+      <Text>
+        It calls itself <bdi>“{login.name}”</bdi> and has the address {login.network}
+        {login.same_network ? ", as this browser does." : ". This browser has another."}
+      </Text>
+      <Text data-tone="warn">If someone else gave you this code, they are trying to take your account.</Text>
+      <Form submit="Approve" onSubmit={() => approve(code, login).then(() => setOutcome("Device signed in"))} />
+      <ActionButton size="sm" action={deny}>
+        Deny
+      </ActionButton>
+    </Welcome>
+  );
+}
