@@ -48,7 +48,7 @@ func (h *holder) joinHuddle() *huddleclient.Conn {
 	address := [4]byte{10}
 	rand.Read(address[1:]) // see holder.send
 	cfg := huddleclient.Config{
-		Relay: h.socketConfig(),
+		Relay:   h.socketConfig(),
 		Channel: h.huddle.id, Parent: sceneChannel, Version: 3,
 		Header: http.Header{"X-Forwarded-For": {netip.AddrFrom4(address).String()}},
 	}

@@ -221,7 +221,8 @@ var adminRows = []row{
 	routeRow("GET /moderation/restricted", "", "", moderate, ""),
 	routeRow("POST /api/invites", "", `{}`, moderate, ""),
 	{
-		name: "admit someone with an earlier invite", covers: []string{"POST /api/invites/claim"}, needs: moderate,
+		name: "admit someone with an earlier invite", outlivesSession: true,
+		covers: []string{"POST /api/invites/claim"}, needs: moderate,
 		prepare: func(h *holder) func() bool {
 			var invite struct {
 				Code string `json:"code"`
@@ -284,6 +285,8 @@ var adminRows = []row{
 	},
 	{
 		name: "report a file", covers: []string{"PUT /report"},
+		outlivesSession: true, // the signed event is the only credential
+
 		try: func(h *holder) bool {
 			if h.kind.isToken() {
 				return false // the report's signature is the only credential

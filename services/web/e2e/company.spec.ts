@@ -81,7 +81,10 @@ function commandLine(origin: string, keyFile: string) {
   };
 }
 
-test("without a provider, the command line signs in as the browser's user", async ({ owner, newPage }, info) => {
+test("without a provider, the command line signs in as the browser's user", async ({
+  owner,
+  newPage,
+}, info) => {
   const cli = commandLine(owner.origin, info.outputPath("cli.key"));
   await cli.login(await openAs(await newPage(), owner));
   expect(cli.run("client", "whoami")).toContain(owner.pubkey);

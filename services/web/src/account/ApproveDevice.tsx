@@ -47,7 +47,10 @@ export default function ApproveDevice() {
     const find = async (code: string) =>
       setPending({ code, login: await api("GET /api/logins/{code}", { path: { code } }) });
     return (
-      <Welcome title="Sign in a device" subtitle="Enter the code that apiary login shows in your own terminal.">
+      <Welcome
+        title="Sign in a device"
+        subtitle="Enter the code that apiary login shows in your own terminal."
+      >
         <Form submit="Continue" onSubmit={(field) => find(field("code"))}>
           <TextInput name="code" label="Code" placeholder="ABCD-EFGH" autoComplete="off" required autoFocus />
         </Form>
@@ -64,7 +67,10 @@ export default function ApproveDevice() {
         {login.same_network ? ", as this browser does." : ". This browser has another."}
       </Text>
       <Text data-tone="warn">If someone else gave you this code, they are trying to take your account.</Text>
-      <Form submit="Approve" onSubmit={() => approve(code, login).then(() => setOutcome("Device signed in"))} />
+      <Form
+        submit="Approve"
+        onSubmit={() => approve(code, login).then(() => setOutcome("Device signed in"))}
+      />
       <ActionButton size="sm" action={deny}>
         Deny
       </ActionButton>

@@ -18,7 +18,10 @@ async function exportKey() {
   const once = generateSecretKey();
   try {
     const { text } = await api("POST /api/key/export", { body: { recipient: getPublicKey(once) } });
-    openDialog("Your secret key", <KeyBackup exported secret={decrypt(text, getConversationKey(once, me()))} />);
+    openDialog(
+      "Your secret key",
+      <KeyBackup exported secret={decrypt(text, getConversationKey(once, me()))} />,
+    );
   } catch (error) {
     if (codeOf(error) !== "recent_sign_in_required") throw error;
     await startSignIn(false);
@@ -50,7 +53,9 @@ export default function Sessions() {
     current ? (
       <Status tone="good">This browser</Status>
     ) : (
-      <ActionButton action={() => confirm(`Revoke ${name}?`, () => api("DELETE /api/tokens/{id}", { path: { id } }))}>
+      <ActionButton
+        action={() => confirm(`Revoke ${name}?`, () => api("DELETE /api/tokens/{id}", { path: { id } }))}
+      >
         Revoke
       </ActionButton>
     );

@@ -128,7 +128,10 @@ function Sections(props: Props) {
         {...props}
         title="Sessions"
         submit="Save session settings"
-        read={(field) => ({ session_days: Number(field("session_days")), key_export: field("key_export") === "true" })}
+        read={(field) => ({
+          session_days: Number(field("session_days")),
+          key_export: field("key_export") === "true",
+        })}
       >
         <TextInput
           key={key("session_days")}

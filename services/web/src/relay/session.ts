@@ -1,5 +1,11 @@
 import { decode } from "nostr-tools/nip19";
-import { type EventTemplate, finalizeEvent, generateSecretKey, getEventHash, getPublicKey } from "nostr-tools/pure";
+import {
+  type EventTemplate,
+  finalizeEvent,
+  generateSecretKey,
+  getEventHash,
+  getPublicKey,
+} from "nostr-tools/pure";
 import { bytesToHex, hexToBytes } from "nostr-tools/utils";
 import { create } from "zustand";
 import { persist } from "zustand/middleware";

@@ -69,7 +69,10 @@ export function Workspace({ relayKey }: { relayKey: string }) {
   if (!relayKey)
     return <NoAccess reason="The web app needs a relay key. An operator can set --ingest.relay-key." />;
   if (status === "denied") return <NoAccess reason={reason} />;
-  if (channels.error instanceof HttpError && (channels.error.status === 403 || codeOf(channels.error) === "credential_ended"))
+  if (
+    channels.error instanceof HttpError &&
+    (channels.error.status === 403 || codeOf(channels.error) === "credential_ended")
+  )
     return <NoAccess reason={channels.error} />;
   return <Async result={channels}>{(all) => <Screens channels={all} />}</Async>;
 }
@@ -123,7 +126,9 @@ function NoAccess({ reason }: { reason: unknown }) {
   }, []);
   const ended = codeOf(reason) === "credential_ended";
   const lapsed = ended || codeOf(reason) === "sign_in_required";
-  const cause = ended ? "Your session has ended." : "Your company needs to confirm that you still have access.";
+  const cause = ended
+    ? "Your session has ended."
+    : "Your company needs to confirm that you still have access.";
   if (isClockError(reason)) {
     return (
       <Welcome title="Your clock is wrong" subtitle="Set the date and time of this device to automatic.">
