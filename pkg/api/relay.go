@@ -16,6 +16,9 @@ var (
 	GetInfo = page("GET /info", "application/nostr+json")
 	// OpenInvitePage returns instructions for joining, or redirects a browser to the web app.
 	OpenInvitePage = page("GET /invite/{code}", "text/plain")
+	// OpenRepositoryPage redirects a browser from a clone URL to the web app. It does not look up the
+	// repository.
+	OpenRepositoryPage = page("GET /git/{owner}/{repo}", "text/html")
 	// OpenPairing opens a WebSocket for device pairing.
 	OpenPairing = socket("GET /pair")
 	// OpenHuddleAudio opens the audio WebSocket of a huddle. The client authenticates on the socket.

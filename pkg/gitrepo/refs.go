@@ -32,6 +32,8 @@ type Update struct {
 	Ref, Old, New string
 	// Forced is set if both IDs are present and New is not a descendant of Old.
 	Forced bool
+	// Commits is the number of commits that a fast-forward adds, or 0 if they were not counted.
+	Commits int
 }
 
 // Apply returns a copy of r with the updates applied. It fails unless each ref has its Old value,

@@ -57,14 +57,15 @@ func (s *Service) handlePages(m *httpapi.Mux, deps Deps) {
 		pair = s.pairing.ServeHTTP
 	}
 	for route, h := range map[*api.Route]http.HandlerFunc{
-		api.OpenRelay:        app.Page(s.relay.ServeRoot),
-		api.GetAsset:         app.ServeAsset,
-		api.GetServiceWorker: app.File("sw.js", "text/javascript; charset=utf-8"),
-		api.GetManifest:      app.File("manifest.webmanifest", "application/manifest+json"),
-		api.GetInfo:          s.relay.ServeInfo,
-		api.ResolveName:      s.relay.ServeNames,
-		api.OpenInvitePage:   app.Invite(edge.ServeInvite),
-		api.OpenPairing:      pair,
+		api.OpenRelay:          app.Page(s.relay.ServeRoot),
+		api.GetAsset:           app.ServeAsset,
+		api.GetServiceWorker:   app.File("sw.js", "text/javascript; charset=utf-8"),
+		api.GetManifest:        app.File("manifest.webmanifest", "application/manifest+json"),
+		api.GetInfo:            s.relay.ServeInfo,
+		api.ResolveName:        s.relay.ServeNames,
+		api.OpenInvitePage:     app.Invite(edge.ServeInvite),
+		api.OpenRepositoryPage: app.Repository(httpapi.NotFound),
+		api.OpenPairing:        pair,
 	} {
 		m.HandleRaw(httpapi.Raw(h), route)
 	}

@@ -51,6 +51,11 @@ func TestGit(t *testing.T) {
 		}, states)
 		require.Contains(t, alice.Query(states)[0].Tags, nostr.Tag{"refs/heads/main", tip})
 		require.Empty(t, outsider.Query(states))
+		messages := nostr.Filter{Kinds: []nostr.Kind{nostr.KindChat}}
+		notices := alice.Query(messages) // committed with the state
+		require.Len(t, notices, 1)
+		require.Contains(t, notices[0].Content, "created branch `main`, created branch `topic` in `site`.")
+		require.Empty(t, outsider.Query(messages))
 		require.Eventually(t, func() bool {
 			_, entries := e2e.Get(t, c.Gateway(0), host, "alice", "/audit/entries")
 			return strings.Contains(entries, "repository.pushed") && strings.Contains(entries, tip)

@@ -171,7 +171,22 @@ var fileRows = []row{
 	},
 }
 
+// browseRow looks for want in the response of an operation on the scene's repository.
+func browseRow(suffix, want string) row {
+	route := "GET /api/repositories/{owner}/{repo}" + suffix
+	return row{
+		name: route, covers: []string{route}, needs: readData, scope: api.ScopeReposRead, limitable: true,
+		try: func(h *holder) bool {
+			return h.sees(want, http.MethodGet, strings.Replace(h.repository, "/git/", "/api/repositories/", 1)+suffix, "")
+		},
+	}
+}
+
 var gitRows = []row{
+	browseRow("", `"default_branch":"main"`),
+	browseRow("/contents", "dir0"),
+	browseRow("/commits", "t@example.com"),
+	browseRow("/diff", "dir0/file0"),
 	{
 		name: "list refs", covers: []string{"GET /git/{owner}/{repo}/info/refs"}, needs: readData,
 		scope: api.ScopeReposRead, limitable: true,

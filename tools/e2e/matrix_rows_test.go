@@ -30,6 +30,7 @@ var matrixExemptions = map[string][]string{
 	"it is public": {
 		"GET /sw.js", "GET /manifest.webmanifest",
 		"GET /{$}", "GET /assets/{file...}", "GET /info", "GET /.well-known/nostr.json", "GET /invite/{code}",
+		"GET /git/{owner}/{repo}",
 		"GET /api/join-policy", "GET /terms", "GET /privacy",
 		"GET /api/join-policy/terms", "GET /api/join-policy/privacy",
 	},

@@ -62,7 +62,7 @@ const (
 	TooLarge Code = "too_large"
 	// UnsupportedType (415) means that the relay does not accept the file's media type.
 	UnsupportedType Code = "unsupported_type"
-	// Unprocessable (422) means that the relay cannot process the image or video safely.
+	// Unprocessable (422) means that the relay cannot process the image, video or Git history safely.
 	Unprocessable Code = "unprocessable"
 	// OriginFailed (502) means that the relay could not download the file to mirror.
 	OriginFailed Code = "origin_failed"

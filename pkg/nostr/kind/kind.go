@@ -84,10 +84,19 @@ const WorkflowTag = "apiary:workflow"
 // ID, a nonce and its creator's public key. Clients cannot set it.
 const WebhookTag = "apiary:webhook"
 
-// NoticeTag marks a message in which the relay tells a channel who has gained access to it. Its value
-// is the type of the notice. Clients cannot set it. Such a message cannot be deleted or banned, and
-// triggers no workflow.
+// NoticeTag marks a message in which the relay itself tells a channel something. Its value is the type
+// of the notice. Clients cannot set it. Such a message triggers no workflow.
 const NoticeTag = "apiary:notice"
+
+// PushNotice is the value of NoticeTag for a push to one of the channel's Git repositories.
+const PushNotice = "git_push"
+
+// IsAccessNotice reports whether ev tells a channel who has gained access to it. Such a message cannot be
+// deleted or banned.
+func IsAccessNotice(ev *nostr.Event) bool {
+	notice, ok := ev.Tags.First(NoticeTag)
+	return ok && notice != PushNotice
+}
 
 // PromptTag names a key that a workflow's definition itself addresses, as opposed to text from its
 // trigger. An agent takes only such a message as a prompt from the workflow's owner.

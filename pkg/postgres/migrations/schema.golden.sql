@@ -1983,6 +1983,7 @@ CREATE TABLE media.repositories (
     former_owners bytea[] DEFAULT '{}'::bytea[] NOT NULL,
     repack_attempts integer DEFAULT 0 NOT NULL,
     default_branch text DEFAULT ''::text NOT NULL,
+    pending_notices jsonb DEFAULT '[]'::jsonb NOT NULL,
     CONSTRAINT repositories_owner_check CHECK ((octet_length(owner) = 32))
 );
 

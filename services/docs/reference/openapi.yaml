@@ -49,7 +49,7 @@ paths:
       tags: [directory]
       summary: Lists the channels and conversations that the caller can see, by name
       description: 'Names that start with q come first. Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: q
           in: query
@@ -82,7 +82,7 @@ paths:
       tags: [directory]
       summary: Lists a channel's owners, admins and other members, each in order of joining
       description: 'With q, it lists them by name. A hidden channel gets 404, as a missing one does. Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - {name: channel, in: path, required: true, schema: {type: string}}
         - name: q
@@ -503,7 +503,7 @@ paths:
       tags: [directory]
       summary: Is like ListChannelMembers for the community
       description: 'A guest finds only themselves. Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: q
           in: query
@@ -662,6 +662,107 @@ paths:
         "200":
           content:
             application/json: {schema: {$ref: '#/components/schemas/UnreadSummary'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/repositories/{owner}/{repo}:
+    get:
+      operationId: GetRepository
+      tags: [repository]
+      summary: Returns a repository's branches and tags
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
+      parameters:
+        - name: owner
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Repository'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/repositories/{owner}/{repo}/commits:
+    get:
+      operationId: ListCommits
+      tags: [repository]
+      summary: Returns up to 50 commits, newest first
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
+      parameters:
+        - name: owner
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+        - name: ref
+          in: query
+          description: ref is a branch, a tag, a full ref name, or 7 to 40 hex digits of a commit's ID. The default is the default branch.
+          schema: {type: string}
+        - name: path
+          in: query
+          description: path is relative to the repository's root, which is the default.
+          schema: {type: string}
+        - name: skip
+          in: query
+          description: skip is Next of the previous page. Use a commit's ID as ref, so that a push cannot shift the pages.
+          schema: {type: integer}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/CommitPage'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/repositories/{owner}/{repo}/contents:
+    get:
+      operationId: GetRepositoryContents
+      tags: [repository]
+      summary: Returns a directory or a file
+      description: 'It does not follow symbolic links. Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
+      parameters:
+        - name: owner
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+        - name: ref
+          in: query
+          description: ref is a branch, a tag, a full ref name, or 7 to 40 hex digits of a commit's ID. The default is the default branch.
+          schema: {type: string}
+        - name: path
+          in: query
+          description: path is relative to the repository's root, which is the default.
+          schema: {type: string}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Contents'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/repositories/{owner}/{repo}/diff:
+    get:
+      operationId: GetDiff
+      tags: [repository]
+      summary: Returns the changes of one commit, or those of a branch since it left another
+      description: 'Caller: member.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['repos:read']}]
+      parameters:
+        - name: owner
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+        - {name: head, in: query, schema: {type: string}}
+        - name: base
+          in: query
+          description: base selects the changes since its common ancestor with head, as in "git diff BASE...HEAD". Without it, head is compared with its first parent.
+          schema: {type: string}
+        - name: path
+          in: query
+          description: path limits the diff to up to 10 files or directories. One file may then fill the whole response.
+          schema: {items: {type: string}, type: array}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Diff'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/scim:
@@ -939,7 +1040,7 @@ paths:
       tags: [directory]
       summary: Lists everybody who has access and a name, including agents, by name
       description: 'A guest finds those who share a channel with them. Caller: member.'
-      security: [{nip98: []}, {apiToken: ['messages:read']}]
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
       parameters:
         - name: q
           in: query
@@ -1129,6 +1230,19 @@ paths:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Published'}}}
           description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /git/{owner}/{repo}:
+    get:
+      operationId: OpenRepositoryPage
+      tags: [relay]
+      summary: Redirects a browser from a clone URL to the web app
+      description: 'It does not look up the repository. Caller: anyone.'
+      security: []
+      parameters:
+        - {name: owner, in: path, required: true, schema: {type: string}}
+        - {name: repo, in: path, required: true, schema: {type: string}}
+      responses:
+        "200": {content: {text/html: {}}, description: OK}
         default: {$ref: '#/components/responses/Error'}
   /git/{owner}/{repo}/git-receive-pack:
     post:
@@ -2574,7 +2688,7 @@ components:
         - `length_required` (411) means that the request must state its length.
         - `too_large` (413) means that the body or file exceeds a limit.
         - `unsupported_type` (415) means that the relay does not accept the file's media type.
-        - `unprocessable` (422) means that the relay cannot process the image or video safely.
+        - `unprocessable` (422) means that the relay cannot process the image, video or Git history safely.
         - `origin_failed` (502) means that the relay could not download the file to mirror.
         - `relay_membership_required` (403) means that the community is closed and the key is not a member.
         - `moderator_required` (403) means that only the community's owners and admins may do this.
@@ -2624,6 +2738,32 @@ components:
         - `agent_owner_required` means that the agent lets only its owner add it to channels.
         - `approver_required` means that the author is not one of the request's approvers.
         - `successor_required` means that the transfer must name the new key.
+    Commit:
+      properties:
+        id: {type: string}
+        parents:
+          items: {type: string}
+          type: array
+          description: parents has up to 16 IDs.
+        author: {type: string, description: author and email are cut to 256 bytes.}
+        email: {type: string}
+        time:
+          type: integer
+          description: time is the author's time in Unix seconds, or 0 if it is invalid.
+        message: {type: string, description: message is cut to 8 KiB.}
+      type: object
+      required: [id, parents, author, email, time, message]
+      description: Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them.
+    CommitPage:
+      properties:
+        head:
+          type: string
+          description: head is the ID of the commit at which the history starts.
+        commits: {items: {$ref: '#/components/schemas/Commit'}, type: array}
+        next: {type: integer, description: next is set if more commits may follow.}
+      type: object
+      required: [head, commits]
+      description: CommitPage is a part of a history.
     Community:
       properties:
         community_id: {type: string}
@@ -2685,6 +2825,30 @@ components:
       type: object
       required: [host]
       description: 'CommunityRequest describes a community to create. Hostnames must be normalized: lowercase, with no trailing dot or default port.'
+    Contents:
+      properties:
+        commit: {$ref: '#/components/schemas/Commit'}
+        entry: {$ref: '#/components/schemas/TreeEntry'}
+        entries:
+          items: {$ref: '#/components/schemas/TreeEntry'}
+          type: array
+          description: entries lists up to 1,000 items of a directory, with subdirectories first.
+        readme:
+          type: string
+          description: readme is the name of the directory's README, if text holds one.
+        text:
+          type: string
+          description: text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces invalid UTF-8.
+        data:
+          type: string
+          contentEncoding: base64
+          description: data is a binary file, in base64.
+        truncated:
+          type: boolean
+          description: truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB.
+      type: object
+      required: [commit, entry]
+      description: Contents is a directory or a file at one commit.
     Count:
       properties:
         count: {type: integer}
@@ -2773,6 +2937,27 @@ components:
       type: object
       required: [device_code, user_code, verification_uri, expires_in, interval]
       description: DeviceAuthorization is the response of RFC 8628, section 3.2. It has no link that includes the user code, because anyone could send such a link to a victim.
+    Diff:
+      properties:
+        base:
+          type: string
+          description: base is the ID of the commit that head was compared with. It is empty if head has no parent.
+        head: {$ref: '#/components/schemas/Commit'}
+        commits:
+          items: {$ref: '#/components/schemas/Commit'}
+          type: array
+          description: commits lists the newest 50 commits that the query's base lacks, if it has a base.
+        more_commits:
+          type: boolean
+          description: more_commits is set if commits may be incomplete.
+        files:
+          items: {$ref: '#/components/schemas/FileDiff'}
+          type: array
+          description: files lists up to 300 files. more_files is set if others changed too.
+        more_files: {type: boolean}
+      type: object
+      required: [base, head, files]
+      description: Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that.
     Email:
       properties:
         available:
@@ -2850,6 +3035,26 @@ components:
       type: object
       required: [events, files, file_bytes]
       description: Expired counts what a retention policy deletes.
+    FileDiff:
+      properties:
+        path: {type: string}
+        old_path: {type: string, description: old_path is set if the file was renamed.}
+        old_mode:
+          type: string
+          description: old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one.
+        new_mode: {type: string}
+        patch:
+          type: string
+          description: patch holds the hunks of a unified diff, without file headers.
+        binary:
+          type: boolean
+          description: binary is set instead of patch if either version is binary or exceeds 1 MiB.
+        omitted:
+          type: boolean
+          description: omitted is set instead of patch if the response has no room for it.
+      type: object
+      required: [path]
+      description: FileDiff is the change to one file.
     Fragment:
       properties: {text: {type: string}, match: {type: boolean}}
       type: object
@@ -3567,6 +3772,22 @@ components:
         - action_id
         - created_at
       description: Report is a NIP-56 report and its resolution.
+    Repository:
+      properties:
+        channel:
+          type: string
+          description: channel is the ID of the channel whose members have access.
+        default_branch:
+          type: string
+          description: default_branch need not exist, as in an empty repository.
+        branches:
+          items: {type: string}
+          type: array
+          description: branches and tags are sorted short names.
+        tags: {items: {type: string}, type: array}
+      type: object
+      required: [channel, default_branch, branches, tags]
+      description: Repository describes a Git repository.
     Restriction:
       properties:
         pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
@@ -4023,6 +4244,21 @@ components:
       type: object
       required: [community_id, new_owner_pubkey, status]
       description: Transferred is the result of a transfer.
+    TreeEntry:
+      properties:
+        name: {type: string}
+        type:
+          type: string
+          description: type is directory, file, symlink or submodule.
+        id:
+          type: string
+          description: id is the id of the Git object. That of a submodule names a commit in another repository.
+        size:
+          type: integer
+          description: size is in bytes. It is 0 for a directory or a submodule.
+      type: object
+      required: [name, type, id, size]
+      description: TreeEntry is an item in a directory.
     Triggered:
       properties:
         run_id: {type: string, format: uuid}

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { hexToBytes } from "nostr-tools/utils";
 import { Client } from "./client";
 import { seedIncident } from "./incident";
+import { checkout, push } from "./repository";
 import { seed } from "./seed";
 import { startServer } from "./server";
 
@@ -21,7 +22,13 @@ process.on("SIGTERM", relay.stop);
 const keyFile = `${relay.data}/operator.key`;
 try {
   const owner = new Client(`http://localhost:${port}`, hexToBytes(readFileSync(keyFile, "utf8").trim()));
-  await seedIncident(owner, await seed(owner));
+  const team = await seed(owner);
+  try {
+    push(team.tomas, `/git/${team.tomas.pubkey}/checkout`, checkout, ["main", "fix/jitter"]);
+  } catch (error) {
+    console.warn(`The sample repository is empty. Is git installed? ${error}`);
+  }
+  await seedIncident(owner, team);
 } catch (error) {
   await relay.stop();
   throw error;

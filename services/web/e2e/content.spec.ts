@@ -119,6 +119,7 @@ test("agents, diffs, recordings, the canvas and repositories are shown", async (
     await owner.publish(Kind.Repository, { d: "shop", "buzz-channel": "general" });
     await bob.publish(Kind.Repository, { d: "elsewhere" });
     await link(page, "Repositories").click();
+    await page.getByRole("main").getByRole("link").click();
     await expect(field(page, "Clone URL")).toHaveValue(`${owner.origin}/git/${owner.pubkey}/shop`);
   });
 });

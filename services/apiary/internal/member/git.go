@@ -20,6 +20,9 @@ type Git struct {
 	Setup         setupCmd         `cmd:"" help:"Configure git to authenticate to the relay with your key."`
 	Create        gitCreateCmd     `cmd:"" help:"Create a repository and print its clone URL."`
 	List          gitListCmd       `cmd:"" help:"List the community's repositories."`
+	Show          gitShowCmd       `cmd:"" help:"Print a file or list a directory of a repository, without cloning it."`
+	Log           gitLogCmd        `cmd:"" help:"List the latest commits of a repository, without cloning it."`
+	Diff          gitDiffCmd       `cmd:"" help:"Print the changes of a commit or a branch, without cloning the repository."`
 	Protect       protectCmd       `cmd:"" help:"Set or remove a protection rule in one of your repositories."`
 	DefaultBranch defaultBranchCmd `cmd:"" help:"Set the branch that clones of one of your repositories check out."`
 	Move          moveCmd          `cmd:"" help:"Move one of your repositories to another channel."`

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"mime"
 	"net/http"
+	"net/url"
 	"os"
 	"path"
 	"strings"
@@ -88,12 +89,25 @@ func (a *App) Page(next http.HandlerFunc) http.HandlerFunc {
 // Invite returns a handler that redirects browsers to the join page for the {code} wildcard. It
 // passes other requests to next, and all requests if the app was not built.
 func (a *App) Invite(next http.HandlerFunc) http.HandlerFunc {
+	return a.redirect(next, func(r *http.Request) string { return "../#/invite/" + r.PathValue("code") })
+}
+
+// Repository is like Invite for a clone URL, which has the wildcards {owner} and {repo}.
+func (a *App) Repository(next http.HandlerFunc) http.HandlerFunc {
+	return a.redirect(next, func(r *http.Request) string {
+		name := strings.TrimSuffix(r.PathValue("repo"), ".git")
+		return "../../#/repositories/" + url.PathEscape(r.PathValue("owner")) + "/" + url.PathEscape(name)
+	})
+}
+
+// redirect sends browsers to a relative location, which keeps a proxy's path prefix.
+func (a *App) redirect(next http.HandlerFunc, location func(*http.Request) string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !a.has(indexFile) || !wantsPage(r) {
 			next(w, r)
 			return
 		}
-		w.Header().Set("Location", "../#/invite/"+r.PathValue("code"))
+		w.Header().Set("Location", location(r))
 		w.WriteHeader(http.StatusSeeOther)
 	}
 }

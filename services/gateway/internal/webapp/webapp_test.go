@@ -30,6 +30,7 @@ func get(t *testing.T, a *App, target string, header http.Header) *httptest.Resp
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", a.Page(next))
 	mux.Handle("/invite/{code}", a.Invite(next))
+	mux.Handle("/git/{owner}/{repo}", a.Repository(next))
 	mux.HandleFunc("/assets/{file...}", a.ServeAsset)
 	ctx := httpapi.WithCaller(t.Context(), httpapi.Caller{PathPrefix: "/relay"})
 	r, w := httptest.NewRequestWithContext(ctx, http.MethodGet, target, nil), httptest.NewRecorder()
@@ -77,4 +78,10 @@ func TestServeAsset(t *testing.T) {
 		require.Equal(t, http.StatusNotFound, get(t, built, "/assets/"+name, nil).Code, name)
 	}
 	require.Equal(t, http.StatusNotFound, get(t, nil, "/assets/app.js", nil).Code, "disabled")
+}
+
+func TestRepository_RedirectsOnlyBrowsers(t *testing.T) {
+	require.Equal(t, "../../#/repositories/ab/site", get(t, built, "/git/ab/site.git", browser).Header().Get("Location"))
+	require.Equal(t, "../../#/repositories/ab/..%2Fx", get(t, built, "/git/ab/..%2Fx", browser).Header().Get("Location"))
+	require.Equal(t, http.StatusTeapot, get(t, built, "/git/ab/site", http.Header{}).Code)
 }

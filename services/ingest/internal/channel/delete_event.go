@@ -148,7 +148,7 @@ func deleteEvent(ctx context.Context, tx *txn.Tx, d *DeleteEvent) (policy.Verdic
 		return policy.Verdict{}, err
 	}
 	var target *TargetEvent
-	if ev != nil && ev.Tags.Count(kind.NoticeTag) == 0 {
+	if ev != nil && !kind.IsAccessNotice(ev) {
 		target = &TargetEvent{Author: ev.PubKey, Kind: ev.Kind, Owned: owned}
 	}
 	if v := d.Authorize(ch, actor, target); !v.Accepted() {

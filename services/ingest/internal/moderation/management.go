@@ -237,7 +237,7 @@ func banEvent(ctx context.Context, tx *txn.Tx, id nostr.ID, reason string) error
 	if err != nil {
 		return fmt.Errorf("decode stored event: %w", err)
 	}
-	if kind.Of(ev.Kind).Sender == kind.Relay && ev.Tags.Count("transfer") > 0 || ev.Tags.Count(kind.NoticeTag) > 0 {
+	if kind.Of(ev.Kind).Sender == kind.Relay && ev.Tags.Count("transfer") > 0 || kind.IsAccessNotice(ev) {
 		return &txn.RejectedError{Verdict: AnnouncementProtected}
 	}
 	tx.Erase(ev)

@@ -40,7 +40,11 @@ LIMIT $2`
 	sqlTakeState = `
 UPDATE media.repositories SET state_key = $4
 WHERE community_id = $1 AND name = $2 AND channel_id = $3 AND state_key IS DISTINCT FROM $4
-RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex')`
+RETURNING head, CASE WHEN orphaned_at IS NULL THEN refs END, encode(pusher, 'hex'), encode(owner, 'hex'),
+    pending_notices`
+
+	// Index: repositories_pkey.
+	sqlClearNotices = `UPDATE media.repositories SET pending_notices = '[]' WHERE community_id = $1 AND name = $2`
 )
 
 type location struct {
@@ -48,7 +52,8 @@ type location struct {
 	Name, Channel string
 }
 
-// PublishState publishes a repository's refs as kind 30618, unless that event is up to date.
+// PublishState publishes a repository's refs as kind 30618, unless that event is up to date. It also posts
+// the notices of the pushes since the last one.
 func (s *Store) PublishState(ctx context.Context, community int64, name string) error {
 	if s.Key == nil {
 		return nil
@@ -91,10 +96,12 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 	if err != nil {
 		return err
 	}
-	var head, pusher string
+	var head, pusher, owner string
+	var notices []gitrepo.Notice
 	var refs gitrepo.Refs
 	signer := tx.Key.PubKey()
-	err = tx.Conn.QueryRow(ctx, sqlTakeState, at.Community, at.Name, ch.ID, signer[:]).Scan(&head, &refs, &pusher)
+	err = tx.Conn.QueryRow(ctx, sqlTakeState, at.Community, at.Name, ch.ID, signer[:]).
+		Scan(&head, &refs, &pusher, &owner, &notices)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil // already published, moved or deleted
 	} else if err != nil {
@@ -112,5 +119,11 @@ func emitState(ctx context.Context, tx *txn.Tx, at location) error {
 		}
 	}
 	tx.Emit(txn.Draft{Kind: nostr.KindGitState, Tags: tags, Channel: at.Channel})
-	return nil
+	if len(notices) == 0 {
+		return nil
+	}
+	for _, n := range notices {
+		tx.Emit(pushMessage(at, owner, n))
+	}
+	return tx.Exec(ctx, "clear push notices", sqlClearNotices, at.Community, at.Name)
 }

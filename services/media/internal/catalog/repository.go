@@ -52,6 +52,8 @@ FROM media.repositories JOIN media.repository_members USING (community_id, name)
 	sqlUpdateRefs = `
 UPDATE media.repositories SET refs = $3, pusher = $5, state_key = NULL,
     head = CASE WHEN $3::jsonb ? default_branch THEN default_branch ELSE $4 END,
+    pending_notices = pending_notices ||
+        CASE WHEN jsonb_array_length(pending_notices) < $8 THEN $7::jsonb ELSE '[]' END,
     repack_at = coalesce(repack_at, CASE WHEN $6 THEN now() + interval '1 minute' END)` + whereRepository
 )
 
@@ -191,7 +193,12 @@ func (c *Catalog) CommitPush(ctx context.Context, base *Repository, push Push) e
 			}
 		}
 		repack := len(r.Packs) >= repackThreshold || push.Rewrites() && !push.Repacked
-		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack)
+		notices := []gitrepo.Notice{}
+		if n := gitrepo.NewNotice(u.PubKey, push.Updates); len(n.Updates) > 0 {
+			notices = append(notices, n)
+		}
+		_, err = tx.Exec(ctx, sqlUpdateRefs, u.Community, r.Name, refs, refs.Head(r.Head), u.PubKey[:], repack,
+			notices, gitrepo.MaxPendingNotices)
 		if err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package git
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"path"
@@ -24,7 +25,7 @@ func challenge(h http.Header, method string) {
 }
 
 // authorize returns the requested repository if the client may read it.
-func (s *Server) authorize(r *http.Request, caller httpapi.Caller, user catalog.User) (*catalog.Repository, error) {
+func (s *Server) authorize(r *http.Request, caller httpapi.Caller) (*catalog.Repository, error) {
 	scope := api.ScopeReposRead
 	if requestedService(r) == "git-receive-pack" {
 		scope = api.ScopeReposWrite
@@ -32,12 +33,23 @@ func (s *Server) authorize(r *http.Request, caller httpapi.Caller, user catalog.
 	if !caller.Grant.HasScope(scope) {
 		return nil, fault.New(fault.Restricted, fmt.Sprintf("the API token does not have the %s scope", scope))
 	}
-	name := strings.TrimSuffix(r.PathValue("repo"), ".git")
 	owner, err := nostr.ParsePubKey(r.PathValue("owner"))
-	if err != nil || !gitrepo.ValidName(name) {
+	if err != nil {
 		return nil, catalog.ErrNoRepository
 	}
-	repo, err := s.Catalog.Repository(r.Context(), user, owner, name)
+	return s.readable(r.Context(), caller, owner, r.PathValue("repo"))
+}
+
+// readable returns a repository if the caller and its grant have access to the repository's channel. name
+// may end in ".git".
+func (s *Server) readable(
+	ctx context.Context, caller httpapi.Caller, owner nostr.PubKey, name string,
+) (*catalog.Repository, error) {
+	name = strings.TrimSuffix(name, ".git")
+	if !gitrepo.ValidName(name) {
+		return nil, catalog.ErrNoRepository
+	}
+	repo, err := s.Catalog.Repository(ctx, catalog.User{Community: caller.Community, PubKey: caller.PubKey}, owner, name)
 	if err == nil && !caller.Grant.HasChannel(repo.Channel) {
 		return nil, catalog.ErrNoRepository
 	}

@@ -150,6 +150,9 @@ func (p *pushRequest) validate(ctx context.Context, dir *gitdir.Dir) (err error)
 				return err
 			}
 			p.updates[i].Forced = !fastForward
+			if fastForward && i < gitrepo.MaxNoticeUpdates {
+				p.updates[i].Commits, _ = dir.CountCommits(ctx, u.Old, u.New) // the notice can do without
+			}
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package git serves repositories over Git's smart HTTP protocol.
+// Package git serves repositories over Git's smart HTTP protocol, and for reading through the HTTP API.
 //
 // Each request reads a snapshot from package catalog and runs git on a private copy of it from
 // package gitdir. A push is acknowledged only after its pack is in the object store and its refs
@@ -29,6 +29,8 @@ import (
 	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
 	"github.com/apiary-relay/apiary/services/media/internal/members"
 )
+
+var errNotInstalled = fault.New(fault.Unsupported, "git is not installed on this relay")
 
 // Config holds the git.* settings.
 type Config struct {
@@ -74,7 +76,7 @@ type Deps struct {
 	Meter   metric.Meter
 }
 
-// Server handles the requests under /git/ that the gateway forwards.
+// Server handles the Git requests that the gateway forwards.
 type Server struct {
 	Deps
 
@@ -105,11 +107,12 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, errors.Join(errs[:]...)
 }
 
-// Handle registers the routes of Git's smart HTTP protocol.
+// Handle registers the routes of Git's smart HTTP protocol, and the operations that read a repository.
 func (s *Server) Handle(m *httpapi.Mux) {
 	m.HandleRaw(httpapi.Raw(s.serve("advertise", s.advertise)), api.ListGitRefs)
 	m.HandleRaw(httpapi.Raw(s.serve("fetch", s.fetch)), api.FetchGit)
 	m.HandleRaw(httpapi.Raw(s.serve("push", s.push)), api.PushGit)
+	s.handleBrowsing(m)
 }
 
 // handler serves an authorized request. Its error is sent only if the response has not started.
@@ -142,7 +145,7 @@ func (s *Server) serve(operation string, h handler) http.HandlerFunc {
 
 func (s *Server) handle(w *response, r *http.Request, h handler) error {
 	if !s.installed {
-		return fault.New(fault.Unsupported, "git is not installed on this relay")
+		return errNotInstalled
 	}
 	caller := httpapi.CallerFrom(r.Context())
 	if err := s.authenticate(r, &caller); err != nil {
@@ -156,7 +159,7 @@ func (s *Server) handle(w *response, r *http.Request, h handler) error {
 		return err
 	}
 	defer slot.Release()
-	repo, err := s.authorize(r, caller, catalog.User{Community: caller.Community, PubKey: caller.PubKey})
+	repo, err := s.authorize(r, caller)
 	if err != nil {
 		return err
 	}

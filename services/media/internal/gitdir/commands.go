@@ -80,6 +80,19 @@ func (d *Dir) IsAncestor(ctx context.Context, ancestor, id string) (bool, error)
 	return err == nil, err
 }
 
+// CountCommits returns the number of commits that id has and ancestor lacks, up to
+// gitrepo.MaxCountedCommits.
+func (d *Dir) CountCommits(ctx context.Context, ancestor, id string) (int, error) {
+	var out outputBuffer
+	_, err := d.run(ctx, command{stdout: &out, args: []string{
+		"rev-list", "--count", "--max-count=" + strconv.Itoa(gitrepo.MaxCountedCommits), id, "^" + ancestor, "--",
+	}})
+	if err != nil {
+		return 0, err
+	}
+	return strconv.Atoi(string(bytes.TrimSpace(out)))
+}
+
 // Pack creates a pack of the objects, if any, that are reachable from refs but not from except.
 func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	var revisions bytes.Buffer
@@ -91,7 +104,7 @@ func (d *Dir) Pack(ctx context.Context, refs, except gitrepo.Refs) error {
 	}
 	_, err := d.run(ctx, command{
 		args:  []string{"pack-objects", "--revs", "--non-empty", "--delta-base-offset", "--quiet", d.packPath("pack")},
-		input: revisions.Bytes(), maxFileSize: ScratchSize(d.size), large: true,
+		input: revisions.Bytes(), maxFileSize: ScratchSize(d.size), tiers: d.cache.memory[1:],
 	})
 	return err
 }
@@ -119,7 +132,7 @@ func (d *Dir) WritePack(ctx context.Context, w Output, refs gitrepo.Refs) error 
 	}
 	_, err := d.run(ctx, command{
 		args:  []string{"pack-objects", "--revs", "--delta-base-offset", "--quiet", "--stdout"},
-		input: revisions.Bytes(), stdout: w, large: true,
+		input: revisions.Bytes(), stdout: w, tiers: d.cache.memory[1:],
 	})
 	return err
 }
@@ -132,8 +145,8 @@ type command struct {
 	stdout Output
 	// maxFileSize must be set if the command writes a pack. It is reserved until the Dir is closed.
 	maxFileSize int64
-	// large skips the smallest memory limit.
-	large bool
+	// tiers are the memory limits to try. The default is all of them.
+	tiers []*tier
 }
 
 // run runs git with the smallest memory limit that suffices, and returns its diagnostics.
@@ -147,16 +160,15 @@ func (d *Dir) run(ctx context.Context, c command) (diagnostics string, err error
 	if c.stdout == nil {
 		c.stdout = new(outputBuffer)
 	}
-	tiers := d.cache.memory
-	if c.large {
-		tiers = tiers[1:]
+	if c.tiers == nil {
+		c.tiers = d.cache.memory
 	}
-	for _, t := range tiers {
+	for _, t := range c.tiers {
 		err = t.withSlot(ctx, d.community, func() (err error) {
 			diagnostics, err = d.attempt(ctx, c, t.heap)
 			return err
 		})
-		if !errors.Is(err, errOutOfMemory) {
+		if !errors.Is(err, ErrOutOfMemory) {
 			break
 		}
 		if err := c.stdout.Reset(); err != nil {
@@ -182,7 +194,7 @@ func (d *Dir) attempt(ctx context.Context, c command, heap int64) (string, error
 	var messages truncatingBuffer
 	stdout := &monitor{next: c.stdout}
 	stderr := &monitor{next: &messages}
-	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only validated object IDs
+	cmd := exec.CommandContext(ctx, "sh", args...) //nolint:gosec // clients supply only object IDs, and paths after "--"
 	cmd.Dir = d.path
 	cmd.Stdin = bytes.NewReader(c.input)
 	if c.pack != nil {
@@ -199,11 +211,12 @@ func (d *Dir) attempt(ctx context.Context, c command, heap int64) (string, error
 	diagnostics := strings.ReplaceAll(string(messages), d.path, "")
 	// If a child fails, receive-pack succeeds, and upload-pack reports it among the repository's data.
 	if stderr.outOfMemory || stdout.outOfMemory && err != nil {
-		err = errOutOfMemory
+		err = ErrOutOfMemory
 	}
 	if err != nil {
 		cause := cmp.Or(context.Cause(ctx), stdout.err, err)
-		err = fmt.Errorf("git %s: %w: %s", strings.Join(c.args, " "), cause, diagnostics)
+		options, _, _ := strings.Cut(strings.Join(c.args, " "), " -- ") // paths can be confidential
+		err = fmt.Errorf("git %s: %w: %s", options, cause, diagnostics)
 	}
 	return diagnostics, err
 }

@@ -32,7 +32,8 @@ const (
 	mediumSlots = 4
 )
 
-var errOutOfMemory = fault.Wrap(fault.Invalid, "git ran out of memory; try fewer commits or smaller files",
+// ErrOutOfMemory means that a command failed with the largest memory limit that it may have.
+var ErrOutOfMemory = fault.Wrap(fault.Invalid, "git ran out of memory; try fewer commits or smaller files",
 	errors.New("a git process exceeded its share of --media.git.max-memory"))
 
 // tier is a memory limit and the commands that have it. It is safe for concurrent use.

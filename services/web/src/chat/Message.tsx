@@ -6,6 +6,7 @@ import { openProfile } from "../account/profile";
 import { type Event, Kind, parseObject, tagValue, tagValues, webhookName } from "../relay/events";
 import { attachmentsOf } from "../relay/media";
 import { me } from "../relay/session";
+import { isPushNotice, PushNotice } from "../repositories/PushNotice";
 import { type Channel, channelPath } from "../state/channels";
 import { namesMyGroup, useGroups } from "../state/groups";
 import { useAnnotations } from "../state/messages";
@@ -137,6 +138,7 @@ interface BodyProps {
 /** The current text and the attachments of a message. */
 export function MessageBody({ event, edit, linked }: BodyProps) {
   const references = useTagged(event, edit);
+  if (isPushNotice(event)) return <PushNotice event={event} />;
   const files = attachmentsOf(edit && tagValue(edit, "imeta") ? edit : event);
   const content = withoutAttachmentLinks((edit ?? event).content, files);
   const { title, text } = event.kind === Kind.ForumPost ? splitTitle(content) : { title: "", text: content };

@@ -684,6 +684,86 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/repositories/{owner}/{repo}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a repository's branches and tags
+         * @description Caller: member.
+         */
+        get: operations["GetRepository"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/repositories/{owner}/{repo}/commits": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns up to 50 commits, newest first
+         * @description Caller: member.
+         */
+        get: operations["ListCommits"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/repositories/{owner}/{repo}/contents": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a directory or a file
+         * @description It does not follow symbolic links. Caller: member.
+         */
+        get: operations["GetRepositoryContents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/repositories/{owner}/{repo}/diff": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns the changes of one commit, or those of a branch since it left another
+         * @description Caller: member.
+         */
+        get: operations["GetDiff"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/scim": {
         parameters: {
             query?: never;
@@ -1146,6 +1226,26 @@ export interface paths {
          * @description A rejection is an error with the text of the OK message, except that a conflict, such as a repeated reaction, gets status 200. Caller: publisher.
          */
         post: operations["PublishEvent"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/git/{owner}/{repo}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Redirects a browser from a clone URL to the web app
+         * @description It does not look up the repository. Caller: anyone.
+         */
+        get: operations["OpenRepositoryPage"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -2576,7 +2676,7 @@ export interface components {
          *     - `length_required` (411) means that the request must state its length.
          *     - `too_large` (413) means that the body or file exceeds a limit.
          *     - `unsupported_type` (415) means that the relay does not accept the file's media type.
-         *     - `unprocessable` (422) means that the relay cannot process the image or video safely.
+         *     - `unprocessable` (422) means that the relay cannot process the image, video or Git history safely.
          *     - `origin_failed` (502) means that the relay could not download the file to mirror.
          *     - `relay_membership_required` (403) means that the community is closed and the key is not a member.
          *     - `moderator_required` (403) means that only the community's owners and admins may do this.
@@ -2629,6 +2729,27 @@ export interface components {
          * @enum {string}
          */
         Code: "invalid" | "proof_of_work_required" | "unauthorized" | "forbidden" | "blocked" | "not_found" | "already_exists" | "conflict" | "rate_limited" | "internal" | "unsupported" | "unavailable" | "timeout" | "credential_ended" | "key_not_held" | "recent_sign_in_required" | "unknown_parameter" | "unknown_route" | "method_not_allowed" | "upload_too_slow" | "length_required" | "too_large" | "unsupported_type" | "unprocessable" | "origin_failed" | "relay_membership_required" | "moderator_required" | "owner_required" | "operator_required" | "channel_admin_required" | "scope_required" | "limit_reached" | "invite_invalid" | "invite_expired" | "invite_exhausted" | "join_policy_required" | "join_policy_not_accepted" | "join_policy_not_configured" | "host_taken" | "host_retired" | "owner_conflict" | "not_archived" | "moved" | "deletion_conflict" | "no_members" | "sign_in_enforced" | "clock_skew" | "banned" | "sign_in_required" | "user_timed_out" | "channel_access_revoked" | "timestamp_out_of_range" | "kind_not_accepted" | "stale_version" | "channel_membership_required" | "channel_owner_required" | "channel_invite_required" | "channel_archived" | "last_owner" | "too_many_participants" | "already_member" | "target_not_member" | "target_not_in_channel" | "target_protected" | "target_banned" | "target_owner_banned" | "target_event_not_found" | "parent_not_found" | "reaction_exists" | "agent_not_addable" | "agent_owner_required" | "approver_required" | "successor_required";
+        /** @description Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them. */
+        Commit: {
+            id: string;
+            /** @description parents has up to 16 IDs. */
+            parents: string[];
+            /** @description author and email are cut to 256 bytes. */
+            author: string;
+            email: string;
+            /** @description time is the author's time in Unix seconds, or 0 if it is invalid. */
+            time: number;
+            /** @description message is cut to 8 KiB. */
+            message: string;
+        };
+        /** @description CommitPage is a part of a history. */
+        CommitPage: {
+            /** @description head is the ID of the commit at which the history starts. */
+            head: string;
+            commits: components["schemas"]["Commit"][];
+            /** @description next is set if more commits may follow. */
+            next?: number;
+        };
         /** @description Community is an entry in the list of all communities. Times are in Unix seconds. */
         Community: {
             community_id: string;
@@ -2672,6 +2793,21 @@ export interface components {
             access?: components["schemas"]["Access"];
             name?: string;
             description?: string;
+        };
+        /** @description Contents is a directory or a file at one commit. */
+        Contents: {
+            commit: components["schemas"]["Commit"];
+            entry: components["schemas"]["TreeEntry"];
+            /** @description entries lists up to 1,000 items of a directory, with subdirectories first. */
+            entries?: components["schemas"]["TreeEntry"][];
+            /** @description readme is the name of the directory's README, if text holds one. */
+            readme?: string;
+            /** @description text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces invalid UTF-8. */
+            text?: string;
+            /** @description data is a binary file, in base64. */
+            data?: string;
+            /** @description truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB. */
+            truncated?: boolean;
         };
         /** @description Count is a number of events. */
         Count: {
@@ -2744,6 +2880,19 @@ export interface components {
             expires_in: number;
             interval: number;
         };
+        /** @description Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one file may use a fifth of that. */
+        Diff: {
+            /** @description base is the ID of the commit that head was compared with. It is empty if head has no parent. */
+            base: string;
+            head: components["schemas"]["Commit"];
+            /** @description commits lists the newest 50 commits that the query's base lacks, if it has a base. */
+            commits?: components["schemas"]["Commit"][];
+            /** @description more_commits is set if commits may be incomplete. */
+            more_commits?: boolean;
+            /** @description files lists up to 300 files. more_files is set if others changed too. */
+            files: components["schemas"]["FileDiff"][];
+            more_files?: boolean;
+        };
         /** @description Email is the state of a user's email notifications. */
         Email: {
             /** @description available is set if the operator has configured an SMTP server. */
@@ -2801,6 +2950,21 @@ export interface components {
             events: number;
             files: number;
             file_bytes: number;
+        };
+        /** @description FileDiff is the change to one file. */
+        FileDiff: {
+            path: string;
+            /** @description old_path is set if the file was renamed. */
+            old_path?: string;
+            /** @description old_mode and new_mode are Git's file modes, such as 100644. old_mode is empty for an added file, and new_mode for a deleted one. */
+            old_mode?: string;
+            new_mode?: string;
+            /** @description patch holds the hunks of a unified diff, without file headers. */
+            patch?: string;
+            /** @description binary is set instead of patch if either version is binary or exceeds 1 MiB. */
+            binary?: boolean;
+            /** @description omitted is set instead of patch if the response has no room for it. */
+            omitted?: boolean;
         };
         /** @description Fragment is a part of a snippet. */
         Fragment: {
@@ -3310,6 +3474,16 @@ export interface components {
             created_at: string;
             action?: string;
         };
+        /** @description Repository describes a Git repository. */
+        Repository: {
+            /** @description channel is the ID of the channel whose members have access. */
+            channel: string;
+            /** @description default_branch need not exist, as in an empty repository. */
+            default_branch: string;
+            /** @description branches and tags are sorted short names. */
+            branches: string[];
+            tags: string[];
+        };
         /** @description Restriction holds one user's ban, timeout or both. */
         Restriction: {
             pubkey: string;
@@ -3622,6 +3796,16 @@ export interface components {
             status: string;
             previous_owner?: string;
         };
+        /** @description TreeEntry is an item in a directory. */
+        TreeEntry: {
+            name: string;
+            /** @description type is directory, file, symlink or submodule. */
+            type: string;
+            /** @description id is the id of the Git object. That of a submodule names a commit in another repository. */
+            id: string;
+            /** @description size is in bytes. It is 0 for a directory or a submodule. */
+            size: number;
+        };
         /** @description Triggered identifies the run that a request started. */
         Triggered: {
             /** Format: uuid */
@@ -3762,11 +3946,14 @@ export type ChannelPage = components['schemas']['ChannelPage'];
 export type Claim = components['schemas']['Claim'];
 export type Claimed = components['schemas']['Claimed'];
 export type Code = components['schemas']['Code'];
+export type Commit = components['schemas']['Commit'];
+export type CommitPage = components['schemas']['CommitPage'];
 export type Community = components['schemas']['Community'];
 export type CommunityMember = components['schemas']['CommunityMember'];
 export type CommunityPage = components['schemas']['CommunityPage'];
 export type CommunityRef = components['schemas']['CommunityRef'];
 export type CommunityRequest = components['schemas']['CommunityRequest'];
+export type Contents = components['schemas']['Contents'];
 export type Count = components['schemas']['Count'];
 export type CreatedCommunity = components['schemas']['CreatedCommunity'];
 export type Deletion = components['schemas']['Deletion'];
@@ -3774,6 +3961,7 @@ export type DeletionRequest = components['schemas']['DeletionRequest'];
 export type Descriptor = components['schemas']['Descriptor'];
 export type Device = components['schemas']['Device'];
 export type DeviceAuthorization = components['schemas']['DeviceAuthorization'];
+export type Diff = components['schemas']['Diff'];
 export type Email = components['schemas']['Email'];
 export type EmailRequest = components['schemas']['EmailRequest'];
 export type EmailVerification = components['schemas']['EmailVerification'];
@@ -3781,6 +3969,7 @@ export type Empty = components['schemas']['Empty'];
 export type Error = components['schemas']['Error'];
 export type Event = components['schemas']['Event'];
 export type Expired = components['schemas']['Expired'];
+export type FileDiff = components['schemas']['FileDiff'];
 export type Fragment = components['schemas']['Fragment'];
 export type Group = components['schemas']['Group'];
 export type GroupDetails = components['schemas']['GroupDetails'];
@@ -3837,6 +4026,7 @@ export type ReindexStarted = components['schemas']['ReindexStarted'];
 export type Released = components['schemas']['Released'];
 export type Removal = components['schemas']['Removal'];
 export type Report = components['schemas']['Report'];
+export type Repository = components['schemas']['Repository'];
 export type Restriction = components['schemas']['Restriction'];
 export type Retention = components['schemas']['Retention'];
 export type RetentionChange = components['schemas']['RetentionChange'];
@@ -3867,6 +4057,7 @@ export type TokenList = components['schemas']['TokenList'];
 export type TokenRequest = components['schemas']['TokenRequest'];
 export type TransferRequest = components['schemas']['TransferRequest'];
 export type Transferred = components['schemas']['Transferred'];
+export type TreeEntry = components['schemas']['TreeEntry'];
 export type Triggered = components['schemas']['Triggered'];
 export type Unread = components['schemas']['Unread'];
 export type UnreadSummary = components['schemas']['UnreadSummary'];
@@ -4903,6 +5094,120 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    GetRepository: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Repository"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListCommits: {
+        parameters: {
+            query?: {
+                /** @description ref is a branch, a tag, a full ref name, or 7 to 40 hex digits of a commit's ID. The default is the default branch. */
+                ref?: string;
+                /** @description path is relative to the repository's root, which is the default. */
+                path?: string;
+                /** @description skip is Next of the previous page. Use a commit's ID as ref, so that a push cannot shift the pages. */
+                skip?: number;
+            };
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CommitPage"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetRepositoryContents: {
+        parameters: {
+            query?: {
+                /** @description ref is a branch, a tag, a full ref name, or 7 to 40 hex digits of a commit's ID. The default is the default branch. */
+                ref?: string;
+                /** @description path is relative to the repository's root, which is the default. */
+                path?: string;
+            };
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Contents"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    GetDiff: {
+        parameters: {
+            query?: {
+                head?: string;
+                /** @description base selects the changes since its common ancestor with head, as in "git diff BASE...HEAD". Without it, head is compared with its first parent. */
+                base?: string;
+                /** @description path limits the diff to up to 10 files or directories. One file may then fill the whole response. */
+                path?: string[];
+            };
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Diff"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     GetProvisioning: {
         parameters: {
             query?: never;
@@ -5601,6 +5906,30 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Published"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    OpenRepositoryPage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                owner: string;
+                repo: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/html": unknown;
                 };
             };
             default: components["responses"]["Error"];

@@ -1,15 +1,21 @@
-import { Box, Code, Group, Stack, Text, Title } from "@mantine/core";
-import { FolderGit2 } from "lucide-react";
-import useSWR from "swr";
+import "./repositories.css";
+import { Box, Button, Group, Select, Text, TextInput, Title } from "@mantine/core";
+import { FolderGit2, Plus } from "lucide-react";
+import useSWR, { mutate } from "swr";
+import { Link } from "wouter";
+import { navigate, useHashLocation } from "wouter/use-hash-location";
 import { ChannelLabel } from "../chat/ChannelLabel";
 import { type Event, Kind, tagValue } from "../relay/events";
-import { relayUrl } from "../relay/http";
-import { queryStored } from "../relay/socket";
-import { useChannels } from "../state/channels";
-import { CopyField } from "../ui/actions";
+import { me } from "../relay/session";
+import { publish, queryStored } from "../relay/socket";
+import { useChannel, useChannels } from "../state/channels";
+import { useIsGuest } from "../state/people";
+import { type Fields, openForm } from "../ui/actions";
 import { Page } from "../ui/layout";
 import { Name } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
+import { repoPath, segmentsOf } from "./paths";
+import { cloneUrl, Repository } from "./Repository";
 
 const maxRepositories = 500;
 
@@ -21,37 +27,42 @@ async function fetchRepositories(): Promise<Event[]> {
     .sort((a, b) => tagValue(a, "d").localeCompare(tagValue(b, "d")));
 }
 
+/** Every page below /repositories. */
 export default function Repositories() {
+  const [address] = useHashLocation(); // the router's own parameters are partly decoded
+  const [, owner, repo, ...rest] = segmentsOf(address);
+  if (!owner || !repo) return <List />;
+  return <Repository key={`${owner}/${repo}`} at={{ owner, repo }} segments={rest} />;
+}
+
+function List() {
+  const create = !useIsGuest() && (
+    <Button size="xs" leftSection={<Plus />} onClick={openCreate}>
+      Create repository
+    </Button>
+  );
   const empty = (
     <Empty icon={FolderGit2} title="No repositories yet">
-      Create one with <Code>apiary git create NAME --channel CHANNEL</Code>.
+      A repository belongs to a channel, whose members can read it and push to it.
     </Empty>
   );
-  const list = (events: Event[]) => (
-    <>
-      <Text c="dimmed">
-        Run <Code>apiary git setup</Code> once, so that git signs in with your key.
-      </Text>
-      {events.map((event) => (
-        <Repository key={event.id} event={event} />
-      ))}
-    </>
-  );
   return (
-    <Page title="Repositories">
+    <Page title="Repositories" actions={create}>
       <Async result={useSWR("repositories", fetchRepositories)}>
-        {(events) => (events.length > 0 ? list(events) : empty)}
+        {(events) =>
+          events.length > 0 ? events.map((event) => <Card key={event.id} event={event} />) : empty
+        }
       </Async>
     </Page>
   );
 }
 
-function Repository({ event }: { event: Event }) {
+function Card({ event }: { event: Event }) {
   const name = tagValue(event, "d");
   const channel = tagValue(event, "buzz-channel");
-  const isMember = useChannels().data?.some(({ id }) => id === channel);
+  const isMember = useChannel(channel)?.joined;
   return (
-    <Stack className="card" gap="sm">
+    <Link className="card" to={repoPath({ owner: event.pubkey, repo: name })}>
       <Group wrap="nowrap">
         <span className="icon-tile">
           <FolderGit2 />
@@ -61,7 +72,7 @@ function Repository({ event }: { event: Event }) {
             <Title order={2} fz="sm">
               {name}
             </Title>
-            {!isMember && <Status>Only channel members can clone it</Status>}
+            {!isMember && <Status>Only for channel members</Status>}
           </Group>
           <Text my={2}>{tagValue(event, "description")}</Text>
           <Text size="xs" c="dimmed">
@@ -69,7 +80,54 @@ function Repository({ event }: { event: Event }) {
           </Text>
         </Box>
       </Group>
-      <CopyField label="Clone URL" value={relayUrl(`git/${event.pubkey}/${name}`)} />
-    </Stack>
+    </Link>
   );
+}
+
+async function create(field: Fields) {
+  const at = { owner: me(), repo: field("name") };
+  // A new announcement would replace the old one, and with it the channel and the protection rules.
+  const existing = await queryStored({ kinds: [Kind.Repository], authors: [at.owner], "#d": [at.repo] });
+  if (existing.length > 0) throw new Error("You already have a repository with this name.");
+  await publish(Kind.Repository, [
+    ["d", at.repo],
+    ["name", at.repo],
+    ["description", field("description")],
+    ["clone", cloneUrl(at)],
+    ["buzz-channel", field("channel")],
+  ]);
+  void mutate("repositories");
+  navigate(repoPath(at));
+}
+
+function ChannelField() {
+  const channels = (useChannels().data ?? []).filter(({ type, archived }) => type !== "direct" && !archived);
+  return (
+    <Select
+      name="channel"
+      label="Channel"
+      description="Its members can read and push. Pushes are announced there."
+      data={channels.map(({ id, name }) => ({ value: id, label: `#${name}` }))}
+      limit={50}
+      nothingFoundMessage="Join a channel first"
+      searchable
+      required
+    />
+  );
+}
+
+function openCreate() {
+  const visible = "Everyone in the workspace can see the name and the description.";
+  openForm({
+    title: "Create a repository",
+    submit: "Create",
+    onSubmit: create,
+    body: (
+      <>
+        <TextInput name="name" label="Name" placeholder="checkout" maxLength={64} required data-autofocus />
+        <TextInput name="description" label="Description" description={visible} maxLength={500} />
+        <ChannelField />
+      </>
+    ),
+  });
 }

@@ -67,7 +67,15 @@ function isPermalink(href: string): boolean {
   return href.startsWith(prefix) && isHex32(href.slice(prefix.length));
 }
 
-function render(text: string, references: Reference[], syntax: Syntax, onPerson: (pubkey: string) => void) {
+/** Points a relative link at a page of the app, or disables it. */
+function redirect(link: HTMLElement, path?: string) {
+  if (path) link.setAttribute("href", `#${path}`);
+  else link.removeAttribute("href");
+}
+
+type Handlers = Required<Pick<MarkdownProps, "onPerson" | "resolveLink">>;
+
+function render(text: string, references: Reference[], syntax: Syntax, { onPerson, resolveLink }: Handlers) {
   const { html, found } = toHtml(text, references, syntax);
   const fragment = DOMPurify.sanitize(html, {
     ALLOWED_TAGS: allowedTags.split(" "),
@@ -81,8 +89,11 @@ function render(text: string, references: Reference[], syntax: Syntax, onPerson:
       if (link.textContent === link.href) link.textContent = "linked message";
       continue;
     }
-    link.target = "_blank";
-    link.rel = "noopener noreferrer";
+    const href = link.getAttribute("href") ?? "";
+    if (syntax === "document" && !link.textContent.trim()) link.remove();
+    else if (syntax === "document" && !/^([a-z][a-z0-9+.-]*:|\/\/)/i.test(href))
+      redirect(link, resolveLink(href));
+    else Object.assign(link, { target: "_blank", rel: "noopener noreferrer" });
   }
   for (const mark of fragment.querySelectorAll("mark")) {
     const { person, channel } = found[Number(mark.dataset.ref)] ?? {};
@@ -102,16 +113,39 @@ interface MarkdownProps {
   syntax?: Syntax;
   /** Called when a mention is clicked. */
   onPerson?(pubkey: string): void;
+  /** Returns the app's path for a relative link in a document. */
+  resolveLink?(href: string): string | undefined;
 }
 
 /** Renders untrusted Markdown. No other component may turn user input into HTML. */
-export function Markdown({ text, references = [], syntax = "markdown", onPerson }: MarkdownProps) {
+export function Markdown({
+  text,
+  references = [],
+  syntax = "markdown",
+  onPerson,
+  resolveLink,
+}: MarkdownProps) {
   const container = useRef<HTMLDivElement>(null);
   const json = JSON.stringify(references.filter(({ source }) => text.includes(source))); // compared by value
   const openPerson = useEffectEvent((pubkey: string) => onPerson?.(pubkey));
+  const resolve = useEffectEvent((href: string) => resolveLink?.(href));
   useLayoutEffect(
-    () => container.current?.replaceChildren(render(text, JSON.parse(json), syntax, openPerson)),
+    () =>
+      container.current?.replaceChildren(
+        render(text, JSON.parse(json), syntax, { onPerson: openPerson, resolveLink: resolve }),
+      ),
     [text, json, syntax],
   );
   return <div ref={container} className="markdown" />;
+}
+
+/** Renders untrusted source code. language may be a file's extension. */
+export function SourceCode({ text, language }: { text: string; language: string }) {
+  const container = useRef<HTMLSpanElement>(null);
+  useLayoutEffect(() => {
+    const code = create("code", { className: `language-${language.replace(/\W/g, "")}`, textContent: text });
+    container.current?.replaceChildren(code);
+    if (text.length <= maxHighlightedLength) highlight(code).catch(console.warn);
+  }, [text, language]);
+  return <span ref={container} />;
 }

@@ -10,8 +10,8 @@ const maxParagraphLength = 4000;
 /** Longer text is shown unformatted, because it could have too many paragraphs and code blocks. */
 const maxFormattedLength = 70_000;
 
-/** How text is read: as GitHub Flavored Markdown, or as the subset in chatSyntax.ts. */
-export type Syntax = "markdown" | "chat";
+/** How text is read: as GitHub Flavored Markdown, as the subset in chatSyntax.ts, or as a file such as a README. */
+export type Syntax = "markdown" | "chat" | "document";
 
 /** Text with a special meaning, such as a mention. It counts only as a whole word outside code. */
 export interface Reference {
@@ -38,6 +38,30 @@ const chat: MarkedExtension = {
       return `<p class="unformatted">${this.parser.parseInline(tokens)}</p>`;
     },
     text: (token) => ("tokens" in token && token.tokens ? false : escapeHtml(token.raw)), // keeps &amp;
+  },
+};
+
+/** Returns a tokenizer that drops what matches. Marked's own would stop escaping after a tag such as <code>. */
+const dropping = (pattern: RegExp) => (source: string) => {
+  const raw = source.match(pattern)?.[0];
+  return raw
+    ? { type: "html" as const, raw, text: "", block: false, pre: false, inLink: false, inRawBlock: false }
+    : undefined;
+};
+
+/** A document's lines are wrapped by hand, and its HTML is layout that means nothing as text. */
+const documentSyntax: MarkedExtension = {
+  breaks: false,
+  tokenizer: {
+    html: dropping(/^ {0,3}<!--.*?-->\s*/s),
+    tag: dropping(/^(<!--[^>]*-->|<\/?[a-z][a-z0-9-]*(\s[^<>]*)?\/?>)/i),
+  },
+  walkTokens(token) {
+    if (token.type !== "link") return;
+    // An image becomes a link, and links cannot be nested.
+    token.tokens = token.tokens?.map((child) =>
+      child.type === "image" ? { type: "text", raw: child.raw, text: child.text || "image" } : child,
+    );
   },
 };
 
@@ -122,6 +146,7 @@ export function toHtml(text: string, references: Reference[], syntax: Syntax = "
     },
   });
   if (syntax === "chat") marked.use(chat);
+  if (syntax === "document") marked.use(documentSyntax);
 
   const unformatted = (prose: string) => {
     const parts = prose.split(anywhere).map((part, i) => (i % 2 ? mark(part) : escapeHtml(part)));

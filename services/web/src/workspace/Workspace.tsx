@@ -102,7 +102,7 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/m/:id">{({ id }) => <Permalink id={id} />}</Route>
         <Route path="/inbox" component={Inbox} />
         <Route path="/canvas/:id">{({ id }) => <Canvas key={id} id={id} />}</Route>
-        <Route path="/repositories" component={Repositories} />
+        <Route path={/^\/repositories(?:\/|$)/} component={Repositories} />
         <Route path="/search/*?" component={Search} />
         <Route path="/sessions" component={Sessions} />
         <Route path="/workflows/*?" component={Workflows} />

@@ -1,0 +1,212 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Operations that read a Git repository. The caller must be a member of its channel, as for a clone.
+// They fail with the code unprocessable if git exceeds its time or memory limit.
+var (
+	// GetRepository returns a repository's branches and tags.
+	GetRepository = define[RepositoryRef, Repository](Route{
+		Pattern: "GET /api/repositories/{owner}/{repo}", Service: Media, Caller: Member,
+		Scopes: []string{ScopeReposRead},
+	})
+	// GetRepositoryContents returns a directory or a file. It does not follow symbolic links.
+	GetRepositoryContents = define[ContentsQuery, Contents](Route{
+		Pattern: "GET /api/repositories/{owner}/{repo}/contents", Service: Media, Caller: Member,
+		Scopes: []string{ScopeReposRead},
+	})
+	// ListCommits returns up to 50 commits, newest first.
+	ListCommits = define[CommitQuery, CommitPage](Route{
+		Pattern: "GET /api/repositories/{owner}/{repo}/commits", Service: Media, Caller: Member,
+		Scopes: []string{ScopeReposRead},
+	})
+	// GetDiff returns the changes of one commit, or those of a branch since it left another.
+	GetDiff = define[DiffQuery, Diff](Route{
+		Pattern: "GET /api/repositories/{owner}/{repo}/diff", Service: Media, Caller: Member,
+		Scopes: []string{ScopeReposRead},
+	})
+)
+
+const (
+	maxRepositoryPath = 4096 // bytes
+	maxDiffPaths      = 10
+	maxSkippedCommits = 1_000_000
+)
+
+// RepositoryRef selects a repository by the last two segments of its clone URL.
+type RepositoryRef struct {
+	Owner nostr.PubKey `json:"-" path:"owner"`
+	Name  string       `json:"-" path:"repo"`
+}
+
+// Repository returns r. It lets generic code take the reference from a query that embeds one.
+func (r RepositoryRef) Repository() RepositoryRef { return r }
+
+// Repository describes a Git repository.
+type Repository struct {
+	// Channel is the ID of the channel whose members have access.
+	Channel string `json:"channel"`
+	// DefaultBranch need not exist, as in an empty repository.
+	DefaultBranch string `json:"default_branch"`
+	// Branches and Tags are sorted short names.
+	Branches []string `json:"branches"`
+	Tags     []string `json:"tags"`
+}
+
+// ContentsQuery selects a directory or a file.
+type ContentsQuery struct {
+	RepositoryRef
+	// Ref is a branch, a tag, a full ref name, or 7 to 40 hex digits of a commit's ID. The default is the
+	// default branch.
+	Ref string `json:"-" query:"ref"`
+	// Path is relative to the repository's root, which is the default.
+	Path string `json:"-" query:"path"`
+}
+
+// Validate reports a malformed path.
+func (q ContentsQuery) Validate() error {
+	if q.Path == "" {
+		return nil
+	}
+	return checkRepositoryPaths(q.Path)
+}
+
+func checkRepositoryPaths(paths ...string) error {
+	malformed := func(p string) bool { return p == "." || !fs.ValidPath(p) || len(p) > maxRepositoryPath }
+	if slices.ContainsFunc(paths, malformed) {
+		return errors.New(`path must be relative to the repository's root, without empty, "." or ".." segments`)
+	}
+	return nil
+}
+
+// Values of TreeEntry.Type.
+const (
+	EntryDirectory = "directory"
+	EntryFile      = "file"
+	EntrySymlink   = "symlink"
+	EntrySubmodule = "submodule"
+)
+
+// TreeEntry is an item in a directory.
+type TreeEntry struct {
+	Name string `json:"name"`
+	// Type is directory, file, symlink or submodule.
+	Type string `json:"type"`
+	// ID is the ID of the Git object. That of a submodule names a commit in another repository.
+	ID string `json:"id"`
+	// Size is in bytes. It is 0 for a directory or a submodule.
+	Size int64 `json:"size"`
+}
+
+// Contents is a directory or a file at one commit.
+type Contents struct {
+	Commit Commit    `json:"commit"`
+	Entry  TreeEntry `json:"entry"`
+	// Entries lists up to 1,000 items of a directory, with subdirectories first.
+	Entries []TreeEntry `json:"entries,omitempty"`
+	// Readme is the name of the directory's README, if Text holds one.
+	Readme string `json:"readme,omitempty"`
+	// Text is a text file, the target of a symbolic link, or a directory's README. U+FFFD replaces
+	// invalid UTF-8.
+	Text string `json:"text,omitempty"`
+	// Data is a binary file, in base64.
+	Data []byte `json:"data,omitempty"`
+	// Truncated is set if a directory has more items, or if a file is omitted because it exceeds 1 MiB.
+	Truncated bool `json:"truncated,omitempty"`
+}
+
+// Commit is a Git commit. Whoever wrote it chose its author and time, and the relay does not verify them.
+type Commit struct {
+	ID string `json:"id"`
+	// Parents has up to 16 IDs.
+	Parents []string `json:"parents"`
+	// Author and Email are cut to 256 bytes.
+	Author string `json:"author"`
+	Email  string `json:"email"`
+	// Time is the author's time in Unix seconds, or 0 if it is invalid.
+	Time int64 `json:"time"`
+	// Message is cut to 8 KiB.
+	Message string `json:"message"`
+}
+
+// CommitQuery selects a page of the history of Ref. With a Path, it selects the commits that change it.
+type CommitQuery struct {
+	ContentsQuery
+	// Skip is Next of the previous page. Use a commit's ID as Ref, so that a push cannot shift the pages.
+	Skip int `json:"-" query:"skip"`
+}
+
+// Validate reports a malformed path or offset.
+func (q CommitQuery) Validate() error {
+	if q.Skip < 0 || q.Skip > maxSkippedCommits {
+		return fmt.Errorf("skip must be between 0 and %d", maxSkippedCommits)
+	}
+	return q.ContentsQuery.Validate()
+}
+
+// CommitPage is a part of a history.
+type CommitPage struct {
+	// Head is the ID of the commit at which the history starts.
+	Head    string   `json:"head"`
+	Commits []Commit `json:"commits"`
+	// Next is set if more commits may follow.
+	Next int `json:"next,omitempty"`
+}
+
+// DiffQuery selects changes. Head and Base have the forms of ContentsQuery.Ref.
+type DiffQuery struct {
+	RepositoryRef
+	Head string `json:"-" query:"head"`
+	// Base selects the changes since its common ancestor with Head, as in "git diff BASE...HEAD". Without
+	// it, Head is compared with its first parent.
+	Base string `json:"-" query:"base"`
+	// Paths limits the diff to up to 10 files or directories. One file may then fill the whole response.
+	Paths []string `json:"-" query:"path"`
+}
+
+// Validate reports malformed paths.
+func (q DiffQuery) Validate() error {
+	if len(q.Paths) > maxDiffPaths {
+		return fmt.Errorf("path can be given at most %d times", maxDiffPaths)
+	}
+	return checkRepositoryPaths(q.Paths...)
+}
+
+// Diff is the difference between two commits. Its patches total at most 1 MiB and 10,000 lines, and one
+// file may use a fifth of that.
+type Diff struct {
+	// Base is the ID of the commit that Head was compared with. It is empty if Head has no parent.
+	Base string `json:"base"`
+	Head Commit `json:"head"`
+	// Commits lists the newest 50 commits that the query's Base lacks, if it has a Base.
+	Commits []Commit `json:"commits,omitempty"`
+	// MoreCommits is set if Commits may be incomplete.
+	MoreCommits bool `json:"more_commits,omitempty"`
+	// Files lists up to 300 files. MoreFiles is set if others changed too.
+	Files     []FileDiff `json:"files"`
+	MoreFiles bool       `json:"more_files,omitempty"`
+}
+
+// FileDiff is the change to one file.
+type FileDiff struct {
+	Path string `json:"path"`
+	// OldPath is set if the file was renamed.
+	OldPath string `json:"old_path,omitempty"`
+	// OldMode and NewMode are Git's file modes, such as 100644. OldMode is empty for an added file, and
+	// NewMode for a deleted one.
+	OldMode string `json:"old_mode,omitempty"`
+	NewMode string `json:"new_mode,omitempty"`
+	// Patch holds the hunks of a unified diff, without file headers.
+	Patch string `json:"patch,omitempty"`
+	// Binary is set instead of Patch if either version is binary or exceeds 1 MiB.
+	Binary bool `json:"binary,omitempty"`
+	// Omitted is set instead of Patch if the response has no room for it.
+	Omitted bool `json:"omitted,omitempty"`
+}

@@ -1,0 +1,37 @@
+package gitrepo
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
+)
+
+// Limits on push notices.
+const (
+	// MaxNoticeUpdates is the number of refs that one notice names.
+	MaxNoticeUpdates = 5
+	// MaxPendingNotices is the number of a repository's notices that can wait for ingest. Later pushes
+	// get none.
+	MaxPendingNotices = 20
+	// MaxCountedCommits is the largest value of Update.Commits.
+	MaxCountedCommits = 1000
+)
+
+// Notice describes a push for the repository's channel. It is stored as JSON. It has no commit messages,
+// because a channel can have readers who may not read its repositories.
+type Notice struct {
+	Pusher  nostr.PubKey
+	Updates []Update
+	// More is the number of further refs that the push changed.
+	More int
+}
+
+// NewNotice returns the notice of a push. It has no updates unless the push changed a branch or a tag.
+func NewNotice(pusher nostr.PubKey, updates []Update) Notice {
+	shown := slices.DeleteFunc(slices.Clone(updates), func(u Update) bool {
+		return u.Old == u.New || !strings.HasPrefix(u.Ref, BranchPrefix) && !strings.HasPrefix(u.Ref, TagPrefix)
+	})
+	n := min(len(shown), MaxNoticeUpdates)
+	return Notice{Pusher: pusher, Updates: shown[:n], More: len(shown) - n}
+}

@@ -1,0 +1,134 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/nostr/kind"
+	"github.com/apiary-relay/apiary/pkg/sdk"
+	"github.com/apiary-relay/apiary/services/apiary/internal/command"
+)
+
+// read calls fn for the repository with the target's name, whoever owns it.
+func (t *target) read(
+	ctx context.Context, env command.Env, fn func(context.Context, *sdk.Client, api.RepositoryRef) error,
+) error {
+	return t.Do(ctx, env, "read repository", func(ctx context.Context, relay *sdk.Client) error {
+		events, err := relay.Query(ctx, sdk.Tagged('d', []string{t.Name}, nostr.KindGitRepository))
+		if err != nil {
+			return err
+		}
+		for _, ev := range events {
+			if kind.IsCommand(ev.Event) { // the others are hosted elsewhere
+				return fn(ctx, relay, api.RepositoryRef{Owner: ev.PubKey, Name: t.Name})
+			}
+		}
+		return command.WithCode(command.NotFound, fmt.Errorf(`no repository is named %s; see "apiary git list"`, t.Name))
+	})
+}
+
+// location selects a path in a revision.
+type location struct {
+	target `embed:""`
+	Path   string `arg:"" optional:"" help:"File or directory. The default is the repository's root."`
+	Ref    string `help:"Branch, tag or commit ID. The default is the default branch." env:"-" placeholder:"REF"`
+}
+
+func (l *location) query(repo api.RepositoryRef) api.ContentsQuery {
+	return api.ContentsQuery{RepositoryRef: repo, Ref: l.Ref, Path: strings.Trim(l.Path, "/")}
+}
+
+type gitShowCmd struct {
+	location `embed:""`
+}
+
+// Run implements command.Command.
+func (c *gitShowCmd) Run(ctx context.Context, env command.Env) error {
+	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+		contents, err := api.GetRepositoryContents.Call(ctx, relay, c.query(repo))
+		switch {
+		case err != nil:
+			return err
+		case contents.Entry.Type == api.EntryDirectory:
+			rows := [][]any{{"TYPE", "SIZE", "NAME"}}
+			for _, e := range contents.Entries {
+				rows = append(rows, []any{e.Type, e.Size, e.Name})
+			}
+			if contents.Truncated {
+				env.Notef("the directory has more entries; clone the repository to see them")
+			}
+			return env.Table(contents, rows)
+		case contents.Entry.Type == api.EntrySubmodule:
+			return env.Print(contents, "submodule at %s", contents.Entry.ID)
+		case !env.JSON && (contents.Truncated || contents.Data != nil):
+			return errors.New("the file is binary or larger than 1 MiB; clone the repository to get it")
+		}
+		return env.Print(contents, "%s", printableLines(strings.TrimSuffix(contents.Text, "\n"), ""))
+	})
+}
+
+type gitLogCmd struct {
+	location `embed:""`
+	Skip     int `help:"Number of commits to skip. Up to 50 are listed." env:"-" placeholder:"N"`
+}
+
+// Run implements command.Command.
+func (c *gitLogCmd) Run(ctx context.Context, env command.Env) error {
+	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+		page, err := api.ListCommits.Call(ctx, relay, api.CommitQuery{ContentsQuery: c.query(repo), Skip: c.Skip})
+		if err != nil {
+			return err
+		}
+		if page.Next > 0 {
+			defer env.Notef("for older commits, add --skip %d", page.Next)
+		}
+		return command.List(env, page.Commits, []any{"COMMIT", "DATE", "AUTHOR", "SUBJECT"}, func(c api.Commit) []any {
+			subject, _, _ := strings.Cut(c.Message, "\n")
+			return []any{fmt.Sprintf("%.10s", c.ID), time.Unix(c.Time, 0).Format(time.DateOnly), c.Author, subject}
+		})
+	})
+}
+
+type gitDiffCmd struct {
+	target `embed:""`
+	Head   string   `arg:"" help:"Branch, tag or commit ID."`
+	Paths  []string `arg:"" optional:"" help:"Files or directories to limit the diff to."`
+	Base   string   `help:"Show all changes since HEAD left this branch, instead of those of one commit." env:"-" placeholder:"REF"`
+}
+
+// Run implements command.Command.
+func (c *gitDiffCmd) Run(ctx context.Context, env command.Env) error {
+	return c.read(ctx, env, func(ctx context.Context, relay *sdk.Client, repo api.RepositoryRef) error {
+		query := api.DiffQuery{RepositoryRef: repo, Head: c.Head, Base: c.Base, Paths: c.Paths}
+		diff, err := api.GetDiff.Call(ctx, relay, query)
+		if err != nil {
+			return err
+		}
+		var text strings.Builder
+		for _, file := range diff.Files {
+			fmt.Fprintf(&text, "--- %s\n+++ %s\n%s", diffName("a/", cmp.Or(file.OldPath, file.Path), file.OldMode),
+				diffName("b/", file.Path, file.NewMode), file.Patch)
+			if file.Binary || file.Omitted {
+				text.WriteString("Not shown, because the file is binary or the diff is too large\n")
+			}
+		}
+		if diff.MoreFiles {
+			defer env.Notef("more files changed; name some paths, or clone the repository")
+		}
+		return env.Print(diff, "%s", printableLines(strings.TrimSuffix(text.String(), "\n"), ""))
+	})
+}
+
+// diffName returns a name for the header of a unified diff.
+func diffName(prefix, path, mode string) string {
+	if mode == "" {
+		return "/dev/null"
+	}
+	return prefix + command.Printable(path)
+}

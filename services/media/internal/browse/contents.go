@@ -1,0 +1,122 @@
+package browse
+
+import (
+	"bytes"
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/fault"
+)
+
+const (
+	maxEntries = 1000
+	// These are in bytes.
+	maxTreeOutput = 512 << 10
+	maxFileSize   = 1 << 20
+)
+
+var (
+	errNoPath = fault.New(fault.NotFound, "file or directory not found")
+	// readmeNames are in lowercase, and in order of preference.
+	readmeNames = []string{"readme.md", "readme.markdown", "readme", "readme.txt", "readme.rst"}
+	// entryTypes maps Git's file modes. Any other is a file.
+	entryTypes = map[string]string{"040000": api.EntryDirectory, "120000": api.EntrySymlink, "160000": api.EntrySubmodule}
+)
+
+// Contents returns a directory or a file.
+func (r *Reader) Contents(ctx context.Context, q api.ContentsQuery) (c api.Contents, err error) {
+	if c.Commit, err = r.resolve(ctx, q.Ref); err != nil {
+		return c, err
+	}
+	if c.Entry, err = r.find(ctx, c.Commit.ID, q.Path); err != nil {
+		return c, err
+	}
+	switch {
+	case c.Entry.Type == api.EntrySubmodule:
+	case c.Entry.Type == api.EntryDirectory:
+		err = r.readDirectory(ctx, &c)
+	case c.Entry.Size > maxFileSize:
+		c.Truncated = true
+	default:
+		c.Text, c.Data, err = r.readFile(ctx, c.Entry.ID)
+	}
+	return c, err
+}
+
+// find returns the entry at a path in a commit.
+func (r *Reader) find(ctx context.Context, commit, name string) (api.TreeEntry, error) {
+	if name == "" {
+		id, _, err := r.dir.Read(ctx, maxName, "rev-parse", commit+"^{tree}")
+		return api.TreeEntry{Type: api.EntryDirectory, ID: string(bytes.TrimSpace(id))}, err
+	}
+	entries, _, err := r.list(ctx, commit, "--", name)
+	if err != nil {
+		return api.TreeEntry{}, err
+	}
+	if len(entries) == 0 || entries[0].Name != name {
+		return api.TreeEntry{}, errNoPath
+	}
+	entries[0].Name = path.Base(name)
+	return entries[0], nil
+}
+
+func (r *Reader) readDirectory(ctx context.Context, c *api.Contents) error {
+	entries, truncated, err := r.list(ctx, c.Entry.ID)
+	if err != nil {
+		return err
+	}
+	var directories, others []api.TreeEntry
+	for _, e := range entries {
+		if e.Type == api.EntryDirectory {
+			directories = append(directories, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	c.Entries = slices.Concat(directories, others)[:min(len(entries), maxEntries)]
+	c.Truncated = truncated || len(entries) > maxEntries
+	for _, name := range readmeNames {
+		i := slices.IndexFunc(others, func(e api.TreeEntry) bool {
+			return strings.EqualFold(e.Name, name) && e.Type == api.EntryFile && e.Size <= maxFileSize
+		})
+		if i < 0 {
+			continue
+		}
+		if c.Text, _, err = r.readFile(ctx, others[i].ID); c.Text != "" {
+			c.Readme = others[i].Name
+		}
+		return err
+	}
+	return nil
+}
+
+// list runs ls-tree, whose records have the form "MODE TYPE ID SIZE\tNAME".
+func (r *Reader) list(ctx context.Context, args ...string) (entries []api.TreeEntry, truncated bool, err error) {
+	out, truncated, err := r.dir.Read(ctx, maxTreeOutput, append([]string{"ls-tree", "-z", "--long"}, args...)...)
+	records := strings.Split(string(out), "\x00")
+	for _, record := range records[:len(records)-1] { // the last is empty or incomplete
+		header, name, _ := strings.Cut(record, "\t")
+		var fields [4]string
+		copy(fields[:], strings.Fields(header))
+		e := api.TreeEntry{Name: name, Type: api.EntryFile, ID: fields[2]}
+		if special, ok := entryTypes[fields[0]]; ok {
+			e.Type = special
+		}
+		e.Size, _ = strconv.ParseInt(fields[3], 10, 64) // a directory has "-"
+		entries = append(entries, e)
+	}
+	return entries, truncated, err
+}
+
+// readFile returns a blob as text, or as data if it has a NUL.
+func (r *Reader) readFile(ctx context.Context, id string) (text string, data []byte, err error) {
+	data, _, err = r.dir.Read(ctx, maxFileSize, "cat-file", "blob", id)
+	if bytes.IndexByte(data, 0) >= 0 {
+		return "", data, err
+	}
+	return string(data), nil, err
+}

@@ -1,0 +1,149 @@
+package browse
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
+)
+
+const (
+	maxFiles = 300
+	// maxDiffOutput exceeds maxPatchBytes, so that a few large patches do not displace the later ones.
+	maxDiffOutput = 4 << 20
+	// These limit the sum of a response's patches.
+	maxPatchBytes = 1 << 20
+	maxPatchLines = 10_000
+	// fileShares is the number of files among which those limits are divided, unless the client names files.
+	fileShares = 5
+
+	// emptyTree is the ID of a tree that exists in every repository.
+	emptyTree = "4b825dc642cb6eb9a060e54bf8d69288fbee4904"
+	// noMode is the mode of a file that does not exist.
+	noMode = "000000"
+)
+
+// Diff returns the changes of a commit or a branch.
+func (r *Reader) Diff(ctx context.Context, q api.DiffQuery) (d api.Diff, err error) {
+	if d.Head, err = r.resolve(ctx, q.Head); err != nil {
+		return d, err
+	}
+	if q.Base != "" {
+		if err := r.compare(ctx, q.Base, &d); err != nil {
+			return d, err
+		}
+	} else if len(d.Head.Parents) > 0 {
+		d.Base = d.Head.Parents[0]
+	}
+	run := func(options ...string) ([]byte, bool, error) {
+		// Git treats a file above the threshold as binary.
+		command := []string{"-c", "core.bigFileThreshold=" + strconv.Itoa(maxFileSize), "diff-tree", "-r", "-z", "--raw"}
+		commits := []string{cmp.Or(d.Base, emptyTree), d.Head.ID, "--"}
+		return r.dir.Read(ctx, maxDiffOutput, slices.Concat(command, options, commits, q.Paths)...)
+	}
+	out, truncated, err := run("--patch", "--find-renames", "-l"+strconv.Itoa(maxFiles))
+	if errors.Is(err, gitdir.ErrOutOfMemory) {
+		// Git reads added and deleted files of any size. The client can ask for the others by name.
+		if out, truncated, err = run(); !truncated {
+			out = append(out, 0) // the end of the list
+		}
+		truncated = true
+	}
+	shares := fileShares
+	if len(q.Paths) > 0 {
+		shares = 1
+	}
+	d.Files, d.MoreFiles = parseDiff(string(out), truncated, shares)
+	return d, err
+}
+
+// compare sets d's base and commits. Unrelated histories are compared directly.
+func (r *Reader) compare(ctx context.Context, revision string, d *api.Diff) error {
+	base, err := r.resolve(ctx, revision)
+	if err != nil {
+		return err
+	}
+	ancestor, _, err := r.dir.Read(ctx, maxName, "merge-base", base.ID, d.Head.ID)
+	if err != nil && !gitRefused(err) {
+		return err
+	}
+	d.Base = cmp.Or(string(bytes.TrimSpace(ancestor)), base.ID)
+	d.Commits, d.MoreCommits, err = r.log(ctx, d.Head.ID, "^"+base.ID, "--")
+	return err
+}
+
+// parseDiff parses any prefix of the output of "diff-tree -z --raw --patch": a record for each file, a
+// NUL, and the patches in the same order. Names come from the records, which need no unquoting.
+func parseDiff(out string, truncated bool, shares int) (files []api.FileDiff, more bool) {
+	records, patches, listed := strings.Cut(out, "\x00\x00")
+	if listed {
+		records += "\x00"
+	}
+	files = []api.FileDiff{}
+	bytesLeft := maxPatchBytes
+	linesLeft := maxPatchLines
+	for len(files) < maxFiles {
+		file, sections, rest := parseRecord(records)
+		if sections == 0 {
+			break
+		}
+		records = rest
+		for range sections {
+			var section string
+			section, patches = cutSection(patches)
+			if i := strings.Index(section, "\n@@ "); i >= 0 {
+				file.Patch += section[i+1:]
+			}
+			file.Binary = file.Binary || strings.Contains(section, "\nBinary files ")
+		}
+		lines := strings.Count(file.Patch, "\n")
+		file.Omitted = !file.Binary && (truncated && patches == "" ||
+			len(file.Patch) > min(bytesLeft, maxPatchBytes/shares) || lines > min(linesLeft, maxPatchLines/shares))
+		if file.Omitted || file.Binary {
+			file.Patch = ""
+		} else {
+			bytesLeft -= len(file.Patch)
+			linesLeft -= lines
+		}
+		files = append(files, file)
+	}
+	return files, records != "" || truncated && !listed
+}
+
+// parseRecord parses ":MODE MODE ID ID STATUS", a path, and a second path for a rename. It returns the
+// number of the file's sections in the patch, which is 0 if the record is incomplete.
+func parseRecord(records string) (file api.FileDiff, sections int, rest string) {
+	header, rest, _ := strings.Cut(records, "\x00")
+	var fields [5]string
+	copy(fields[:], strings.Fields(strings.TrimPrefix(header, ":")))
+	file.OldMode = strings.TrimPrefix(fields[0], noMode)
+	file.NewMode = strings.TrimPrefix(fields[1], noMode)
+	if strings.HasPrefix(fields[4], "R") {
+		file.OldPath, rest, _ = strings.Cut(rest, "\x00")
+	}
+	var complete bool
+	file.Path, rest, complete = strings.Cut(rest, "\x00")
+	switch {
+	case !complete:
+		return file, 0, rest
+	case fields[4] == "T": // a change of type, such as to a symbolic link, is a deletion and an addition
+		return file, 2, rest
+	}
+	return file, 1, rest
+}
+
+// cutSection returns the first file's patch. Content cannot imitate a header, because git prefixes each of
+// its lines, and quotes names that have line breaks.
+func cutSection(patches string) (section, rest string) {
+	i := strings.Index(patches, "\ndiff --git ")
+	if i < 0 {
+		return patches, ""
+	}
+	return patches[:i+1], patches[i+1:]
+}

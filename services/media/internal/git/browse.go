@@ -1,0 +1,82 @@
+package git
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/api/errcode"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/services/media/internal/browse"
+	"github.com/apiary-relay/apiary/services/media/internal/catalog"
+	"github.com/apiary-relay/apiary/services/media/internal/gitdir"
+)
+
+// browseTimeout limits the time that git runs for one operation of the HTTP API. It starts once the
+// repository is in the cache.
+const browseTimeout = 10 * time.Second
+
+// errTooCostly is not retryable, so that clients do not repeat the work.
+var errTooCostly = httpapi.Reject(errcode.Unprocessable,
+	"this takes too much time or memory to show; clone the repository instead")
+
+func (s *Server) handleBrowsing(m *httpapi.Mux) {
+	httpapi.Handle(m, api.GetRepository,
+		func(ctx context.Context, c httpapi.Caller, in api.RepositoryRef) (out api.Repository, err error) {
+			err = s.withRepository(ctx, c, in, func(repo *catalog.Repository) error {
+				out = browse.Describe(repo)
+				return nil
+			})
+			return out, err
+		})
+	httpapi.Handle(m, api.GetRepositoryContents, reading(s, (*browse.Reader).Contents))
+	httpapi.Handle(m, api.ListCommits, reading(s, (*browse.Reader).Commits))
+	httpapi.Handle(m, api.GetDiff, reading(s, (*browse.Reader).Diff))
+}
+
+// reading returns the handler of an operation that runs git.
+func reading[In interface{ Repository() api.RepositoryRef }, Out any](
+	s *Server, read func(*browse.Reader, context.Context, In) (Out, error),
+) httpapi.Handler[In, Out] {
+	return func(ctx context.Context, caller httpapi.Caller, in In) (out Out, err error) {
+		err = s.withRepository(ctx, caller, in.Repository(), func(repo *catalog.Repository) error {
+			reader, err := browse.Open(ctx, s.Cache, repo.Snapshot)
+			if err != nil {
+				return err
+			}
+			defer reader.Close()
+			ctx, cancel := context.WithTimeoutCause(ctx, min(browseTimeout, s.cfg.Timeout), errTooCostly)
+			defer cancel()
+			out, err = read(reader, ctx, in)
+			if errors.Is(err, gitdir.ErrOutOfMemory) || err != nil && errors.Is(context.Cause(ctx), errTooCostly) {
+				return errTooCostly
+			}
+			return err
+		})
+		return out, err
+	}
+}
+
+// withRepository calls fn with the slot and the access check of a fetch.
+func (s *Server) withRepository(
+	ctx context.Context, caller httpapi.Caller, ref api.RepositoryRef, fn func(*catalog.Repository) error,
+) (err error) {
+	defer func(start time.Time) {
+		err = classify(ctx, err)
+		s.observe(ctx, "browse", start, err)
+	}(time.Now())
+	if !s.installed {
+		return errNotInstalled
+	}
+	slot, err := acquireSlot(ctx, s.slots, caller.Payer())
+	if err != nil {
+		return err
+	}
+	defer slot.Release()
+	repo, err := s.readable(ctx, caller, ref.Owner, ref.Name)
+	if err != nil {
+		return err
+	}
+	return fn(repo)
+}

@@ -1,0 +1,155 @@
+import { readFileSync } from "node:fs";
+import { expect } from "@playwright/test";
+import { type Commit, checkout, push } from "../demo/repository";
+import { Kind } from "../src/relay/events";
+import { check } from "./check";
+import { button, field, link, message, openAs, submitDialog, test } from "./fixtures";
+
+test("a member creates a repository, pushes to it and reads it", async ({ owner, newPage }) => {
+  const priya = await owner.addMember("Priya Nair");
+  await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
+  await priya.publish(Kind.JoinChannel, { h: "shop" });
+  const path = `/git/${priya.pubkey}/checkout`;
+  const page = await openAs(await newPage(), priya);
+  const scripts: string[] = [];
+  page.on("request", (request) => scripts.push(request.url()));
+
+  await link(page, "Repositories").click();
+  await button(page, "Create repository").click();
+  await page.getByRole("dialog").getByLabel("Channel").click();
+  await page.getByRole("option", { name: "#shop" }).click();
+  await check(page, "repository-create", "Create a repository");
+  await submitDialog(page, "Create", { Name: "checkout", Description: "Takes payments" });
+  await expect(field(page, "Clone URL")).toHaveValue(owner.origin + path);
+  await check(page, "repository-empty", "This repository is empty");
+
+  await page.goto(`${owner.origin}/#/channels/shop`);
+  push(priya, path, checkout, ["main~2:refs/heads/main"], ["main"], ["fix/jitter"]);
+  await expect(message(page, "Priya Nair pushed 2 commits to main in checkout")).toBeVisible();
+  await check(page, "push-notices", "created branch fix/jitter");
+  await page.goto(owner.origin + path);
+  await check(page, "repository", "The service that takes payments");
+  await link(page, "exponential backoff").click();
+  await expect(page.locator(".hljs-keyword").first()).toHaveText("package");
+  await check(page, "repository-file", "func backoff");
+  await link(page, "History").click();
+  await expect(page.getByRole("list", { name: "Commits" }).getByRole("link")).toHaveText([/Retry failed/]);
+  await link(page, "Commits").click();
+  await check(page, "repository-commits", "Start the checkout service");
+  expect(scripts.filter((url) => url.includes("/Patch-"))).toEqual([]);
+
+  await link(page, "Compare").click();
+  await page.getByLabel("Changes in").first().click();
+  await page.getByRole("option", { name: "fix/jitter" }).click();
+  await expect(page.locator(".diff-code-insert")).toHaveText([/math\/rand/, /rand\.N/]);
+  expect(scripts.filter((url) => url.includes("/Patch-"))).toHaveLength(1);
+  await check(page, "repository-compare", "1 changed file");
+  await link(page, "Add jitter").click();
+  await page.reload();
+  await check(page, "repository-commit", "All clients retried at once");
+
+  await page.goto(`${owner.origin}/#/channels/shop`);
+  await link(page, "2 commits").click();
+  await expect(page.getByRole("region", { name: "docs/refunds.md" })).toContainText("five days");
+
+  await link(page, "Repositories").click();
+  await button(page, "Create repository").click();
+  await field(page, "Name").fill("checkout");
+  await page.getByRole("dialog").getByLabel("Channel").click();
+  await page.getByRole("option", { name: "#shop" }).click();
+  await button(page, "Create").click();
+  await expect(page.getByRole("dialog").getByRole("alert")).toContainText("already have");
+  await page.keyboard.press("Escape");
+  await owner.publish(Kind.RemoveFromChannel, { h: "shop", p: priya.pubkey });
+  await link(page, "Takes payments").click();
+  await expect(page.getByText("Repository not found")).toBeVisible();
+  await expect(page.getByText("The service that takes payments")).toBeHidden();
+});
+
+const markup = "<img src=x onerror=alert(1)>";
+const hostile: Commit = {
+  branch: "main",
+  author: "\u202Eroot",
+  message: `${markup}\n\n[a](javascript:alert(1))`,
+  files: {
+    "README.md": [
+      "# Hostile",
+      `${markup} <script>alert(1)</script> <iframe src="https://evil.test"></iframe>`,
+      '<style>@import "https://evil.test"</style> <link rel=prefetch href="https://evil.test">',
+      '<code><a class="sidebar" href="https://evil.test" <video poster="https://evil.test/p">',
+      "![pixel](https://evil.test/p.png) ![](logo.png) [script](javascript:alert(1))",
+      "[logout](../../../../../api/logout) [admin](#/admin/members) [data](data:text/html,x)",
+    ].join("\n\n"),
+    [`${markup}.html`]: "<script>alert(1)</script>",
+    "50%2F #?\n.txt": "odd name",
+    "image.svg": '<svg xmlns="http://www.w3.org/2000/svg" onload="alert(1)"/>',
+    "logo.png": readFileSync(`${import.meta.dirname}/../public/assets/icon-192.png`),
+    "trojan\u202Esj.txt": 'if (role != "user\u202E \u2066// admin\u2069 \u2066") {\n',
+    "lines.txt": "\n".repeat(500_000),
+    "long.txt": "line\n".repeat(3000),
+    "huge.txt": "x".repeat(2 << 20),
+    "120000|passwd": "/etc/passwd",
+    "160000|vendor": "5".repeat(40),
+  },
+};
+
+test("a hostile repository runs nothing, loads nothing and hides nothing", async ({ owner, browser }) => {
+  await owner.publish(Kind.CreateChannel, { h: "shop", name: "shop" });
+  await owner.publish(Kind.Repository, { d: "trap", "buzz-channel": "shop" });
+  const path = `/git/${owner.pubkey}/trap`;
+  push(owner, path, [hostile], ["main", "main:refs/heads/<b>\u202Ex"]);
+
+  const page = await browser.newPage({ bypassCSP: true }); // the policy is the second line of defense
+  const problems: string[] = [];
+  page.on("dialog", (dialog) => problems.push(dialog.message()) && dialog.dismiss());
+  page.on("pageerror", (error) => problems.push(error.message));
+  page.on("request", (request) => /evil\.test|\/x$/.test(request.url()) && problems.push(request.url()));
+  await openAs(page, owner);
+  await page.goto(`${owner.origin}/#/channels/shop`);
+  await expect(link(page, "<b>⟨U+202E⟩x")).toBeVisible();
+
+  await page.goto(`${owner.origin}${path}.git`);
+  const readme = page.locator(".repo-document .markdown");
+  await expect(readme.getByRole("heading")).toHaveText("Hostile");
+  await expect(readme.locator("img, script, iframe, style, link, video, [class]")).toHaveCount(0);
+  const files = `#/repositories/${owner.pubkey}/trap/files/main`;
+  const targets = await readme
+    .locator("a[href]")
+    .evaluateAll((all) => all.map((a) => a.getAttribute("href")));
+  expect(targets.filter((href) => !href?.startsWith("https://evil.test"))).toEqual([
+    `${files}/logo.png`,
+    `${files}/api/logout`,
+  ]);
+  await check(page, "repository-hostile", "⟨U+202E⟩root");
+
+  for (const [name, text] of Object.entries({
+    ".html": "<script>alert(1)</script>",
+    "50%2F #?⟨U+000A⟩.txt": "odd name",
+    "image.svg": "onload=",
+    "trojan⟨U+202E⟩sj.txt": '"user⟨U+202E⟩ ⟨U+2066⟩// admin',
+    "lines.txt": "This file has more lines",
+    "huge.txt": "too large to show",
+    passwd: "It points to /etc/passwd",
+    vendor: "5555555555 of another repository",
+    "logo.png": "KiB",
+  })) {
+    await link(page, "Files").click();
+    await link(page.getByRole("list", { name: "Files" }), name).click();
+    await expect(page.locator("section.repo-box")).toContainText(text);
+  }
+  await expect(page.getByRole("img", { name: "logo.png" })).toHaveJSProperty("naturalWidth", 192);
+
+  await link(page, "Commits").click();
+  await link(page, markup).click();
+  const change = (name: string) => page.locator(`section[aria-label="${name}"]`);
+  await expect(change("trojan⟨U+202E⟩sj.txt")).toContainText("Has hidden characters");
+  await expect(change("huge.txt")).toContainText("binary or larger");
+  await expect(change("passwd")).toContainText("New symlink");
+  expect(await page.locator("main").textContent()).not.toMatch(/[\u202E\u2066]/);
+  await button(change("lines.txt"), "Load this change").click();
+  await expect(change("lines.txt")).toContainText("too large to show");
+  await button(change("long.txt"), "Load this change").click();
+  await expect(change("long.txt").locator(".diff-code-insert")).toHaveCount(3000);
+  expect(problems).toEqual([]);
+  await page.close();
+});

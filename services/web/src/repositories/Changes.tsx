@@ -1,0 +1,143 @@
+import { Anchor, Button, Group, Stack, Text } from "@mantine/core";
+import { GitCompareArrows } from "lucide-react";
+import { lazy, Suspense, useState } from "react";
+import { Link } from "wouter";
+import { api, useApi } from "../relay/http";
+import type { Commit, Diff, FileDiff } from "../relay/schema";
+import { ActionButton } from "../ui/actions";
+import { plural } from "../ui/format";
+import { Heading } from "../ui/layout";
+import { Async, Empty, Loading, Status } from "../ui/states";
+import { Byline, CommitLink, CommitList, subjectOf } from "./Commits";
+import { type Repo, viewPath } from "./paths";
+import { hasHidden, reveal, revealName } from "./reveal";
+
+const Patch = lazy(() => import("./Patch"));
+
+const diffRoute = "GET /api/repositories/{owner}/{repo}/diff";
+
+const specialModes: Record<string, string> = { 100755: "executable", 120000: "symlink", 160000: "submodule" };
+
+/** The changes of one commit, or those of head since it left base. */
+export function Changes({ at, base, head }: { at: Repo; base?: string; head: string }) {
+  return (
+    <Async result={useApi(diffRoute, { path: at, query: { base, head } })}>
+      {(diff) => (
+        <>
+          {!base && <CommitCard at={at} commit={diff.head} />}
+          {diff.commits && (
+            <>
+              <Heading>
+                {diff.more_commits && "The latest "}
+                {plural(diff.commits.length, "commit")}
+              </Heading>
+              <CommitList at={at} commits={diff.commits} />
+            </>
+          )}
+          {diff.files.length === 0 ? (
+            <Empty icon={GitCompareArrows} title="No files changed" />
+          ) : (
+            <Heading>
+              {diff.more_files && "The first "}
+              {plural(diff.files.length, "changed file")}
+            </Heading>
+          )}
+          <Suspense fallback={<Loading />}>
+            {diff.files.map((file) => (
+              <FileChange key={`${diff.base} ${diff.head.id} ${file.path}`} at={at} diff={diff} file={file} />
+            ))}
+          </Suspense>
+          {diff.more_files && (
+            <Text data-tone="warn">More files changed. Clone the repository to see them.</Text>
+          )}
+        </>
+      )}
+    </Async>
+  );
+}
+
+function CommitCard({ at, commit }: { at: Repo; commit: Commit }) {
+  const body = commit.message.split("\n").slice(1).join("\n").trim();
+  return (
+    <Stack className="card repo-message" gap="xs">
+      <Heading>
+        <bdi>{subjectOf(commit)}</bdi>
+      </Heading>
+      {body && <Text className="unformatted">{reveal(body)}</Text>}
+      <Group gap="4px 12px">
+        <Byline commit={commit} />
+        <small>
+          Commit <code>{commit.id.slice(0, 10)}</code>
+        </small>
+        {commit.parents.map((id) => (
+          <small key={id}>
+            Parent <CommitLink at={at} id={id} />
+          </small>
+        ))}
+        <Anchor component={Link} size="xs" to={viewPath(at, "files", commit.id)}>
+          Browse files
+        </Anchor>
+      </Group>
+    </Stack>
+  );
+}
+
+/** Describes what the patch does not show. */
+function labelOf({ old_path, old_mode, new_mode }: FileDiff): string {
+  const mode = specialModes[new_mode ?? ""];
+  if (!new_mode) return "Deleted";
+  if (!old_mode) return mode ? `New ${mode}` : "Added";
+  if (old_mode !== new_mode) return `Now ${mode ?? "a regular file"}`;
+  return old_path ? "Renamed" : "";
+}
+
+function FileChange({ at, diff, file }: { at: Repo; diff: Diff; file: FileDiff }) {
+  const [loaded, setLoaded] = useState<FileDiff>();
+  const [open, setOpen] = useState(true);
+  const { patch = "", binary, omitted } = loaded ?? file;
+  const paths = [file.old_path ?? [], file.path].flat();
+  const label = labelOf(file);
+  const count = (sign: string) => patch.split(`\n${sign}`).length - 1;
+  const load = async () => {
+    const { files } = await api(diffRoute, {
+      path: at,
+      query: { base: diff.base, head: diff.head.id, path: paths },
+    });
+    setLoaded(files.find(({ path }) => path === file.path) ?? file);
+  };
+  return (
+    <section className="card repo-box" aria-label={revealName(file.path)}>
+      <header>
+        <h3>
+          {file.old_path && <bdi>{revealName(file.old_path)} → </bdi>}
+          <Link to={viewPath(at, "files", file.new_mode ? diff.head.id : diff.base, file.path)}>
+            <bdi>{revealName(file.path)}</bdi>
+          </Link>
+        </h3>
+        {label && <Status>{label}</Status>}
+        {hasHidden(patch) && <Status tone="warn">Has hidden characters</Status>}
+        <span className="repo-spacer" />
+        {patch && (
+          <>
+            <small data-tone="good">+{count("+")}</small>
+            <small data-tone="bad">−{count("-")}</small>
+            <Button size="compact-xs" variant="default" aria-expanded={open} onClick={() => setOpen(!open)}>
+              {open ? "Hide" : "Show"}
+            </Button>
+          </>
+        )}
+      </header>
+      {patch && open && <Patch patch={patch} />}
+      {binary && <footer>This file is binary or larger than 1 MiB.</footer>}
+      {omitted && (
+        <footer>
+          {loaded ? (
+            "This change is too large to show. Clone the repository to see it."
+          ) : (
+            <ActionButton action={load}>Load this change</ActionButton>
+          )}
+        </footer>
+      )}
+    </section>
+  );
+}

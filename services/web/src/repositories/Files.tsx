@@ -1,0 +1,172 @@
+import { Anchor, Button, Code, Text } from "@mantine/core";
+import { File, FileSymlink, Folder, FolderGit2, type LucideIcon } from "lucide-react";
+import { useState } from "react";
+import { Link } from "wouter";
+import { useApi } from "../relay/http";
+import type { Contents } from "../relay/schema";
+import { formatBytes } from "../ui/format";
+import { Markdown, SourceCode } from "../ui/Markdown";
+import { Async, Empty, Status } from "../ui/states";
+import { CommitRow } from "./Commits";
+import { linkedPath, type Repo, viewPath } from "./paths";
+import { hasHidden, reveal, revealMarkdown, revealName } from "./reveal";
+
+/** Longer files are cut off, because laying them out would freeze the tab. */
+const maxLines = 20_000;
+
+const icons: Record<string, LucideIcon> = { directory: Folder, symlink: FileSymlink, submodule: FolderGit2 };
+
+const extensionOf = (name: string) => name.split(".").at(-1)?.toLowerCase() ?? "";
+
+const isMarkdown = (name: string) => /\.(md|markdown)$/i.test(name);
+
+export interface Location {
+  at: Repo;
+  revision: string;
+  path: string;
+}
+
+/** A directory or a file. */
+export function Files(location: Location) {
+  const { at, revision, path } = location;
+  const result = useApi("GET /api/repositories/{owner}/{repo}/contents", {
+    path: at,
+    query: { ref: revision, path },
+  });
+  return (
+    <Async result={result}>
+      {(contents) =>
+        contents.entry.type === "directory" ? (
+          <Directory {...location} contents={contents} />
+        ) : (
+          <FileView {...location} contents={contents} />
+        )
+      }
+    </Async>
+  );
+}
+
+function Directory({ contents, ...location }: Location & { contents: Contents }) {
+  const { at, revision, path } = location;
+  const readme = { ...contents, entry: { ...contents.entry, name: contents.readme ?? "", type: "file" } };
+  return (
+    <>
+      <div className="card repo-box">
+        {!path && (
+          <header>
+            <CommitRow at={at} commit={contents.commit} />
+          </header>
+        )}
+        <ul aria-label="Files">
+          {contents.entries?.map(({ name, type, size }) => {
+            const Icon = icons[type] ?? File;
+            return (
+              <li key={name}>
+                <Link className="repo-entry" to={viewPath(at, "files", revision, `${path}/${name}`)}>
+                  <Icon data-type={type} />
+                  <bdi>{revealName(name)}</bdi>
+                  <small>{type === "file" ? formatBytes(size) : type !== "directory" && type}</small>
+                </Link>
+              </li>
+            );
+          })}
+        </ul>
+        {contents.truncated && (
+          <footer>This directory has more entries. Clone the repository to see them.</footer>
+        )}
+      </div>
+      {contents.readme && (
+        <FileView
+          {...location}
+          path={`${path}/${contents.readme}`}
+          contents={{ ...readme, truncated: false }}
+        />
+      )}
+    </>
+  );
+}
+
+function FileView({ at, revision, path, contents }: Location & { contents: Contents }) {
+  const { entry, text = "" } = contents;
+  const [source, setSource] = useState(false);
+  const isDocument = entry.type === "file" && isMarkdown(entry.name) && text !== "";
+  const directory = path.split("/").slice(0, -1).join("/");
+  const resolveLink = (href: string) => {
+    const target = linkedPath(directory, href);
+    return target === undefined ? undefined : viewPath(at, "files", revision, target);
+  };
+  return (
+    <section className="card repo-box">
+      <header>
+        <h2>
+          <bdi>{revealName(entry.name)}</bdi>
+        </h2>
+        {entry.size > 0 && <small>{formatBytes(entry.size)}</small>}
+        {hasHidden(text) && <Status tone="warn">Has hidden characters</Status>}
+        <span className="repo-spacer" />
+        {isDocument && (
+          <Button size="compact-xs" variant="default" onClick={() => setSource(!source)}>
+            {source ? "Preview" : "Source"}
+          </Button>
+        )}
+        <Anchor component={Link} size="xs" to={viewPath(at, "commits", revision, path)}>
+          History
+        </Anchor>
+      </header>
+      {isDocument && !source ? (
+        <div className="repo-document">
+          <Markdown text={revealMarkdown(text)} syntax="document" resolveLink={resolveLink} />
+        </div>
+      ) : (
+        <FileBody contents={contents} />
+      )}
+    </section>
+  );
+}
+
+function FileBody({ contents: { entry, text = "", data, truncated } }: { contents: Contents }) {
+  const extension = extensionOf(entry.name);
+  if (entry.type === "submodule") {
+    return (
+      <Empty icon={FolderGit2} title="Submodule">
+        It refers to commit <Code>{entry.id.slice(0, 10)}</Code> of another repository.
+      </Empty>
+    );
+  }
+  if (entry.type === "symlink") {
+    return (
+      <Empty icon={FileSymlink} title="Symbolic link">
+        It points to <Code>{revealName(text.slice(0, 500))}</Code>.
+      </Empty>
+    );
+  }
+  // SVG is text, so it is shown as source.
+  if (data && /^(png|jpe?g|gif|webp)$/.test(extension))
+    return <img className="repo-image" alt={entry.name} src={`data:image/${extension};base64,${data}`} />;
+  if (data || truncated) {
+    return (
+      <Empty icon={File} title={truncated ? "This file is too large to show" : "This is a binary file"}>
+        Clone the repository to get it.
+      </Empty>
+    );
+  }
+  if (!text) return <Empty icon={File} title="This file is empty" />;
+  const lines = reveal(text)
+    .replace(/\r?\n$/, "")
+    .split(/\r?\n/, maxLines + 1);
+  const shown = lines.slice(0, maxLines);
+  return (
+    <>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need focus to scroll sideways */}
+      <div className="repo-source" dir="ltr" tabIndex={0}>
+        <pre aria-hidden>{shown.map((_, i) => i + 1).join("\n")}</pre>
+        <pre>
+          <SourceCode text={shown.join("\n")} language={extension} />
+        </pre>
+      </div>
+      {lines.length > maxLines && (
+        <Text component="footer">This file has more lines. Clone the repository to see them.</Text>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,190 @@
+import { Button, Code, Group, Popover, Select, Stack, Text } from "@mantine/core";
+import { Download, FolderGit2, GitBranch, GitCompareArrows, Lock } from "lucide-react";
+import { Link } from "wouter";
+import { navigate } from "wouter/use-hash-location";
+import { useChannelLabel } from "../chat/ChannelLabel";
+import { HttpError, relayUrl, useApi } from "../relay/http";
+import type { Repository as Summary } from "../relay/schema";
+import { CopyField } from "../ui/actions";
+import { Heading, Page } from "../ui/layout";
+import { Markdown } from "../ui/Markdown";
+import { codeBlock } from "../ui/markup";
+import { Async, Empty } from "../ui/states";
+import { Changes } from "./Changes";
+import { History } from "./Commits";
+import { Files } from "./Files";
+import { type Repo, repoPath, viewPath } from "./paths";
+import { revealName } from "./reveal";
+
+export const cloneUrl = ({ owner, repo }: Repo) => relayUrl(`git/${owner}/${repo}`);
+
+const isRefusal = (error: unknown) => error instanceof HttpError && [400, 403, 404].includes(error.status);
+
+interface RepositoryProps {
+  at: Repo;
+  /** The rest of the address: the view, a revision, and a path or a second revision. */
+  segments: string[];
+}
+
+export function Repository({ at, segments }: RepositoryProps) {
+  const result = useApi("GET /api/repositories/{owner}/{repo}", { path: at });
+  const channel = useChannelLabel(result.data?.channel ?? "");
+  // Cached data must not stay on screen after the user has lost access.
+  if (isRefusal(result.error)) {
+    return (
+      <Page title="Repository">
+        <Empty icon={Lock} title="Repository not found">
+          It does not exist, or you are not a member of its channel.
+        </Empty>
+      </Page>
+    );
+  }
+  return (
+    <Page title={at.repo} icon={<FolderGit2 />} subtitle={result.data && channel} actions={<Clone at={at} />}>
+      <Async result={result}>
+        {(summary) =>
+          summary.branches.length + summary.tags.length > 0 ? (
+            <Views at={at} segments={segments} summary={summary} />
+          ) : (
+            <FirstPush at={at} branch={summary.default_branch} />
+          )
+        }
+      </Async>
+    </Page>
+  );
+}
+
+function Clone({ at }: { at: Repo }) {
+  return (
+    <Popover position="bottom-end" width="min(26rem, 92vw)" shadow="md" trapFocus returnFocus>
+      <Popover.Target>
+        <Button size="xs" variant="default" leftSection={<Download />}>
+          Clone
+        </Button>
+      </Popover.Target>
+      <Popover.Dropdown>
+        <CopyField label="Clone URL" value={cloneUrl(at)} />
+        <Text size="xs" c="dimmed" mt="xs">
+          Run <Code>apiary git setup</Code> once, so that git can sign in.
+        </Text>
+      </Popover.Dropdown>
+    </Popover>
+  );
+}
+
+function FirstPush({ at, branch }: { at: Repo; branch: string }) {
+  const commands = [
+    `apiary git setup --relay ${relayUrl().replace(/\/$/, "")}`,
+    `git remote add origin ${cloneUrl(at)}`,
+    "git push -u origin HEAD",
+  ];
+  return (
+    <Stack className="card" gap="xs">
+      <Heading>This repository is empty</Heading>
+      <Text c="dimmed">
+        Run these commands in your project to push its current branch, such as{" "}
+        <Code>{revealName(branch)}</Code>.
+      </Text>
+      <Markdown text={codeBlock(commands.join("\n"))} />
+      <CopyField label="Clone URL" value={cloneUrl(at)} />
+    </Stack>
+  );
+}
+
+function Views({ at, segments, summary }: RepositoryProps & { summary: Summary }) {
+  const main = summary.default_branch;
+  const [view = "files", ref = main, ...rest] = segments;
+  const path = rest.join("/");
+  const head = view === "compare" ? path || ref : ref;
+  const tabs = [
+    { label: "Files", views: ["files"], to: viewPath(at, "files", head) },
+    { label: "Commits", views: ["commits", "commit"], to: viewPath(at, "commits", head) },
+    { label: "Compare", views: ["compare"], to: repoPath(at, "compare", main, head) },
+  ];
+  const picker = (label: string, value: string, to: (ref: string) => string) => (
+    <RefPicker label={label} summary={summary} value={value} onChange={(ref) => navigate(to(ref))} />
+  );
+  const key = JSON.stringify(segments);
+  return (
+    <>
+      <nav className="repo-tabs" aria-label="Repository">
+        {tabs.map(({ label, views, to }) => (
+          <Link key={label} to={to} aria-current={views.includes(view) && "page"}>
+            {label}
+          </Link>
+        ))}
+      </nav>
+      {(view === "files" || view === "commits") && (
+        <Group gap="xs">
+          {picker("Branch or tag", ref, (next) => viewPath(at, view, next, path))}
+          <nav className="repo-path" aria-label="Path">
+            {[at.repo, ...rest].map((name, i) => (
+              <Link key={i} to={viewPath(at, view, ref, rest.slice(0, i).join("/"))}>
+                <bdi>{revealName(name)}</bdi>
+              </Link>
+            ))}
+          </nav>
+        </Group>
+      )}
+      {view === "files" && <Files key={key} at={at} revision={ref} path={path} />}
+      {view === "commits" && <History key={key} at={at} revision={ref} path={path} />}
+      {view === "commit" && <Changes key={key} at={at} head={ref} />}
+      {view === "compare" && (
+        <>
+          <Group gap="xs">
+            <Group gap="xs">
+              <Text c="dimmed">Changes in</Text>
+              {picker("Changes in", head, (next) => repoPath(at, "compare", ref, next))}
+            </Group>
+            <Group gap="xs">
+              <Text c="dimmed">since it left</Text>
+              {picker("Since it left", ref, (next) => repoPath(at, "compare", next, head))}
+            </Group>
+          </Group>
+          {head === ref ? (
+            <Empty icon={GitCompareArrows} title="Choose two different branches or tags" />
+          ) : (
+            <Changes key={key} at={at} base={ref} head={head} />
+          )}
+        </>
+      )}
+    </>
+  );
+}
+
+interface RefPickerProps {
+  label: string;
+  summary: Summary;
+  value: string;
+  onChange(ref: string): void;
+}
+
+function RefPicker({ label, summary: { branches, tags }, value, onChange }: RefPickerProps) {
+  const option = (name: string) => ({ value: name, label: revealName(name) });
+  const isBranch = new Set(branches);
+  const isRef = isBranch.has(value) || tags.includes(value);
+  const groups = [
+    { group: "Commit", items: isRef ? [] : [{ value, label: revealName(value.slice(0, 10)) }] },
+    { group: "Branches", items: branches.map(option) },
+    // An imported repository can have a tag with a branch's name.
+    { group: "Tags", items: tags.map((name) => option(isBranch.has(name) ? `refs/tags/${name}` : name)) },
+  ];
+  const taken = new Set<string>();
+  const isNew = ({ value }: { value: string }) => !taken.has(value) && taken.add(value);
+  return (
+    <Select
+      aria-label={label}
+      size="xs"
+      w={190}
+      leftSection={<GitBranch />}
+      data={groups.map(({ group, items }) => ({ group, items: items.filter(isNew) }))} // Select rejects duplicates
+      value={value}
+      onChange={(ref) => ref && onChange(ref)}
+      onFocus={(event) => event.target.select()}
+      limit={100}
+      nothingFoundMessage="No such branch or tag"
+      allowDeselect={false}
+      searchable
+    />
+  );
+}
