@@ -20,9 +20,9 @@ var (
 	GetUnread = define[UnreadQuery, UnreadSummary](Route{
 		Pattern: "GET /api/unread", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesRead},
 	})
-	// MarkRead moves read positions, and returns what remains unread in their channels. It skips marks that
-	// refer to anything missing or hidden. An API token also needs the scope messages:read.
-	MarkRead = define[ReadUpdate, UnreadSummary](Route{
+	// MarkRead moves read positions, and skips marks that refer to anything missing or hidden. An API token
+	// also needs the scope messages:read.
+	MarkRead = define[ReadUpdate, Empty](Route{
 		Pattern: "POST /api/read", Service: Gateway, Caller: Member, Scopes: []string{ScopeMessagesWrite},
 		MaxBody: 64 << 10,
 	})

@@ -92,8 +92,9 @@ var eventRows = []row{
 // markUnread reports whether the holder can mark the scene's reply unread.
 func (h *holder) markUnread() bool {
 	reply := h.reply.ID.String()
-	return h.sees(reply, http.MethodPost, "/api/read", `{"marks":[{"channel":"`+sceneChannel+`","thread":"`+
+	_, accepted := h.call(http.MethodPost, "/api/read", `{"marks":[{"channel":"`+sceneChannel+`","thread":"`+
 		h.message.ID.String()+`","message":"`+reply+`","unread":true}]}`)
+	return accepted && h.sees(reply, http.MethodGet, "/api/unread?channel="+sceneChannel, "")
 }
 
 // downloadRow requests the scene's attachment at prefix, its hash and suffix.

@@ -71,7 +71,12 @@ func (f *readFixture) thread(root *nostr.Event) api.Timeline {
 
 func (f *readFixture) mark(marks ...api.Mark) api.UnreadSummary {
 	f.Helper()
-	summary, err := api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: marks})
+	require.NoError(f, errOf(api.MarkRead.Call(f.Context(), f.sam, api.ReadUpdate{Marks: marks})))
+	var query api.UnreadQuery
+	for _, m := range marks {
+		query.Channels = append(query.Channels, m.Channel)
+	}
+	summary, err := api.GetUnread.Call(f.Context(), f.sam, query)
 	require.NoError(f, err)
 	return summary
 }

@@ -2877,6 +2877,8 @@ CREATE INDEX channels_creator ON ingest.channels USING btree (type, community_id
 
 CREATE INDEX channels_members_due ON ingest.channels USING btree (members_due_at) WHERE (members_due_at IS NOT NULL);
 
+CREATE INDEX channels_open ON ingest.channels USING btree (community_id) INCLUDE (id) WHERE (visibility = 'open'::text);
+
 CREATE UNIQUE INDEX channels_participants ON ingest.channels USING btree (community_id, participants) WHERE (participants IS NOT NULL);
 
 CREATE INDEX channels_snapshot_due ON ingest.channels USING btree (community_id, id) WHERE snapshot_due;

@@ -652,16 +652,15 @@ paths:
     post:
       operationId: MarkRead
       tags: [readstate]
-      summary: Moves read positions, and returns what remains unread in their channels
-      description: 'It skips marks that refer to anything missing or hidden. An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.'
+      summary: Moves read positions, and skips marks that refer to anything missing or hidden
+      description: 'An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.'
       security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:write']}]
       requestBody:
         content: {application/json: {schema: {$ref: '#/components/schemas/ReadUpdate'}}}
         required: true
       responses:
         "200":
-          content:
-            application/json: {schema: {$ref: '#/components/schemas/UnreadSummary'}}
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /api/repositories/{owner}/{repo}:

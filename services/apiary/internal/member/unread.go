@@ -80,7 +80,10 @@ func (c *readCmd) Run(ctx context.Context, env command.Env) error {
 			return err
 		}
 		mark := api.Mark{Timeline: in, Message: messages[len(messages)-1].ID}
-		left, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: []api.Mark{mark}})
+		if _, err := api.MarkRead.Call(ctx, relay, api.ReadUpdate{Marks: []api.Mark{mark}}); err != nil {
+			return err
+		}
+		left, err := api.GetUnread.Call(ctx, relay, api.UnreadQuery{Channels: []string{in.Channel}})
 		for _, u := range slices.Concat(left.Channels, left.Threads) {
 			if u.Timeline == in {
 				env.Notef("%s more unread", formatCount(u.Count))

@@ -32,9 +32,7 @@ func (a *API) unread(ctx context.Context, c httpapi.Caller, in api.UnreadQuery) 
 	return a.Queries.Unread(ctx, req.queryCaller(), channels)
 }
 
-func (a *API) markRead(
-	ctx context.Context, c httpapi.Caller, update api.ReadUpdate,
-) (out api.UnreadSummary, err error) {
+func (a *API) markRead(ctx context.Context, c httpapi.Caller, update api.ReadUpdate) (out api.Empty, err error) {
 	req := a.newRequest(ctx, c)
 	if !req.Grant.HasScope(api.ScopeMessagesRead) {
 		return out, lacksScope(api.ScopeMessagesRead)
@@ -51,10 +49,8 @@ func (a *API) markRead(
 	if err := req.checkTokenChannels(channels...); err != nil {
 		return out, err
 	}
-	if _, err := a.Reads.MarkRead(ctx, in); err != nil {
-		return out, err
-	}
-	return a.Queries.Unread(ctx, req.queryCaller(), channels)
+	_, err = a.Reads.MarkRead(ctx, in)
+	return out, err
 }
 
 // checkTokenChannels rejects channels that the request's API token does not cover.

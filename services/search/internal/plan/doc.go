@@ -45,7 +45,8 @@
 //
 // # Full-text search
 //
-// A search ranks readable matches in groups of RankWindow. The caller must first resolve the from:
+// A search drops the matches in unreadable channels first, and ranks the rest in groups of RankWindow.
+// The caller must first resolve the from:
 // and in: operators into the filter's authors and channels. Indexing is asynchronous, but results
 // are read from the events table, so deleted events never appear.
 //

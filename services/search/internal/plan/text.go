@@ -21,6 +21,9 @@ const RankWindow = 500
 // Longer lists cost more there than as a filter.
 const maxScopeTerms = 16
 
+// maxGuestTerms is the number of a guest's channels up to which they are passed to the GIN index.
+const maxGuestTerms = 256
+
 // Hits plans a full-text query for the (created_at, id, edit_id, score) of up to limit matches,
 // newest first. page.Offset must be 0. It returns false if nothing can match.
 func Hits(f *nostr.Filter, r access.Reader, page Page, limit int) (Plan, bool) {
@@ -149,6 +152,34 @@ scope AS MATERIALIZED (
     WHERE ` + access.ReadableChannel + `
 )`
 
+// readerScope defines the relation readable, which has every channel that the reader can read. A match
+// in another channel is dropped before it is sorted or counts toward a sample. It only narrows the
+// search: access.ReadableEvent still decides.
+//
+// It also defines scope, whose GIN terms keep the index from returning what a guest cannot read. Outside
+// channels, a guest reads only profiles and its own events.
+//
+// Index: channel_members_pubkey, channels_open.
+var readerScope = `,
+reader_keys AS MATERIALIZED (SELECT unnest(keys) AS key FROM reader),
+readable AS MATERIALIZED (
+    SELECT m.channel_id AS id FROM reader_keys q CROSS JOIN LATERAL (
+        SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = @community AND m.pubkey = q.key OFFSET 0
+    ) AS m
+    UNION ALL
+    SELECT ch.id FROM ingest.channels ch
+    WHERE ch.community_id = @community AND ch.visibility = 'open' AND NOT (SELECT is_guest FROM reader)
+), scope AS MATERIALIZED (
+    SELECT CASE WHEN count(*) BETWEEN 1 AND ` + strconv.Itoa(maxGuestTerms) + `
+        THEN ' & (' || string_agg(quote_literal(t.term), ' | ') || ')' ELSE '' END AS terms
+    FROM (
+        SELECT '!c' || id FROM readable
+        UNION ALL SELECT '!a' || (ingest.author_key(key) >> 32) FROM reader_keys
+        UNION ALL SELECT '` + fulltext.ProfileTerm + `'
+    ) AS t (term)
+    WHERE (SELECT is_guest FROM reader)
+)`
+
 // scopeIDs is the array of the surrogate keys in channelScope.
 const scopeIDs = `(SELECT ids FROM scope)::bigint[]`
 
@@ -179,11 +210,13 @@ ORDER BY tier, score DESC, created_at DESC, id`)
 func renderText(s Shape) string {
 	var sql, cursor string
 	match := documentMatches
-	terms := "@terms::text"
+	const terms = "@terms::text || (SELECT terms FROM scope)"
 	if s.Channel {
 		sql += channelScope
 		match += " AND d.channel_id = ANY (" + scopeIDs + ")"
-		terms += " || (SELECT terms FROM scope)"
+	} else {
+		sql += readerScope
+		match += " AND (d.channel_id IS NULL OR d.channel_id IN (SELECT id FROM readable))"
 	}
 	if s.out == outHits {
 		cursor = " AND " + afterCursor

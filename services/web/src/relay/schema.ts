@@ -674,8 +674,8 @@ export interface paths {
         get?: never;
         put?: never;
         /**
-         * Moves read positions, and returns what remains unread in their channels
-         * @description It skips marks that refer to anything missing or hidden. An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.
+         * Moves read positions, and skips marks that refer to anything missing or hidden
+         * @description An API token also needs the scope messages:read. Caller: member. Maximum body: 64 KiB.
          */
         post: operations["MarkRead"];
         delete?: never;
@@ -5088,7 +5088,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["UnreadSummary"];
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];

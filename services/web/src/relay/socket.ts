@@ -10,6 +10,8 @@ import type { Code } from "./schema";
 import { sign } from "./session";
 
 const acknowledgeTimeoutMs = 20_000;
+/** After a longer absence, starting over costs less than receiving everything that was missed (ADR 117). */
+const maxResumeMs = 15 * 60_000;
 /** The relay sends a cursor every 30 seconds, so a longer silence means that the link is dead. */
 const idleTimeoutMs = 75_000;
 
@@ -33,7 +35,7 @@ interface Subscription {
   filters: Filter[];
   /** Receives each event at least once. */
   onEvent(event: Event): void;
-  /** Called when the cursor has expired, so events were missed. The subscription then starts over. */
+  /** Called when the cursor is too old, so events were missed. The subscription then starts over. */
   onGap?(): void;
   /** Called after the stored events, but not after a successful resume. */
   onStart?(): void;
@@ -53,7 +55,10 @@ type Frame =
   | ["CLOSED", subscription: string, message: string, code?: Code];
 
 const socketUrl = () => relayUrl().replace(/^http/, "ws");
-const subscriptions = new Map<string, Subscription & { cursor: string; caughtUp?: boolean }>();
+const subscriptions = new Map<
+  string,
+  Subscription & { cursor: string; cursorTime?: number; caughtUp?: boolean }
+>();
 const awaitingOk = new Map<string, (accepted: boolean, message: string, code?: Code) => void>();
 let socket: WebSocket | undefined;
 let timer: number | undefined; // the idle timeout while connected, and the backoff otherwise
@@ -150,6 +155,7 @@ function handleCursor(id: string, cursor: string) {
   if (subscription.cursor === "") subscription.onStart?.();
   if (!subscription.caughtUp) subscription.onCaughtUp?.();
   subscription.cursor = cursor;
+  subscription.cursorTime = Date.now();
   subscription.caughtUp = true;
 }
 
@@ -173,6 +179,10 @@ function handleClosed(id: string, reason: string, code?: Code) {
 function sendRequest(id: string) {
   const subscription = subscriptions.get(id);
   if (!subscription || !isOnline()) return;
+  if (subscription.cursor && Date.now() - (subscription.cursorTime ?? 0) > maxResumeMs) {
+    subscription.cursor = "";
+    subscription.onGap?.();
+  }
   const [first, ...rest] = subscription.filters;
   subscription.caughtUp = false;
   send("REQ", id, { ...first, cursor: subscription.cursor }, ...rest);

@@ -80,8 +80,8 @@ class Device {
   state: ReadState;
 
   constructor(model: Model) {
-    const request = (execute: () => Answer) =>
-      new Promise<Answer>((resolve, reject) => {
+    const request = <T>(execute: () => T) =>
+      new Promise<T>((resolve, reject) => {
         this.requests++;
         this.steps.push((fail) => {
           if (fail) return reject(fail);
@@ -98,7 +98,6 @@ class Device {
           assert.equal(new Set(marks.map(scopeKey)).size, marks.length);
           for (const mark of marks) model.mark(mark);
           this.peer?.signals.push(marks);
-          return model.answer(marks.map(({ channel }) => channel));
         }),
       pause: async () => {},
     });
@@ -240,6 +239,18 @@ test("reading the last message clears the count before the relay answers", async
   const next = post(general);
   await devices[0].advance("event");
   assert.equal(devices[0].unread(general)?.first, next);
+});
+
+test("reading to the end needs no new counts", async () => {
+  const { devices, post, drain } = setUp();
+  await drain();
+  const message = post(general);
+  await drain();
+  const before = devices[0].requests;
+  devices[0].state.mark({ ...general, message });
+  await drain();
+  assert.equal(devices[0].unread(general), undefined);
+  assert.equal(devices[0].requests, before + 1);
 });
 
 test("a mark that the relay refuses is not repeated", async () => {

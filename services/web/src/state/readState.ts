@@ -34,8 +34,7 @@ export interface Environment {
   hasJoined(channel: string): boolean;
   /** Returns the counts of the channels, or of all channels. */
   fetch(channels?: string[]): Promise<Answer>;
-  /** Returns the counts of the marks' channels. */
-  save(marks: Mark[]): Promise<Answer>;
+  save(marks: Mark[]): Promise<unknown>;
   /** Waits between requests, given the number of consecutive failures. */
   pause(failures: number): Promise<void>;
 }
@@ -178,23 +177,30 @@ export class ReadState {
     const keys = this.#marks.slice(0, maxBatch).map(scopeKey);
     const repeated = keys.findIndex((key, i) => keys.indexOf(key) < i); // a request has one mark per scope
     const marks = this.#marks.slice(0, repeated < 0 ? maxBatch : repeated);
-    const earlier = new Set(this.#arrivals);
     this.#sending = marks.length;
     try {
-      const answer = await this.environment.save(marks);
-      for (const mark of marks) this.#saved(mark);
+      await this.environment.save(marks);
       this.#marks.splice(0, marks.length);
-      this.#accept(
-        answer,
-        earlier,
-        marks.map(({ channel }) => channel),
-      );
+      for (const mark of marks) this.#settle(mark);
+      this.#dropCovered();
     } catch (error) {
       if (!isTransient(error)) this.#marks.splice(0, marks.length);
       throw error;
     } finally {
       this.#sending = 0;
     }
+  }
+
+  /** Applies a saved mark. It needs a new answer unless it is at a message whose place is known. */
+  #settle(mark: Mark) {
+    const key = scopeKey(mark);
+    const answered = this.#answered.get(key);
+    const known = answered
+      ? answered.last === mark.message
+      : this.#arrivals.some(({ id }) => id === mark.message);
+    this.#saved(mark);
+    if (known && !mark.unread && mark.follow === undefined) this.#answered.delete(key);
+    else this.refresh([mark.channel]);
   }
 
   async #fetch() {

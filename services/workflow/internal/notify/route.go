@@ -166,6 +166,7 @@ type recipient struct {
 type router struct {
 	*Service
 	community int64
+	watchers  []watcher
 	members   map[nostr.PubKey]bool // caches isMember
 	inserts   []river.InsertManyParams
 	items     struct {
@@ -196,10 +197,14 @@ func (r *router) run(ctx context.Context, job routeArgs) error {
 	if err != nil {
 		return fmt.Errorf("read messages: %w", err)
 	}
+	covered, err := r.findWatchers(ctx, messages)
+	if err != nil {
+		return err
+	}
 	deadline := time.Now().Add(routeTurn)
 	rest := routeArgs{Community: r.community, Demoted: job.Demoted}
 	for i, m := range messages {
-		if i > 0 && time.Now().After(deadline) {
+		if i >= covered || i > 0 && time.Now().After(deadline) {
 			rest.Seqs = append(rest.Seqs, m.Seq)
 		} else if err := r.routeMessage(ctx, m); err != nil {
 			return err
@@ -252,38 +257,40 @@ func directAudience(m *message, ev *nostr.Event) (a audience) {
 	return a
 }
 
-// watchers returns the users who may have a keyword in text or watch m's channel, members first.
-func (r *router) watchers(ctx context.Context, m *message, text string) ([]watcher, error) {
+// findWatchers sets r.watchers to the users who may have a keyword in the first messages or watch their
+// channels, members first. It returns the number of those messages, which is at least one if there are any.
+func (r *router) findWatchers(ctx context.Context, messages []*message) (covered int, err error) {
 	terms := map[string]bool{"": true}
-	if !m.InThread {
+	for ; covered < len(messages) && len(terms) < maxTerms; covered++ {
+		m := messages[covered]
 		terms[m.Channel] = true
-	}
-	for term := range api.Terms(text) {
-		if len(terms) == maxTerms {
-			break
+		ev, err := decode(m.Body)
+		if err != nil {
+			continue
 		}
-		terms[term] = true
+		most := len(terms) + maxTerms
+		for term := range api.Terms(strings.ToLower(ev.Content)) {
+			if len(terms) == most {
+				break
+			}
+			terms[term] = true
+		}
 	}
 	rows, _ := r.db.Query(ctx, sqlWatchers, r.community, slices.Collect(maps.Keys(terms)), maxRecipients)
-	watchers, err := pgx.CollectRows(rows, pgx.RowToStructByPos[watcher])
-	if err != nil {
-		return nil, fmt.Errorf("read keywords: %w", err)
+	if r.watchers, err = pgx.CollectRows(rows, pgx.RowToStructByPos[watcher]); err != nil {
+		return 0, fmt.Errorf("read keywords: %w", err)
 	}
-	return watchers, nil
+	return covered, nil
 }
 
-func (r *router) bulkAudience(ctx context.Context, m *message, ev *nostr.Event) (a audience, err error) {
+func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
 	if !m.InThread && mentionsChannel(ev) {
 		a.members = inAudience
 	}
 	a.groups = api.GroupMentions(ev)
 	text := strings.ToLower(ev.Content)
-	watchers, err := r.watchers(ctx, m, text)
-	if err != nil {
-		return a, err
-	}
 	scanned := 0
-	for _, w := range watchers {
+	for _, w := range r.watchers {
 		if !m.InThread && slices.Contains(w.Watched, m.Channel) {
 			a.add(w.PubKey, watchesChannel)
 		}
@@ -292,7 +299,7 @@ func (r *router) bulkAudience(ctx context.Context, m *message, ev *nostr.Event) 
 			a.add(w.PubKey, usedKeyword)
 		}
 	}
-	return a, nil
+	return a
 }
 
 // admit empties an audience that its budget cannot pay for.
@@ -354,10 +361,7 @@ func (r *router) routeMessage(ctx context.Context, m *message) error {
 		return err
 	}
 	a := directAudience(m, ev)
-	b, err := r.bulkAudience(ctx, m, ev)
-	if err != nil {
-		return err
-	}
+	b := r.bulkAudience(m, ev)
 	if a.isEmpty() && b.isEmpty() {
 		return nil
 	}

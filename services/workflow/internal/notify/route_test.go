@@ -150,9 +150,10 @@ func TestRoute_ReadsOnlyTheUsersWhoseTermsOccur(t *testing.T) {
 	for text, want := range map[string][]string{
 		"all is well": nil, "an outage.": {"member1"}, "服务故障了": {"member2"}, "on call: «сбой»": {"member2", "member3"},
 	} {
-		watchers, err := r.watchers(t.Context(), &message{Channel: "ops"}, text)
+		ev := &nostr.Event{Content: text}
+		_, err := r.findWatchers(t.Context(), []*message{{Channel: "ops", Body: ev.AppendJSON(nil)}})
 		require.NoError(t, err)
-		require.Len(t, watchers, len(want), text)
+		require.Len(t, r.watchers, len(want), text)
 		require.ElementsMatch(t, want, f.notified(f.post("author", text)), text)
 	}
 }
