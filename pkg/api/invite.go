@@ -28,6 +28,12 @@ var (
 	ClaimInvite = define[Claim, Claimed](Route{
 		Pattern: "POST /api/invites/claim", Service: Ingest, Caller: AnyKey, MaxBody: 4 << 10, RateLimit: JoinAttempts,
 	})
+	// CheckInvite fails as ClaimInvite would if a code is unknown, expired or used up. It lets a client say so
+	// before the user creates a key. Any new key could learn the same by claiming.
+	CheckInvite = define[InviteCode, Empty](Route{
+		Pattern: "POST /api/invites/check", Service: Ingest, Caller: Anyone, MaxBody: 4 << 10,
+		RateLimit: PolicyAttempts, ReadOnly: true,
+	})
 	// AcceptJoinPolicy returns the receipt that a claim requires. It does not reveal whether the code is
 	// valid.
 	AcceptJoinPolicy = define[PolicyAcceptance, PolicyReceipt](Route{
@@ -120,6 +126,11 @@ type InviteList struct {
 // InviteRef selects an invite.
 type InviteRef struct {
 	ID string `json:"-" path:"id"`
+}
+
+// InviteCode is the secret of an invite.
+type InviteCode struct {
+	Code string `json:"code"`
 }
 
 // Claim redeems an invite.

@@ -65,7 +65,7 @@ const (
 	InviteAttempts RateLimit = iota + 1
 	// JoinAttempts limits the invite codes that a key and its network try.
 	JoinAttempts
-	// PolicyAttempts limits the receipts that a network requests.
+	// PolicyAttempts limits the receipts that a network requests, and the invite codes that it checks.
 	PolicyAttempts
 	// SignInAttempts limits the sign-ins from a network.
 	SignInAttempts

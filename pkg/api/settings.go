@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // Operations on the community's settings.
@@ -32,6 +34,7 @@ const (
 	MaxIconDataBytes    = 96 << 10
 	MaxPowBits          = 64
 	MaxRetentionDays    = 36500
+	MaxDefaultChannels  = 10
 
 	maxSettingsBody = 128 << 10
 )
@@ -72,6 +75,9 @@ type Settings struct {
 	// HideNotificationText keeps message text out of push and email. They still name the author and the
 	// channel.
 	HideNotificationText *bool `json:"hide_notification_text,omitempty" role:"moderator"`
+	// DefaultChannels has the IDs of up to 10 channels that new members join, except guests and agents. Each
+	// must be one that any member can join.
+	DefaultChannels *[]string `json:"default_channels,omitempty" role:"moderator"`
 
 	// Access says who can use the community. An owner chooses from allowed_access.
 	Access *Access `json:"access,omitempty" role:"owner"`
@@ -158,6 +164,7 @@ func (s *Settings) Validate() error {
 		upTo("min_pow", s.MinPow, MaxPowBits),
 		oneOf("downloads", s.Downloads, "auto", "members", "public"),
 		oneOf("attachments", s.Attachments, "local", "any"),
+		checkDefaultChannels(s.DefaultChannels),
 		oneOf("access", s.Access, accesses...),
 		upTo("retention_days", s.RetentionDays, MaxRetentionDays),
 		oneOf("agents", s.Agents, "admit", "refuse"),
@@ -200,6 +207,14 @@ func oneOf[T ~string](name string, value *T, allowed ...T) error {
 	}
 	last := len(names) - 1
 	return fmt.Errorf("%s must be %s or %s", name, strings.Join(names[:last], ", "), names[last])
+}
+
+func checkDefaultChannels(ids *[]string) error {
+	invalid := func(id string) bool { return !nostr.ValidChannelID(id) }
+	if ids != nil && (len(*ids) > MaxDefaultChannels || slices.ContainsFunc(*ids, invalid)) {
+		return fmt.Errorf("default_channels must have at most %d channel IDs", MaxDefaultChannels)
+	}
+	return nil
 }
 
 func checkIcon(icon *string) error {

@@ -51,6 +51,7 @@ var matrixExemptions = map[string][]string{
 	},
 
 	"it only signs a receipt for the join policy": {"POST /api/invites/accept-policy"},
+	"the invite's code is the credential":         {"POST /api/invites/check"},
 	"the workflow's secret is the credential":     {"POST /hooks/{id}"},
 	"the link's token is the credential":          {"GET /unsubscribe/{token}", "POST /unsubscribe/{token}"},
 }

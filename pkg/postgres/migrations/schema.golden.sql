@@ -913,7 +913,8 @@ DECLARE
 BEGIN
     RETURN QUERY
     WITH thread AS MATERIALIZED (
-        SELECT e.pubkey, e.tag_keys, e.body, sum(e.size) OVER (ORDER BY e.id = root DESC, e.seq DESC) AS total
+        SELECT e.seq, e.pubkey, e.tag_keys, e.body,
+            sum(e.size) OVER (ORDER BY e.id = root DESC, e.seq DESC) AS total
         FROM (
             SELECT root UNION ALL
             (SELECT r.id FROM ingest.replies r WHERE r.community_id = community AND r.root_id = root
@@ -921,16 +922,21 @@ BEGIN
         ) AS q (id)
         CROSS JOIN LATERAL (SELECT * FROM ingest.events e WHERE e.community_id = community AND e.id = q.id OFFSET 0) AS e
         WHERE e.seq < upto
+    ), involved (pubkey, seq) AS (
+        SELECT t.pubkey, t.seq FROM thread t
+        UNION ALL
+        -- The pattern only proposes keys. The event's tag keys decide.
+        SELECT p.key, t.seq FROM (SELECT * FROM thread t WHERE t.total <= 1048576 OFFSET 0) AS t
+        CROSS JOIN LATERAL (
+            SELECT decode(m[1], 'hex') FROM regexp_matches(encode(t.body, 'hex'), p_tag, 'g') AS m) AS p (key)
+        WHERE ingest.author_key(sha256(salt || 'p'::bytea || ingest.tag_key(p.key))) = ANY (t.tag_keys)
+            -- eventlog.AttributionTag
+            AND ingest.author_key(sha256(salt || '~'::bytea || ingest.tag_key(p.key))) <> ALL (t.tag_keys)
     )
-    SELECT t.pubkey FROM thread t
-    UNION
-    -- The pattern only proposes keys. The event's tag keys decide.
-    SELECT p.key FROM (SELECT * FROM thread t WHERE t.total <= 1048576 OFFSET 0) AS t
-    CROSS JOIN LATERAL (
-        SELECT decode(m[1], 'hex') FROM regexp_matches(encode(t.body, 'hex'), p_tag, 'g') AS m) AS p (key)
-    WHERE ingest.author_key(sha256(salt || 'p'::bytea || ingest.tag_key(p.key))) = ANY (t.tag_keys)
-        -- eventlog.AttributionTag
-        AND ingest.author_key(sha256(salt || '~'::bytea || ingest.tag_key(p.key))) <> ALL (t.tag_keys)
+    SELECT i.pubkey FROM involved i GROUP BY i.pubkey
+    HAVING max(i.seq) > coalesce((SELECT p.unfollowed_seq FROM ingest.read_positions p
+        WHERE p.community_id = community AND p.pubkey = i.pubkey AND p.channel_id = channel AND p.root_id = root
+    ), 0)
     UNION
     SELECT p.pubkey FROM ingest.read_positions p
     WHERE p.root_id = root AND p.channel_id = channel AND p.community_id > 0 AND p.rewound_at IS NOT NULL;
@@ -1004,6 +1010,7 @@ CREATE TABLE ingest.communities (
     last_listed bytea,
     session_days integer DEFAULT 30 NOT NULL,
     key_export boolean DEFAULT false NOT NULL,
+    default_channels text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
     CONSTRAINT communities_deleting_check CHECK (((deleting_at IS NULL) OR (archived_at IS NOT NULL))),
@@ -2379,11 +2386,13 @@ CREATE VIEW workflow.recent_messages AS
             ch_1.snapshot_due,
             ch_1.participants,
             ch_1.members_due_at,
-            ch_1.retention_days
+            ch_1.retention_days,
+            ch_1.member_count,
+            ch_1.last_listed
            FROM ingest.channels ch_1
           WHERE ((ch_1.community_id = e.community_id) AND (ch_1.id = e.channel_id))
          OFFSET 0) ch)
-  WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
+  WHERE (((e.kind + 0) = ANY (ARRAY[9, 40002, 40008, 45001, 45003, 46010, 48100, 40003])) AND (NOT e.imported) AND (e.committed_at > (now() - '7 days'::interval)));
 
 CREATE VIEW workflow.replies AS
  SELECT replies.community_id,

@@ -287,6 +287,21 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/PolicyReceipt'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/invites/check:
+    post:
+      operationId: CheckInvite
+      tags: [invite]
+      summary: Fails as ClaimInvite would if a code is unknown, expired or used up
+      description: 'It lets a client say so before the user creates a key. Any new key could learn the same by claiming. Caller: anyone. Maximum body: 4 KiB.'
+      security: []
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/InviteCode'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/invites/claim:
     post:
       operationId: ClaimInvite
@@ -3201,6 +3216,10 @@ components:
         hide_notification_text:
           type: boolean
           description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        default_channels:
+          items: {type: string}
+          type: array
+          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
@@ -3254,6 +3273,11 @@ components:
       type: object
       required: [id, role, created_by, expires_at, uses]
       description: Invite is an invite that can still be claimed.
+    InviteCode:
+      properties: {code: {type: string}}
+      type: object
+      required: [code]
+      description: InviteCode is the secret of an invite.
     InviteList:
       properties: {invites: {items: {$ref: '#/components/schemas/Invite'}, type: array}}
       type: object
@@ -3977,6 +4001,10 @@ components:
         hide_notification_text:
           type: boolean
           description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        default_channels:
+          items: {type: string}
+          type: array
+          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'
@@ -4036,6 +4064,10 @@ components:
         hide_notification_text:
           type: boolean
           description: 'hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator.'
+        default_channels:
+          items: {type: string}
+          type: array
+          description: 'default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator.'
         access:
           $ref: '#/components/schemas/Access'
           description: 'access says who can use the community. An owner chooses from allowed_access. Changed by: owner.'

@@ -19,7 +19,7 @@ interface Fixtures {
   newPage(options?: BrowserContextOptions): Promise<Page>;
 }
 
-const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
+export const originOf = (subdomain: string) => cluster().url.replace("ws://", `http://${subdomain}.`);
 
 export const test = base.extend<Fixtures>({
   // biome-ignore lint/correctness/noEmptyPattern: Playwright reads a fixture's dependencies from the pattern
@@ -110,4 +110,36 @@ export async function openAdmin(page: Page, name: string) {
   const tab = link(page.locator(".page-tabs"), name);
   if (!(await tab.isVisible())) await link(page.getByRole("navigation"), "Admin").click();
   await tab.click();
+}
+
+/** Creates an account through an invite link. */
+export async function join(page: Page, invite: string, name: string) {
+  await page.goto(invite);
+  await field(page, "Your name").fill(name);
+  await button(page, "Create account").click();
+  await page.getByLabel("I have saved my key").check();
+  await button(page, "Continue").click();
+  await expect(page.getByText("Be kind")).toBeVisible();
+  await page.getByLabel("I accept these terms").check();
+  await button(page, "Accept invite").click();
+  await expect(page.getByRole("heading", { level: 1 })).not.toHaveText(/^Join /);
+}
+
+export const phone = { viewport: { width: 390, height: 820 }, hasTouch: true, isMobile: true };
+
+/** Holds a finger on a message until its sheet opens, and returns the sheet. */
+export async function longPress(target: Locator) {
+  const page = target.page();
+  const sheet = page.getByRole("dialog", { name: "Message actions" });
+  await expect(page.getByRole("dialog")).toBeHidden();
+  await target.tap({ trial: true });
+  const { x = 0, y = 0 } = (await target.locator(".markdown").boundingBox()) ?? {};
+  const devtools = await page.context().newCDPSession(page);
+  await devtools.send("Input.dispatchTouchEvent", {
+    type: "touchStart",
+    touchPoints: [{ x: x + 9, y: y + 9 }],
+  });
+  await expect(sheet).toBeVisible();
+  await devtools.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
+  return sheet;
 }

@@ -1,29 +1,11 @@
-import { expect, type Locator, type Page } from "@playwright/test";
+import { expect, type Page } from "@playwright/test";
 import { Kind } from "../src/relay/events";
 import { check } from "./check";
-import { button, composer, link, message, openAs, say, test } from "./fixtures";
+import { button, composer, link, longPress, message, openAs, phone, say, test } from "./fixtures";
 
 const general = { h: "general" };
-const phone = { viewport: { width: 390, height: 820 }, hasTouch: true, isMobile: true };
 
 test.beforeEach(({ owner }) => owner.publish(Kind.CreateChannel, { ...general, name: "general" }));
-
-/** Holds a finger on a message until its sheet opens, and returns the sheet. */
-async function longPress(target: Locator) {
-  const page = target.page();
-  const sheet = page.getByRole("dialog", { name: "Message actions" });
-  await expect(page.getByRole("dialog")).toBeHidden();
-  await target.tap({ trial: true });
-  const { x = 0, y = 0 } = (await target.locator(".markdown").boundingBox()) ?? {};
-  const devtools = await page.context().newCDPSession(page);
-  await devtools.send("Input.dispatchTouchEvent", {
-    type: "touchStart",
-    touchPoints: [{ x: x + 9, y: y + 9 }],
-  });
-  await expect(sheet).toBeVisible();
-  await devtools.send("Input.dispatchTouchEvent", { type: "touchEnd", touchPoints: [] });
-  return sheet;
-}
 
 /** Returns a JPEG of about 1 MB, with noise so that it compresses like a photo. */
 async function photo(page: Page, hue: number): Promise<Buffer> {

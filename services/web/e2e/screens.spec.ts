@@ -19,6 +19,9 @@ import {
 test("the sign-up screens are accessible", async ({ owner, newPage }) => {
   const page = await newPage();
   await page.goto(`${owner.origin}/invite/wrong`);
+  await check(page, "bad-invite", "This invite is not valid");
+  const admin = await owner.addMember("Ada", "", "admin");
+  await page.goto((await admin.post<{ url: string }>("/api/invites", {})).url);
   await check(page, "sign-in", "You're invited");
   await field(page, "Your name").fill("Sam");
   await page.keyboard.press("Enter");
@@ -26,6 +29,7 @@ test("the sign-up screens are accessible", async ({ owner, newPage }) => {
   await page.getByRole("checkbox").check();
   await button(page, "Continue").click();
   await page.getByLabel("I accept").check();
+  await owner.publish(Kind.RemoveMember, { p: admin.pubkey }); // which ends the invite
   await button(page, "Accept invite").click();
   await check(page, "join", "This invite is not valid");
   await link(page, "Not now").click();

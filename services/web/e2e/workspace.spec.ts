@@ -1,18 +1,18 @@
-import { expect, type Page } from "@playwright/test";
+import { expect } from "@playwright/test";
 import { replica, run } from "./cluster";
-import { act, button, composer, field, link, message, openAdmin, say, submitDialog, test } from "./fixtures";
-
-async function join(page: Page, invite: string, name: string) {
-  await page.goto(invite);
-  await field(page, "Your name").fill(name);
-  await button(page, "Create account").click();
-  await page.getByLabel("I have saved my key").check();
-  await button(page, "Continue").click();
-  await expect(page.getByText("Be kind")).toBeVisible();
-  await page.getByLabel("I accept these terms").check();
-  await button(page, "Accept invite").click();
-  await expect(page.getByTitle("Account")).toContainText(name);
-}
+import {
+  act,
+  button,
+  composer,
+  field,
+  join,
+  link,
+  message,
+  openAdmin,
+  say,
+  submitDialog,
+  test,
+} from "./fixtures";
 
 test("two users join, chat, approve a run and moderate", async ({ owner, newPage }) => {
   const [alice, bob] = [await newPage(), await newPage()];

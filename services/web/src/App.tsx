@@ -1,7 +1,7 @@
 import { lazy } from "react";
 import { useRoute } from "wouter";
 import { FinishingSignIn } from "./account/CompanySignIn";
-import { Join } from "./account/Join";
+import { IfInviteWorks, Join } from "./account/Join";
 import { SignIn } from "./account/SignIn";
 import { PairingPage } from "./pairing";
 import { useSession } from "./relay/session";
@@ -25,7 +25,10 @@ function Screen({ community }: { community: Community | null }) {
   const [invited, invite] = useRoute("/invite/:code");
   const [approving] = useRoute("/device");
   if (!signedIn && pairing) return <PairingPage />;
-  if (!signedIn) return <SignIn community={community} invited={invited} />;
+  if (!signedIn) {
+    const screen = <SignIn community={community} invited={invited} />;
+    return invite ? <IfInviteWorks code={invite.code}>{screen}</IfInviteWorks> : screen;
+  }
   if (!community) return <Operator />;
   if (invite) return <Join code={invite.code} />;
   if (approving) return <ApproveDevice />;

@@ -42,7 +42,7 @@ func (s *Store) PutMember(ctx context.Context, community int64, pubkey nostr.Pub
 }
 
 func changeRole(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, before, after policy.Role) error {
-	if err := membership.Put(ctx, tx, pubkey, after); err != nil {
+	if err := membership.Admit(ctx, tx, pubkey, after); err != nil {
 		return err
 	}
 	return account.FollowOwnership(ctx, tx, pubkey, before, after)

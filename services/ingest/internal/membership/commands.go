@@ -66,7 +66,7 @@ func Assign(ctx context.Context, tx *txn.Tx, key nostr.PubKey, role policy.Role)
 			return TargetBanned, err
 		}
 	}
-	return policy.Verdict{}, Put(ctx, tx, key, role)
+	return policy.Verdict{}, Admit(ctx, tx, key, role)
 }
 
 // AddMember is the payload of kind 9030. It cannot change an existing member's role.
@@ -127,7 +127,7 @@ func addMember(ctx context.Context, tx *txn.Tx, a *AddMember) (policy.Verdict, e
 	if banned, err := tx.IsBanned(ctx, a.Target); err != nil || banned {
 		return TargetBanned, err
 	}
-	if err := Put(ctx, tx, a.Target, a.Role); err != nil {
+	if err := Admit(ctx, tx, a.Target, a.Role); err != nil {
 		return policy.Verdict{}, err
 	}
 	return policy.Verdict{}, modlog.Append(ctx, tx, entry)

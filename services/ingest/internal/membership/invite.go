@@ -226,7 +226,7 @@ func (s *Store) claim(ctx context.Context, tx *txn.Tx, code, receipt string) (po
 	if _, err := tx.Conn.Exec(ctx, sqlUseInvite, tx.Community, policy.HashInviteCode(code)); err != nil {
 		return "", fmt.Errorf("use invite: %w", err)
 	}
-	return role, Put(ctx, tx, tx.Actor, role)
+	return role, Admit(ctx, tx, tx.Actor, role)
 }
 
 // deleteInvitesBy deletes a former moderator's invites, so that they do not become valid again

@@ -15,7 +15,9 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
 const maxCodeBytes = 256
@@ -27,6 +29,7 @@ func (s *Store) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.ListInvites, s.ListInvites)
 	httpapi.Handle(m, api.RevokeInvite, s.RevokeInvite)
 	httpapi.Handle(m, api.ClaimInvite, s.claimInvite)
+	httpapi.Handle(m, api.CheckInvite, s.checkInvite)
 	httpapi.Handle(m, api.GetJoinPolicy, s.getJoinPolicy)
 	httpapi.Handle(m, api.AcceptJoinPolicy, s.acceptJoinPolicy)
 	var p JoinPolicy
@@ -83,22 +86,40 @@ func (s *Store) claimInvite(ctx context.Context, c httpapi.Caller, in api.Claim)
 	role, err := s.ClaimInvite(ctx,
 		Claim{Community: int64(c.Community), PubKey: c.PubKey, Code: in.Code, Receipt: in.Receipt})
 	out.Role = string(role)
-	switch {
-	case errors.Is(err, ErrAlreadyMember):
+	if errors.Is(err, ErrAlreadyMember) {
 		out.Status = "already_member"
 		return out, nil
-	case errors.Is(err, ErrInviteInvalid):
-		return out, buzzError(fault.Restricted, errcode.InviteInvalid)
-	case errors.Is(err, ErrInviteExpired):
-		return out, buzzError(fault.Restricted, errcode.InviteExpired)
-	case errors.Is(err, ErrInviteUsedUp):
-		return out, buzzError(fault.Restricted, errcode.InviteExhausted)
-	case errors.Is(err, ErrPolicyRequired):
-		return out, buzzError(fault.Restricted, errcode.JoinPolicyRequired)
-	case errors.Is(err, ErrBanned):
-		return out, policy.Banned.Fault(err)
 	}
-	return out, err
+	return out, claimFault(err)
+}
+
+func (s *Store) checkInvite(ctx context.Context, c httpapi.Caller, in api.InviteCode) (api.Empty, error) {
+	var nobody nostr.PubKey
+	err := s.db.Precheck(ctx, int64(c.Community), nobody, func(r txn.Reader) error {
+		_, err := s.checkClaim(ctx, r, in.Code, "")
+		return err
+	})
+	if errors.Is(err, ErrPolicyRequired) { // the last of the checks
+		err = nil
+	}
+	return api.Empty{}, claimFault(err)
+}
+
+// claimFault converts an error of checkClaim for the client.
+func claimFault(err error) error {
+	switch {
+	case errors.Is(err, ErrInviteInvalid):
+		return buzzError(fault.Restricted, errcode.InviteInvalid)
+	case errors.Is(err, ErrInviteExpired):
+		return buzzError(fault.Restricted, errcode.InviteExpired)
+	case errors.Is(err, ErrInviteUsedUp):
+		return buzzError(fault.Restricted, errcode.InviteExhausted)
+	case errors.Is(err, ErrPolicyRequired):
+		return buzzError(fault.Restricted, errcode.JoinPolicyRequired)
+	case errors.Is(err, ErrBanned):
+		return policy.Banned.Fault(err)
+	}
+	return err
 }
 
 func (s *Store) getJoinPolicy(context.Context, httpapi.Caller, api.Empty) (out api.JoinPolicyResponse, err error) {
@@ -108,8 +129,7 @@ func (s *Store) getJoinPolicy(context.Context, httpapi.Caller, api.Empty) (out a
 	return out, nil
 }
 
-// acceptJoinPolicy does not validate the code, because unauthenticated callers could use that to probe
-// for valid ones.
+// acceptJoinPolicy does not validate the code, as in Buzz.
 func (s *Store) acceptJoinPolicy(
 	_ context.Context, c httpapi.Caller, in api.PolicyAcceptance,
 ) (out api.PolicyReceipt, err error) {

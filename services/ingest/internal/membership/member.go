@@ -111,6 +111,19 @@ func Put(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role)
 	return tx.BumpACL(ctx, pubkey)
 }
 
+// Admit is like Put, and also adds a new member who is not a guest to the default channels. Imports and key
+// replacements use Put, because they bring their own channels.
+func Admit(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) error {
+	before, err := tx.Role(ctx, pubkey)
+	if err != nil {
+		return err
+	}
+	if err := Put(ctx, tx, pubkey, role); err != nil || before != "" || role == policy.RoleGuest {
+		return err
+	}
+	return channel.JoinDefaults(ctx, tx, pubkey)
+}
+
 // Upsert is like Put but does not bump the ACL version, for use in a community that was just
 // created. It reports whether anything changed.
 func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Role) (bool, error) {

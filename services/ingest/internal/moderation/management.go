@@ -174,7 +174,7 @@ func AllowPubKey(pubkey nostr.PubKey) Change {
 			case banned:
 				return &txn.RejectedError{Verdict: OwnerBanned}
 			}
-			return membership.Put(ctx, tx.Tx, pubkey, policy.RoleMember)
+			return membership.Admit(ctx, tx.Tx, pubkey, policy.RoleMember)
 		},
 	}
 }

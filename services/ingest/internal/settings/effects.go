@@ -9,6 +9,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/api/errcode"
 	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/channel"
 	"github.com/apiary-relay/apiary/services/ingest/internal/tokens"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -39,6 +40,11 @@ var (
 
 // applyEffects does what a change needs besides being stored. changed has only the fields that differ.
 func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error {
+	if changed.DefaultChannels != nil {
+		if err := channel.CheckDefaults(ctx, tx.Reader, *changed.DefaultChannels); err != nil {
+			return err
+		}
+	}
 	if changed.RetentionDays != nil {
 		if err := ScheduleSweep(ctx, tx, "", *changed.RetentionDays); err != nil {
 			return err
@@ -83,9 +89,9 @@ func changeAccess(ctx context.Context, tx *txn.Tx, access api.Access) error {
 	return tx.Exec(ctx, "delete provisional agents", sqlDeleteProvisionalAgents, tx.Community)
 }
 
-// ScheduleSweep audits a new retention period of a channel, or of the community if channel is empty. It
+// ScheduleSweep audits a new retention period of channel h, or of the community if h is empty. It
 // stops a sweep that is running, and starts the next one in an hour. It requires the community lock.
-func ScheduleSweep(ctx context.Context, tx *txn.Tx, channel string, days int) error {
-	tx.Audit(audit.RetentionUpdated, audit.Community().In(channel).With("days", strconv.Itoa(days)))
+func ScheduleSweep(ctx context.Context, tx *txn.Tx, h string, days int) error {
+	tx.Audit(audit.RetentionUpdated, audit.Community().In(h).With("days", strconv.Itoa(days)))
 	return tx.Exec(ctx, "schedule retention", sqlScheduleSweep, tx.Community)
 }

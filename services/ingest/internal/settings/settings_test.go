@@ -23,6 +23,9 @@ func newFixture(t *testing.T) fixture {
 	t.Helper()
 	f := storetest.New(t)
 	f.Community = f.NewClosedCommunity()
+	_, err := f.Admin.Exec(t.Context(),
+		`INSERT INTO ingest.channels (community_id, h, created_by) VALUES ($1, 'lobby', sha256(''))`, f.Community)
+	require.NoError(t, err)
 	return fixture{f}
 }
 
@@ -72,7 +75,7 @@ func changed() api.Settings {
 		OutgoingWebhooks: new(true), Downloads: new("public"), Attachments: new("any"), HideNotificationText: new(true),
 		Access: new(api.AccessOpen), RetentionDays: new(90), Agents: new("refuse"), UnknownKinds: new("registry-only"),
 		AllowedAccess: &[]api.Access{api.AccessOpen, api.AccessPublic}, MinRetentionDays: new(7), MaxRetentionDays: new(400),
-		Quotas: &api.Quotas{"connections": 50},
+		Quotas: &api.Quotas{"connections": 50}, DefaultChannels: &[]string{"lobby"},
 	}
 }
 
@@ -82,7 +85,7 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 	// The roles are repeated here so that a wrong tag fails.
 	lowest := map[string]string{
 		"name": "admin", "description": "admin", "icon": "admin", "min_pow": "admin", "outgoing_webhooks": "admin",
-		"downloads": "admin", "attachments": "admin", "hide_notification_text": "admin",
+		"downloads": "admin", "attachments": "admin", "hide_notification_text": "admin", "default_channels": "admin",
 		"access": "owner", "retention_days": "owner", "agents": "owner",
 		"unknown_kinds": "operator", "allowed_access": "operator", "min_retention_days": "operator",
 		"max_retention_days": "operator", "quotas": "operator",

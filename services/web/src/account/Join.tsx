@@ -1,13 +1,16 @@
-import { Anchor, Checkbox, ScrollArea } from "@mantine/core";
+import { Anchor, Button, Checkbox, ScrollArea } from "@mantine/core";
+import type { PropsWithChildren } from "react";
 import useSWRImmutable from "swr/immutable";
 import { Link } from "wouter";
+import { codeOf } from "../relay/errors";
 import { api, relayUrl } from "../relay/http";
 import type { JoinPolicy } from "../relay/schema";
 import { useCommunityName } from "../state/community";
 import { Form } from "../ui/actions";
+import { describeError } from "../ui/format";
 import { Heading, Welcome } from "../ui/layout";
 import { Markdown } from "../ui/Markdown";
-import { Async } from "../ui/states";
+import { Async, Loading } from "../ui/states";
 
 async function acceptPolicy(code: string, policy: JoinPolicy): Promise<string> {
   const { receipt } = await api("POST /api/invites/accept-policy", {
@@ -21,6 +24,26 @@ async function join(code: string, policy?: JoinPolicy) {
   const receipt = policy && (await acceptPolicy(code, policy));
   await api("POST /api/invites/claim", { body: { code, policy_receipt: receipt } });
   location.replace(relayUrl()); // also discards any connection that was made as a non-member
+}
+
+const refusals = ["invite_invalid", "invite_expired", "invite_exhausted"];
+
+/** Keeps someone whose invite does not work from creating an account for it. */
+export function IfInviteWorks({ code, children }: PropsWithChildren<{ code: string }>) {
+  const { error, isLoading } = useSWRImmutable(
+    ["invite", code],
+    () => api("POST /api/invites/check", { body: { code }, signer: null }),
+    { shouldRetryOnError: false },
+  );
+  if (isLoading) return <Loading />;
+  if (!refusals.includes(codeOf(error) ?? "")) return children; // the claim decides
+  return (
+    <Welcome title="This invite does not work" subtitle={describeError(error)}>
+      <Button component={Link} to="/" variant="default">
+        Sign in instead
+      </Button>
+    </Welcome>
+  );
 }
 
 /** Shows the join policy and claims an invite. */

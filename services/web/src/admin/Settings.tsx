@@ -1,7 +1,8 @@
-import { NativeSelect, Stack, Text, Textarea, TextInput } from "@mantine/core";
+import { MultiSelect, NativeSelect, Stack, Text, Textarea, TextInput } from "@mantine/core";
 import type { PropsWithChildren } from "react";
 import { api, useApi } from "../relay/http";
 import type { Access, Settings as Change, SettingsView } from "../relay/schema";
+import { useChannels } from "../state/channels";
 import { useCommunity } from "../state/community";
 import { loadAccount } from "../state/notifications";
 import { type Fields, Form, openForm, showSuccess } from "../ui/actions";
@@ -152,6 +153,14 @@ function Sections(props: Props) {
       </Section>
       <Section
         {...props}
+        title="New members"
+        submit="Save default channels"
+        read={(field) => ({ default_channels: field("default_channels").split(",").filter(Boolean) })}
+      >
+        <DefaultChannels key={key("default_channels")} ids={settings.default_channels ?? []} />
+      </Section>
+      <Section
+        {...props}
         title="Retention"
         submit="Save retention"
         read={(field) => ({ retention_days: Number(field("retention_days")) })}
@@ -234,6 +243,29 @@ function Sections(props: Props) {
         />
       </Section>
     </>
+  );
+}
+
+function DefaultChannels({ ids }: { ids: string[] }) {
+  const open = (useChannels().data ?? []).filter(
+    ({ type, archived, closed }) => type === "open" && !archived && !closed,
+  );
+  const labels = {
+    ...Object.fromEntries(ids.map((id) => [id, "A channel that you are not in"])),
+    ...Object.fromEntries(open.map(({ id, name }) => [id, `#${name}`])),
+  };
+  return (
+    <MultiSelect
+      name="default_channels"
+      label="Default channels"
+      description="New members join these, except guests. Choose from the open channels that you are in."
+      data={optionsOf(labels)}
+      defaultValue={ids}
+      maxValues={10}
+      maw={480}
+      searchable
+      hidePickedOptions
+    />
   );
 }
 

@@ -1,12 +1,13 @@
 import { Button, Code, Group, Text, TextInput } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
-import { SearchIcon, SearchX } from "lucide-react";
+import { Paperclip, SearchIcon, SearchX } from "lucide-react";
 import { useEffect, useState } from "react";
 import useSWRInfinite from "swr/infinite";
 import { Link, useLocation } from "wouter";
 import { navigate } from "wouter/use-hash-location";
 import { messageKinds, tagValue } from "../relay/events";
 import { api } from "../relay/http";
+import { attachmentsOf, nameOf } from "../relay/media";
 import type { SearchHit, SearchPage, SearchRequest } from "../relay/schema";
 import { contextPath } from "../state/links";
 import { formatDateTime } from "../ui/format";
@@ -88,10 +89,18 @@ function Results({ query }: { query: string }) {
 /** Snippets are fragments of Markdown source, which cannot be parsed on their own. */
 const stripMarkers = (text: string) => text.replace(/```\w*|`|\*\*|~~/g, "");
 
+/** Removes the links to attachments, which are named by their hashes, and what a fragment has left of them. */
+const stripFiles = (text: string) =>
+  text.replace(
+    /(?:!?\[[^\]\n]{0,255})?\]\(\S{0,200}\/[0-9a-f]{64}\S{0,20}|\S{1,200}\/[0-9a-f]{64}\S{0,20}/g,
+    "",
+  );
+
 function Result({ event, snippet }: SearchHit) {
   const channel = tagValue(event, "h");
+  const files = attachmentsOf(event);
   const parts = snippet.map(({ text, match }, i) =>
-    match ? <mark key={i}>{text}</mark> : stripMarkers(text),
+    match ? <mark key={i}>{text}</mark> : stripMarkers(files.length > 0 ? stripFiles(text) : text),
   );
   return (
     <Link className="card" to={contextPath(event)}>
@@ -102,6 +111,12 @@ function Result({ event, snippet }: SearchHit) {
         </Text>
       </Group>
       {parts}
+      {files.map((file) => (
+        <Group key={file.x} gap={6} mt={4} c="dimmed" wrap="nowrap">
+          <Paperclip />
+          <bdi>{nameOf(file)}</bdi>
+        </Group>
+      ))}
     </Link>
   );
 }

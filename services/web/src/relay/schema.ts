@@ -248,6 +248,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/invites/check": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Fails as ClaimInvite would if a code is unknown, expired or used up
+         * @description It lets a client say so before the user creates a key. Any new key could learn the same by claiming. Caller: anyone. Maximum body: 4 KiB.
+         */
+        post: operations["CheckInvite"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/invites/claim": {
         parameters: {
             query?: never;
@@ -3072,6 +3092,8 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
+            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
             /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
@@ -3110,6 +3132,10 @@ export interface components {
             uses: number;
             /** @description max_uses is omitted for an unlimited invite. */
             max_uses?: number;
+        };
+        /** @description InviteCode is the secret of an invite. */
+        InviteCode: {
+            code: string;
         };
         /** @description InviteList lists invites. */
         InviteList: {
@@ -3611,6 +3637,8 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
+            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
             /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
@@ -3650,6 +3678,8 @@ export interface components {
             attachments?: string;
             /** @description hide_notification_text keeps message text out of push and email. They still name the author and the channel. Changed by: moderator. */
             hide_notification_text?: boolean;
+            /** @description default_channels has the IDs of up to 10 channels that new members join, except guests and agents. Each must be one that any member can join. Changed by: moderator. */
+            default_channels?: string[];
             /** @description access says who can use the community. An owner chooses from allowed_access. Changed by: owner. */
             access?: components["schemas"]["Access"];
             /** @description retention_days is how long messages and files are kept, or 0 for forever. Deletion starts an hour after a change. An owner chooses between min_retention_days and max_retention_days. Changed by: owner. */
@@ -3983,6 +4013,7 @@ export type HostRequest = components['schemas']['HostRequest'];
 export type HostSettings = components['schemas']['HostSettings'];
 export type IDList = components['schemas']['IDList'];
 export type Invite = components['schemas']['Invite'];
+export type InviteCode = components['schemas']['InviteCode'];
 export type InviteList = components['schemas']['InviteList'];
 export type InviteRequest = components['schemas']['InviteRequest'];
 export type JoinPolicy = components['schemas']['JoinPolicy'];
@@ -4491,6 +4522,31 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["PolicyReceipt"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    CheckInvite: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["InviteCode"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
                 };
             };
             default: components["responses"]["Error"];

@@ -1,6 +1,6 @@
 import { Button, Group, Loader, Text } from "@mantine/core";
 import { lazy, useEffect } from "react";
-import { Route, Switch } from "wouter";
+import { Redirect, Route, Switch } from "wouter";
 import { confirmSignOut } from "../account/AccountMenu";
 import { CompanyButton } from "../account/CompanySignIn";
 import { fillProfile, useSignInInfo } from "../account/company";
@@ -22,16 +22,16 @@ import { syncGroups } from "../state/groups";
 import { channelRoute } from "../state/links";
 import { forgetHistories } from "../state/messages";
 import { syncOutbox } from "../state/outbox";
-import { syncPeople } from "../state/people";
+import { syncPeople, useMyRole, usePeople } from "../state/people";
 import { eraseProfiles } from "../state/savedProfiles";
 import { syncUnread, watchJoined } from "../state/unread";
 import { describeError } from "../ui/format";
 import { Shell, Welcome } from "../ui/layout";
-import { Async } from "../ui/states";
+import { Async, Loading } from "../ui/states";
 import { Home } from "./Home";
 import { Navigation, UserButton } from "./Navigation";
 import { useShortcuts } from "./shortcuts";
-import { useCurrentChannelId, useLastChannel } from "./sidebar";
+import { useCurrentChannelId, useLastChannel, useSetup } from "./sidebar";
 import { watchForUpdates } from "./updates";
 
 const Admin = lazy(() => import("../admin/Admin"));
@@ -42,6 +42,7 @@ const Canvas = lazy(() => import("../canvas/Canvas"));
 const Search = lazy(() => import("../chat/Search"));
 const Repositories = lazy(() => import("../repositories/Repositories"));
 const Sessions = lazy(() => import("../account/Sessions"));
+const Setup = lazy(() => import("./Setup"));
 const Workflows = lazy(() => import("../workflows/Workflows"));
 
 let started = false;
@@ -110,10 +111,22 @@ function Screens({ channels }: { channels: Channel[] }) {
         <Route path="/browse">{() => <Browse />}</Route>
         <Route path="/archive">{() => <Browse archived />}</Route>
         <Route path="/people" component={People} />
-        <Route component={Home} />
+        <Route path="/setup" component={Setup} />
+        <Route component={Start} />
       </Switch>
     </Shell>
   );
+}
+
+/** Leads the owner of a workspace without a name to the setup, and everyone else to a channel. */
+function Start() {
+  const unnamed = [location.hostname, location.host].includes(useCommunityName());
+  const done = useSetup((setup) => setup.done);
+  const loaded = usePeople((people) => people.loaded);
+  const isOwner = useMyRole() === "owner";
+  if (done || !unnamed) return <Home />;
+  if (!loaded) return <Loading />;
+  return isOwner ? <Redirect to="/setup" replace /> : <Home />;
 }
 
 function NoAccess({ reason }: { reason: unknown }) {

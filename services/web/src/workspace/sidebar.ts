@@ -17,6 +17,9 @@ export const useCollapsed = create(persist<Record<string, boolean>>(() => ({}), 
 /** The channel that was open last in this browser. */
 export const useLastChannel = create(persist(() => ({ id: "" }), { name: "last-channel" }));
 
+/** Whether the owner has finished or skipped the setup screen in this browser. */
+export const useSetup = create(persist(() => ({ done: false }), { name: "setup" }));
+
 /** Makes a conversation the most recent one. */
 export const noteActivity = (id: string) => useActivity.setState({ [id]: now() });
 

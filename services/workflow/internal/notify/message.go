@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
 	"time"
 	"unicode"
 
@@ -93,7 +94,8 @@ func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
 }
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.
-const previewColumns = `m.id, m.committed_at, m.h, m.channel_name, m.in_conversation, m.body, m.edit, m.profile`
+const previewColumns = `m.id, m.committed_at, m.h, m.channel_name, m.in_conversation,
+    CASE WHEN m.in_thread THEN m.root_id END, m.body, m.edit, m.profile`
 
 // preview holds what a notification shows of a message.
 type preview struct {
@@ -102,6 +104,7 @@ type preview struct {
 	Channel        string
 	ChannelName    string
 	InConversation bool
+	Thread         []byte // nil in the top level
 	Body           eventlog.JSON
 	Edit           eventlog.JSON
 	Profile        eventlog.JSON
@@ -122,16 +125,42 @@ func (p *preview) render(hideText bool) (title, text string) {
 		ev.Content = edit.Content
 	}
 	switch {
+	case p.isCall():
+		return title, "Called you"
+	case ev.Kind == nostr.KindHuddleStarted:
+		return title, "Started a huddle"
 	case ev.Kind == nostr.KindApprovalRequested && hideText:
 		return title, "Approval needed"
 	case ev.Kind == nostr.KindApprovalRequested:
 		var request struct{ Message string }
 		_ = json.Unmarshal([]byte(ev.Content), &request) // the title is enough
-		return title, oneLine("Approval needed: "+request.Message, maxTextLength)
+		return title, oneLine("Approval needed: "+withoutMarkup(request.Message), maxTextLength)
 	case hideText:
 		ev.Content = ""
 	}
-	return title, cmp.Or(oneLine(ev.Content, maxTextLength), "New message")
+	return title, cmp.Or(oneLine(withoutMarkup(ev.Content), maxTextLength), "New message")
+}
+
+// isCall reports whether the message starts a huddle in a conversation.
+func (p *preview) isCall() bool {
+	if !p.InConversation {
+		return false
+	}
+	ev, err := decode(p.Body)
+	return err == nil && ev.Kind == nostr.KindHuddleStarted
+}
+
+// maxMarkupBytes is how much of a message is searched for markup. A notification shows far less.
+const maxMarkupBytes = 8 << 10
+
+// markup matches the commonest Markdown, and captures its text. Single markers stay, because they are as
+// often part of a path or a name.
+var markup = regexp.MustCompile(`!?\[([^\]\n]*)\]\(https?:[^)\s]+\)|\*\*(\S[^*\n]*)\*\*|~~(\S[^~\n]*)~~|` +
+	"(?m:^```\\w*$)|`([^`\\n]+)`")
+
+func withoutMarkup(text string) string {
+	n := min(len(text), maxMarkupBytes)
+	return markup.ReplaceAllString(text[:n], "$1$2$3$4") + text[n:]
 }
 
 func (p *preview) author(ev *nostr.Event) string {

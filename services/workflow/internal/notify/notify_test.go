@@ -192,3 +192,13 @@ func FuzzOneLine(f *testing.F) {
 		}))
 	})
 }
+
+func TestWithoutMarkup_KeepsCodeAsTyped(t *testing.T) {
+	for text, want := range map[string]string{
+		"**Ship** `a**b` ~~now~~, see [this](https://example.com)": "Ship a**b now, see this",
+		"```go\nx := 1\n```": "\nx := 1\n",
+		`__init__.py C:\temp\*.log 2 ** 8 ** 2 list[0](arg)`: `__init__.py C:\temp\*.log 2 ** 8 ** 2 list[0](arg)`,
+	} {
+		require.Equal(t, want, withoutMarkup(text))
+	}
+}

@@ -156,9 +156,12 @@ func classify(status int, err error) (outcome string) {
 }
 
 func (s *Service) send(ctx context.Context, job pushArgs, d *delivery) (response, error) {
-	push := api.Push{Tag: job.Message.String(), Timestamp: d.Time.UnixMilli()}
+	push := api.Push{
+		Tag: job.Message.String(), Group: fmt.Sprintf("%s %x", d.Channel, d.Thread), Call: d.isCall(),
+		Timestamp: d.Time.UnixMilli(),
+	}
 	push.Title, push.Body = d.render(d.HideText)
-	payload, _ := json.Marshal(push) // it has only strings and a number
+	payload, _ := json.Marshal(push) // it has only strings, a Boolean and a number
 	// The push service replaces a waiting message that has the same topic. The secret keeps it from
 	// learning which users got the same message.
 	topic := sha256.Sum256([]byte(d.Auth + push.Tag))

@@ -40,7 +40,8 @@ const (
 	maxAge = 24 * time.Hour
 )
 
-var messageKinds = api.MessageKinds()
+// messageKinds are the kinds that can notify. An edit notifies only the users in its p tags.
+var messageKinds = append(api.MessageKinds(), nostr.KindMessageEdit)
 
 const (
 	// Index: events_pkey.
@@ -250,7 +251,7 @@ func directAudience(m *message, ev *nostr.Event) (a audience) {
 	for _, user := range mentions(ev) {
 		a.add(user, mentioned)
 	}
-	if m.InConversation && !m.InThread {
+	if m.InConversation && !m.InThread && ev.Kind != nostr.KindMessageEdit {
 		a.members = inConversation
 	}
 	a.thread = m.Root
@@ -284,18 +285,24 @@ func (r *router) findWatchers(ctx context.Context, messages []*message) (covered
 }
 
 func (r *router) bulkAudience(m *message, ev *nostr.Event) (a audience) {
+	if ev.Kind == nostr.KindMessageEdit {
+		return a
+	}
 	if !m.InThread && mentionsChannel(ev) {
 		a.members = inAudience
 	}
 	a.groups = api.GroupMentions(ev)
-	text := strings.ToLower(ev.Content)
+	var text string
+	if ev.Kind != nostr.KindApprovalRequested && ev.Kind != nostr.KindHuddleStarted { // their content is JSON
+		text = strings.ToLower(ev.Content)
+	}
 	scanned := 0
 	for _, w := range r.watchers {
 		if !m.InThread && slices.Contains(w.Watched, m.Channel) {
 			a.add(w.PubKey, watchesChannel)
 		}
 		scanned += len(w.Keywords) * len(text)
-		if scanned <= maxScanned && ev.Kind != nostr.KindApprovalRequested && api.HasKeyword(text, w.Keywords) {
+		if scanned <= maxScanned && api.HasKeyword(text, w.Keywords) {
 			a.add(w.PubKey, usedKeyword)
 		}
 	}

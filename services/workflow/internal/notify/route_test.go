@@ -76,16 +76,22 @@ INSERT INTO workflow.devices SELECT $1, name, key, '', '', '', '' FROM users RET
 // post stores a message and returns its route job.
 func (f *fixture) post(author, text string, mentioned ...string) routeArgs {
 	f.Helper()
+	return f.store(nostr.KindChat, author, text, mentioned...)
+}
+
+// store is like post for any kind.
+func (f *fixture) store(k nostr.Kind, author, text string, mentioned ...string) routeArgs {
+	f.Helper()
 	f.seq++
-	ev := &nostr.Event{ID: nostr.ID{byte(f.seq)}, PubKey: keyOf(author), Kind: nostr.KindChat, Content: text}
+	ev := &nostr.Event{ID: nostr.ID{byte(f.seq)}, PubKey: keyOf(author), Kind: k, Content: text}
 	for _, name := range mentioned {
 		ev.Tags = append(ev.Tags, nostr.Tag{"p", keyOf(name).String()})
 	}
 	column[bool](f, `
 INSERT INTO ingest.events (community_id, seq, ord, author_key, created_at, committed_at, kind, size, in_thread,
     imported, id, pubkey, body, channel_id)
-SELECT $1, $2, $2, 0, 0, now(), 9, 0, false, false, $3, $4, $5, id FROM ingest.channels WHERE community_id = $1
-RETURNING true`, f.community, f.seq, ev.ID[:], ev.PubKey[:], eventlog.Pack(ev.AppendJSON(nil)))
+SELECT $1, $2, $2, 0, 0, now(), $6, 0, false, false, $3, $4, $5, id FROM ingest.channels WHERE community_id = $1
+RETURNING true`, f.community, f.seq, ev.ID[:], ev.PubKey[:], eventlog.Pack(ev.AppendJSON(nil)), int32(k))
 	return routeArgs{Community: f.community, Seqs: []int64{f.seq}}
 }
 
@@ -170,4 +176,38 @@ RETURNING true`, f.community, ann[:])
 	author := keyOf("author")
 	require.ElementsMatch(t, [][]byte{author[:], ann[:]},
 		column[[]byte](f, `SELECT workflow.thread_followers($1, 0, $2, 2)`, f.community, root[:]))
+}
+
+func TestRoute_NotifiesOfCallsAndOfMentionsInEdits(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe([]string{"outage"}, "member1", "member2")
+	require.Empty(t, f.notified(f.store(nostr.KindHuddleStarted, "author", "outage")))
+	column[bool](f, `UPDATE ingest.channels SET type = 'dm', visibility = 'private', participants = sha256('') RETURNING true`)
+	require.Equal(t, []string{"member2"}, f.notified(f.store(nostr.KindHuddleStarted, "member1", "{}")))
+	require.Empty(t, f.notified(f.store(nostr.KindMessageEdit, "member1", "outage")))
+	require.Equal(t, []string{"member2"}, f.notified(f.store(nostr.KindMessageEdit, "member1", "", "member2")))
+}
+
+func TestRoute_SkipsAnUnfollowedThread(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.subscribe(nil, "member1", "member2")
+	f.post("member1", "root")
+	root := nostr.ID{byte(f.seq)}
+	reply := func(author string) []string {
+		job := f.post(author, "reply")
+		id := nostr.ID{byte(f.seq)}
+		column[bool](f, `
+WITH e AS (UPDATE ingest.events SET in_thread = true WHERE id = $2)
+INSERT INTO ingest.replies VALUES ($1, $2, $3, $3, 1, false, '', 0) RETURNING true`, f.community, id[:], root[:])
+		return f.notified(job)
+	}
+	require.Equal(t, []string{"member1"}, reply("member2"))
+	column[bool](f, `
+INSERT INTO ingest.read_positions (community_id, channel_id, arrived_at, seq, pubkey, root_id, unfollowed_seq)
+SELECT community_id, id, 0, $1, sha256('member1'), $2, $1 FROM ingest.channels RETURNING true`, f.seq, root[:])
+	require.Empty(t, reply("member2"))
+	require.Equal(t, []string{"member2"}, reply("member1"))
+	require.Equal(t, []string{"member1"}, reply("member2"))
 }

@@ -352,7 +352,7 @@ func (s *Store) apply(
 		}
 		tx.Audit(action, p.object().With("role", string(claimed)))
 		role = claimed
-		if err := membership.Put(ctx, tx, p.PubKey, role); err != nil {
+		if err := membership.Admit(ctx, tx, p.PubKey, role); err != nil {
 			return "", err
 		}
 	}

@@ -1,0 +1,88 @@
+import { Button, Checkbox, Stack, Text, TextInput } from "@mantine/core";
+import { useState } from "react";
+import { Link } from "wouter";
+import { Kind } from "../relay/events";
+import { api } from "../relay/http";
+import type { NewInvite, Settings } from "../relay/schema";
+import { changeChannel, joinedChannels } from "../state/channels";
+import { useCommunity } from "../state/community";
+import { CopyField, type Fields, Form } from "../ui/actions";
+import { formatDateTime } from "../ui/format";
+import { Heading, Page } from "../ui/layout";
+import { useSetup } from "./sidebar";
+
+const inviteSeconds = 7 * 86_400;
+
+/** Returns the ID of #general, after creating it if the owner is not in one. */
+async function general(): Promise<string> {
+  const existing = joinedChannels().find(
+    ({ name, type, archived, closed }) => name === "general" && type === "open" && !archived && !closed,
+  );
+  return existing?.id ?? changeChannel(Kind.CreateChannel, ["name", "general"], ["about", "For everyone"]);
+}
+
+/** An owner's first screen: it names the workspace, gives it a default channel and invites people. */
+export default function Setup() {
+  const community = useCommunity();
+  const [invite, setInvite] = useState<NewInvite>();
+  const isOpen = !community.data?.limitation?.restricted_writes;
+  const save = async (field: Fields) => {
+    const body: Settings = { name: field("name") };
+    if (field("close")) body.access = "closed";
+    if (!(await api("GET /api/settings")).default_channels?.length) body.default_channels = [await general()];
+    const { name, access } = await api("PATCH /api/settings", { body });
+    useSetup.setState({ done: true });
+    // Gateways cache the old values briefly.
+    const limitation = { restricted_writes: access === "closed" };
+    await community.mutate((info) => ({ ...info, name, limitation }), { revalidate: false });
+    setInvite(await api("POST /api/invites", { body: { ttl_secs: inviteSeconds } }));
+  };
+  return (
+    <Page title="Set up your workspace">
+      <Stack className="card" w="100%" maw={480} mx="auto">
+        {invite ? (
+          <>
+            <Heading>Invite your team</Heading>
+            <CopyField label="Invite link" value={invite.url} />
+            <Text c="dimmed">
+              Anyone with this link can join until {formatDateTime(invite.expires_at)}. To revoke it or create
+              another, open Admin.
+            </Text>
+            <Button component={Link} to="/">
+              Start chatting
+            </Button>
+          </>
+        ) : (
+          <>
+            <Heading>Name your workspace</Heading>
+            <Form submit="Save and invite people" onSubmit={save}>
+              <TextInput
+                name="name"
+                label="Workspace name"
+                placeholder="Acme"
+                maxLength={80}
+                required
+                autoFocus
+              />
+              {isOpen && (
+                <Checkbox
+                  name="close"
+                  label="Admit only people who are invited"
+                  description="For now, anyone who can reach this address can read and post in open channels."
+                />
+              )}
+            </Form>
+            <Button
+              component={Link}
+              to="/"
+              variant="default"
+              onClick={() => useSetup.setState({ done: true })}
+            >
+              Skip for now
+            </Button>
+          </>
+        )}
+      </Stack>
+    </Page>
+  );
+}
