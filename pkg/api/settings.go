@@ -91,9 +91,20 @@ type Settings struct {
 	// KeyExport lets people export the key that the relay holds for them. An exported key cannot be revoked
 	// except by replacing it.
 	KeyExport *bool `json:"key_export,omitempty" role:"owner"`
+	// ForbidVanishing refuses requests to erase all of a user's events (NIP-62).
+	ForbidVanishing *bool `json:"forbid_vanishing,omitempty" role:"owner"`
+	// LegalHold keeps deleted and replaced events for the operator's export, until 30 days after it is
+	// turned off. It also pauses retention, and refuses vanishing and the community's deletion.
+	LegalHold *bool `json:"legal_hold,omitempty" role:"owner"`
+	// ProviderNames gives everyone who uses company sign-in the name that the provider has for them.
+	ProviderNames *bool `json:"provider_names,omitempty" role:"owner"`
+	// ProviderEmail sends email only to the address that the provider has verified for each person.
+	ProviderEmail *bool `json:"provider_email,omitempty" role:"owner"`
 
 	// UnknownKinds is allow, or registry-only to reject the kinds that the relay does not know.
 	UnknownKinds *string `json:"unknown_kinds,omitempty" role:"operator"`
+	// AllowTakeover lets two moderators give one of them another person's channels and conversations.
+	AllowTakeover *bool `json:"allow_takeover,omitempty" role:"operator"`
 	// AllowedAccess lists the values of access that an owner may choose.
 	AllowedAccess *[]Access `json:"allowed_access,omitempty" role:"operator"`
 	// MinRetentionDays is the shortest period that an owner may choose.

@@ -6,23 +6,44 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 )
 
 // maxReplacements bounds how many successive replacements of one key are followed.
 const maxReplacements = 16
 
-// ReplaceKey builds a command that retires a key for good and gives its role, channels and
-// conversations to successor. It also assigns an imported author to a member. If successor is zero,
-// the relay creates a key that the person receives through company sign-in. The command requires a
-// moderator who outranks the old key. Its response has the new key in "replaced_by".
-func ReplaceKey(old, successor nostr.PubKey, reason string) *nostr.Event {
-	event := newCommand(nostr.KindIdentityArchiveRequest, "p", old.String(), "reason", reason)
-	event.Tags = append(event.Tags, nostr.Tag{"-"}, nostr.Tag{"transfer"})
-	if !successor.IsZero() {
-		event.Tags = append(event.Tags, nostr.Tag{"replaced-by", successor.String()})
+// Transfer describes a command that gives a key's access to another. It requires a moderator who
+// outranks the key. With a Successor, it usually needs the same command from a second moderator.
+type Transfer struct {
+	// PubKey is a lost or stolen key, an imported author, or the key to take over.
+	PubKey nostr.PubKey
+	// Successor is zero for a new key that the person reaches through company sign-in.
+	Successor nostr.PubKey
+	Mode      api.TransferMode
+	// RecoveryCode is the consent of a Successor that replaces a key. See package recovery.
+	RecoveryCode string
+	// Reason can be read by all members.
+	Reason string
+}
+
+// Event builds the command. Its response is a [TransferResult].
+func (t Transfer) Event() *nostr.Event {
+	event := newCommand(nostr.KindIdentityArchiveRequest,
+		"p", t.PubKey.String(), "reason", t.Reason, "recovery-code", t.RecoveryCode)
+	event.Tags = append(event.Tags, nostr.Tag{"-"}, nostr.Tag{"transfer", string(t.Mode)})
+	if !t.Successor.IsZero() {
+		event.Tags = append(event.Tags, nostr.Tag{"replaced-by", t.Successor.String()})
 	}
 	return event
+}
+
+// TransferResult is the response to a [Transfer].
+type TransferResult struct {
+	// Pending is true if the transfer waits for another moderator.
+	Pending bool `json:"pending"`
+	// ReplacedBy is zero while the transfer is pending, and after a takeover.
+	ReplacedBy nostr.PubKey `json:"replaced_by,omitzero"`
 }
 
 // RetiredKey is a key that was replaced, or that stands for an imported author. It has no access.
@@ -125,17 +146,17 @@ type author struct {
 // authors returns the person behind each key. A replaced key takes the name of its replacement, if
 // that has one.
 func (c *Client) authors(ctx context.Context, keys []nostr.PubKey) (map[nostr.PubKey]author, error) {
-	profiles, err := c.Profiles(ctx, keys...)
+	labels, err := c.labels(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
 	authors := map[nostr.PubKey]author{}
 	kinds := []nostr.Kind{nostr.KindIdentityArchived}
-	for _, p := range profiles {
-		authors[p.PubKey] = author{p.PubKey, p.Label()}
+	for _, key := range keys {
+		authors[key] = author{key, labels[key]}
 	}
 	// A guest reads neither a replaced key's profile nor kind 8002, only the notices in its channels.
-	if slices.ContainsFunc(profiles, func(p Profile) bool { return p.Label() == "" }) {
+	if slices.ContainsFunc(keys, func(key nostr.PubKey) bool { return labels[key] == "" }) {
 		kinds = append(kinds, nostr.KindSystemMessage)
 	}
 	retired, err := c.retiredKeys(ctx, keys, kinds...)
@@ -145,11 +166,34 @@ func (c *Client) authors(ctx context.Context, keys []nostr.PubKey) (map[nostr.Pu
 	replaced := slices.DeleteFunc(slices.Collect(maps.Keys(authors)), func(key nostr.PubKey) bool {
 		return retired[key].ReplacedBy.IsZero()
 	})
-	successors, err := c.Profiles(ctx, convert(replaced, func(key nostr.PubKey) nostr.PubKey {
-		return retired[key].ReplacedBy
-	})...)
-	for i, key := range replaced {
-		authors[key] = author{successors[i].PubKey, cmp.Or(successors[i].Label(), authors[key].name)}
+	labels, err = c.labels(ctx, convert(replaced, func(key nostr.PubKey) nostr.PubKey { return retired[key].ReplacedBy }))
+	for _, key := range replaced {
+		successor := retired[key].ReplacedBy
+		authors[key] = author{successor, cmp.Or(labels[successor], authors[key].name)}
 	}
 	return authors, err
+}
+
+// labels returns the name that the relay gives each key, which marks a borrowed one. It falls back to
+// the profiles for an anonymous client, and while ingest is down.
+func (c *Client) labels(ctx context.Context, keys []nostr.PubKey) (map[nostr.PubKey]string, error) {
+	profiles, err := c.Profiles(ctx, keys...)
+	if err != nil {
+		return nil, err
+	}
+	labels := map[nostr.PubKey]string{}
+	for _, p := range profiles {
+		labels[p.PubKey] = p.Label()
+	}
+	for chunk := range slices.Chunk(slices.Collect(maps.Keys(labels)), api.MaxNameLookup) {
+		var list api.NameList
+		_ = c.Retry(ctx, isRateLimited, func() (err error) {
+			list, err = api.LookUpNames.Call(ctx, c.http, api.NameLookup{PubKeys: chunk})
+			return err
+		})
+		for _, name := range list.Names {
+			labels[name.PubKey] = name.Label()
+		}
+	}
+	return labels, nil
 }

@@ -55,7 +55,8 @@ func (c *Client) Profiles(ctx context.Context, users ...nostr.PubKey) ([]Profile
 	return convert(users, func(user nostr.PubKey) Profile { return profiles[user] }), err
 }
 
-// Names returns each user's [Profile.Label]. For a replaced key, it is that of the person's current key.
+// Names returns each user's name to show, which marks a borrowed name. For a replaced key, it is that
+// of the person's current key.
 func (c *Client) Names(ctx context.Context, users ...nostr.PubKey) (map[nostr.PubKey]string, error) {
 	authors, err := c.authors(ctx, users)
 	names := map[nostr.PubKey]string{}

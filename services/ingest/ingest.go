@@ -29,11 +29,13 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/importer"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/overlay"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/presence"
@@ -99,6 +101,8 @@ type Service struct {
 	channels    *channel.Store
 	members     *membership.Store
 	identities  *identity.Store
+	names       *names.Server
+	holds       *hold.Server
 	groups      *groups.Store
 	moderation  *moderation.Store
 	people      *account.Store

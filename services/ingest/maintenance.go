@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/commitlog"
 	"github.com/apiary-relay/apiary/pkg/lifecycle"
 	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/modlog"
 	"github.com/apiary-relay/apiary/services/ingest/internal/retention"
 )
@@ -49,6 +50,11 @@ func (s *Service) jobs() []lifecycle.Job {
 		{Name: "escrow-secret", Interval: time.Hour, Step: lifecycle.UntilEmpty(expiryPage, s.people.Reseal)},
 		{Name: "channel-tags", Interval: time.Hour, Step: lifecycle.WhileFull(rowPage, s.store.IndexChannelTags)},
 		{Name: "retention", Interval: time.Minute, Timeout: retention.Lease, Step: s.applyRetention},
+		{Name: "names", Interval: 10 * time.Minute, Step: lifecycle.WhileFull(rowPage, s.names.Backfill)},
+		{Name: "legal-holds", Interval: time.Minute, Step: lifecycle.Sequence(
+			s.countHolds,
+			lifecycle.WhileFull(rowPage, s.olderThan(hold.Grace, s.releaseHeldEvents)),
+		)},
 		{Name: "age-metrics", Interval: time.Minute, Step: lifecycle.Sequence(
 			sample(s.metrics.backupAge, s.store.BackupAge),
 			sample(s.metrics.sweepLag, s.retention.Lag),
@@ -169,6 +175,20 @@ func (s *Service) applyRetention(ctx context.Context) (more bool, err error) {
 	s.metrics.oldEvents.Add(ctx, deleted.Events)
 	s.metrics.oldFiles.Add(ctx, deleted.Files)
 	return more, err
+}
+
+func (s *Service) countHolds(ctx context.Context) (more bool, err error) {
+	n, err := s.holds.Count(ctx)
+	if err == nil {
+		s.metrics.holds.Record(ctx, n)
+	}
+	return false, err
+}
+
+func (s *Service) releaseHeldEvents(ctx context.Context, before time.Time, limit int) (int, error) {
+	released, err := s.holds.Release(ctx, before, limit)
+	s.metrics.released.Add(ctx, int64(released))
+	return released, err
 }
 
 func (s *Service) publishReminders(ctx context.Context, now time.Time, limit int) (int, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	commonv1 "github.com/apiary-relay/apiary/proto/gen/apiary/common/v1"
 	statusv1 "github.com/apiary-relay/apiary/proto/gen/apiary/status/v1"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/commit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
@@ -75,6 +76,10 @@ type metrics struct {
 	oldEvents   metric.Int64Counter
 	oldFiles    metric.Int64Counter
 	dropped     metric.Int64Counter
+	transfers   metric.Int64Counter
+	exported    metric.Int64Counter
+	released    metric.Int64Counter
+	holds       metric.Int64Gauge
 	backupAge   metric.Float64Gauge
 	sweepLag    metric.Float64Gauge
 	streams     metric.Int64UpDownCounter
@@ -122,12 +127,17 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		oldEvents:   counter("retention_events", "Events deleted by retention policies."),
 		oldFiles:    counter("retention_files", "Files deleted by retention policies."),
 		dropped:     counter("log_dropped_entries", "Entries that expired before a consumer processed them."),
+		transfers:   counter("transfers", "Key replacements, claims, takeovers and approvals of them, by audit action."),
+		exported:    counter("hold_exported_events", "Events that exports under a legal hold have returned."),
+		released:    counter("hold_released_events", "Held events that were deleted after their legal hold had ended."),
 		backupAge:   age("backup_age", "Age of the latest backup of all communities, or else of the installation."),
 		sweepLag:    age("retention_lag", "Age of the oldest unfinished retention sweep."),
 	}
 	var err error
 	x.batch, err = m.Int64Histogram("apiary_ingest_batch_events", metric.WithDescription("Events in one transaction."),
 		metric.WithExplicitBucketBoundaries(batchBuckets...))
+	errs = append(errs, err)
+	x.holds, err = m.Int64Gauge("apiary_ingest_legal_holds", metric.WithDescription("Communities under a legal hold."))
 	errs = append(errs, err)
 	x.streams, err = m.Int64UpDownCounter("apiary_ingest_streams",
 		metric.WithDescription("Open Publish streams."))
@@ -218,6 +228,14 @@ func (x *metrics) recordCommit(ctx context.Context, events int, took time.Durati
 func (x *metrics) recordGroupSync(ctx context.Context, added, removed int) {
 	x.regrouped.Add(ctx, int64(added), metric.WithAttributes(attribute.String("change", "added")))
 	x.regrouped.Add(ctx, int64(removed), metric.WithAttributes(attribute.String("change", "removed")))
+}
+
+func (x *metrics) recordTransfer(ctx context.Context, action audit.Action) {
+	x.transfers.Add(ctx, 1, metric.WithAttributes(attribute.String("action", string(action))))
+}
+
+func (x *metrics) recordHoldExport(ctx context.Context, records int) {
+	x.exported.Add(ctx, int64(records))
 }
 
 func (x *metrics) recordSCIM(ctx context.Context, reason fault.Reason) {

@@ -12,10 +12,12 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
 	"github.com/apiary-relay/apiary/services/ingest/internal/events"
 	"github.com/apiary-relay/apiary/services/ingest/internal/groups"
+	"github.com/apiary-relay/apiary/services/ingest/internal/hold"
 	"github.com/apiary-relay/apiary/services/ingest/internal/huddle"
 	"github.com/apiary-relay/apiary/services/ingest/internal/identity"
 	"github.com/apiary-relay/apiary/services/ingest/internal/membership"
 	"github.com/apiary-relay/apiary/services/ingest/internal/moderation"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/reads"
 	"github.com/apiary-relay/apiary/services/ingest/internal/relaykey"
 	"github.com/apiary-relay/apiary/services/ingest/internal/repos"
@@ -50,11 +52,17 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
 		return s.groups.FollowProvider(ctx, tx, p.PubKey)
 	})
+	s.people.OnClaims(func(ctx context.Context, tx *txn.Tx, p account.Person) error {
+		return names.FollowProvider(ctx, tx, p.PubKey, p.Name)
+	})
+	s.names = &names.Server{DB: s.store}
 	s.huddles = &huddle.Server{DB: s.store}
 	s.identities = identity.New(s.store, s.people, commands)
+	s.identities.Observe = s.metrics.recordTransfer
 	s.moderation = moderation.New(s.store)
 	s.communities = communities.New(s.store, s.cfg.CommunitiesPerOwner)
 	s.retention = &retention.Server{DB: s.store, Communities: s.communities}
+	s.holds = &hold.Server{DB: s.store, Communities: s.communities, OnExport: s.metrics.recordHoldExport}
 
 	s.channels.Register(commands)
 	channel.RegisterConversations(commands,
@@ -66,6 +74,7 @@ func (s *Service) buildStores(db *pgxpool.Pool, key *nostr.SecretKey, meter metr
 	s.people.Register(commands)
 	groups.Register(commands)
 	reads.Register(commands)
+	names.Register(commands)
 	s.repos.Register(commands)
 	workflows.Register(commands)
 	huddle.Register(commands)

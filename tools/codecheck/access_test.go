@@ -38,6 +38,7 @@ var sanctionTableUsers = map[string][]string{
 		"services/ingest/internal/moderation.sqlPruneTimeouts",
 		"services/ingest/internal/moderation.sqlSanctions",
 		"services/ingest/internal/moderation.sqlMoveSanctions",
+		"services/ingest/internal/moderation.sqlDisown",
 		"services/ingest/internal/signin/account.sqlBanLapsed",
 	},
 	"records the memberships that a ban ended": {

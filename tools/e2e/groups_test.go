@@ -331,8 +331,9 @@ func testGroupBanKeepsRemoval(f *groupFixture) {
 func testGroupReplacement(f *groupFixture) {
 	f.add(design, "ann")
 	f.link(design)
-	f.dial("admin").MustPublish(nostrtest.Kind(nostr.KindIdentityArchiveRequest), nostrtest.Tag("-"), f.p("ann"),
-		nostrtest.Tag("replaced-by", f.key("new").String()), nostrtest.Tag("transfer"))
+	f.c.SetRole(f.T, f.host, user(f.T, "second owner"), "owner")
+	f.dial("second owner").MustPublish(append(nostrtest.Recovery(f.T, user(f.T, "ann"), user(f.T, "new"), f.host),
+		nostrtest.Kind(nostr.KindIdentityArchiveRequest))...)
 	f.add(design, "ben")
 	f.requireMembers("lead", "new", "ben")
 	f.remove(design, "new")

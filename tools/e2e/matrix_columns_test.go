@@ -194,6 +194,6 @@ func (s *scene) ban() { s.command(s.owner, nostr.KindBan, pTag(s.key("person")))
 
 // replaceKey transfers the person's access to a new key.
 func (s *scene) replaceKey() {
-	s.command(s.owner, nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"), pTag(s.key("person")),
-		nostrtest.Tag("replaced-by", nostrtest.PubKey(s.key("successor")).String()), nostrtest.Tag("transfer"))
+	s.command(s.owner, nostr.KindIdentityArchiveRequest,
+		nostrtest.Recovery(s, s.key("person"), s.key("successor"), s.host)...)
 }

@@ -19,6 +19,7 @@ var matrixRows = slices.Concat(
 	groupRows,
 	directoryRows,
 	settingsRows,
+	identityRows,
 	notificationRows,
 )
 

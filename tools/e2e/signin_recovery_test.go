@@ -2,11 +2,13 @@ package e2e_test
 
 import (
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/client"
+	"github.com/apiary-relay/apiary/pkg/nostr/recovery"
 	"github.com/apiary-relay/apiary/pkg/sdk"
 	"github.com/apiary-relay/apiary/pkg/serviceauth"
 	"github.com/apiary-relay/apiary/pkg/testkit/oidctest"
@@ -22,12 +24,19 @@ func (co *company) as(key *nostr.SecretKey) *sdk.Client {
 	return relay
 }
 
-// replaceKey replaces old as the owner, and returns the new key.
-func (co *company) replaceKey(old, successor nostr.PubKey) nostr.PubKey {
+// replaceKey replaces old as the owner, and returns the new key. If successor is nil, that is in escrow.
+func (co *company) replaceKey(old nostr.PubKey, successor *nostr.SecretKey) nostr.PubKey {
 	co.Helper()
-	receipt, err := co.as(co.owner).Publish(co.Context(), sdk.ReplaceKey(old, successor, ""))
+	t := sdk.Transfer{PubKey: old}
+	if successor != nil {
+		code, err := recovery.New(successor, co.host, time.Now())
+		require.NoError(co, err)
+		t.Successor = successor.PubKey()
+		t.RecoveryCode = code
+	}
+	receipt, err := co.as(co.owner).Publish(co.Context(), t.Event())
 	require.NoError(co, err)
-	var result sdk.RetiredKey
+	var result sdk.TransferResult
 	require.True(co, receipt.Response(&result))
 	return result.ReplacedBy
 }
@@ -41,25 +50,18 @@ func rebindsReplacedKeys(co *company) {
 		return err
 	}
 
-	created := co.replaceKey(stolen.PubKey(), nostr.PubKey{})
-	require.Equal(co, created, co.replaceKey(stolen.PubKey(), nostr.PubKey{}), "a retry")
+	created := co.replaceKey(stolen.PubKey(), nil)
+	require.Equal(co, created, co.replaceKey(stolen.PubKey(), nil), "a retry")
 	escrowed := co.signIn("ada")
 	require.Equal(co, created, escrowed.PubKey())
 	require.NoError(co, post(escrowed))
 	require.ErrorContains(co, co.enter(stolen), "banned", "the new lease does not cover the old key")
 
 	own := co.key("own")
-	co.replaceKey(created, own.PubKey())
+	co.replaceKey(created, own)
 	require.ErrorContains(co, co.enter(own), lapsedMessage, "an admin's key gains nothing without the account")
 	co.mustLink(own, "ada")
 	require.NoError(co, post(own))
-
-	second := co.signIn("ada's second account")
-	co.replaceKey(own.PubKey(), second.PubKey())
-	require.NoError(co, post(second))
-	afresh := co.signIn("ada")
-	require.NoError(co, co.enter(afresh))
-	require.Error(co, post(afresh))
 }
 
 func claimsImportedAuthors(co *company) {

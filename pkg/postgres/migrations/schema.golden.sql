@@ -565,6 +565,19 @@ BEGIN
 END
 $$;
 
+CREATE FUNCTION ingest.hold_event() RETURNS trigger
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    AS $$
+BEGIN
+    INSERT INTO ingest.held_events (community_id, seq, committed_at, size, body)
+    SELECT c.id, OLD.seq, OLD.committed_at, OLD.size, OLD.body FROM ingest.communities c
+    WHERE c.id = OLD.community_id AND c.legal_hold AND c.deleting_at IS NULL
+    ON CONFLICT DO NOTHING;
+    RETURN NULL;
+END
+$$;
+
 CREATE FUNCTION ingest.index_key(community bigint, name text, value bytea) RETURNS bigint
     LANGUAGE plpgsql STABLE STRICT
     SET enable_seqscan TO 'off'
@@ -1010,6 +1023,12 @@ CREATE TABLE ingest.communities (
     last_listed bytea,
     session_days integer DEFAULT 30 NOT NULL,
     key_export boolean DEFAULT false NOT NULL,
+    forbid_vanishing boolean DEFAULT false NOT NULL,
+    legal_hold boolean DEFAULT false NOT NULL,
+    provider_names boolean DEFAULT false NOT NULL,
+    provider_email boolean DEFAULT false NOT NULL,
+    allow_takeover boolean DEFAULT false NOT NULL,
+    hold_changed_at timestamp with time zone,
     default_channels text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
@@ -1399,6 +1418,7 @@ CREATE TABLE ingest.community_members (
     pubkey bytea NOT NULL,
     role text NOT NULL,
     added_at timestamp with time zone DEFAULT now() NOT NULL,
+    role_changed_at timestamp with time zone,
     CONSTRAINT community_members_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT community_members_role_check CHECK ((role = ANY (ARRAY['owner'::text, 'admin'::text, 'member'::text, 'guest'::text])))
 );
@@ -1489,6 +1509,41 @@ UNION ALL
            FROM ingest.community_members m
           WHERE ((m.community_id = a.community_id) AND (m.pubkey = a.owner) AND (m.role <> 'guest'::text))
          OFFSET 0)));
+
+CREATE TABLE ingest.names (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    from_provider boolean NOT NULL,
+    name text NOT NULL,
+    skeleton bytea,
+    since timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT names_pubkey_check CHECK ((octet_length(pubkey) = 32))
+);
+
+CREATE VIEW ingest.effective_names AS
+ SELECT n.community_id,
+    n.pubkey,
+    n.from_provider,
+    n.name,
+    n.skeleton,
+    n.since,
+        CASE
+            WHEN i.imported THEN i.replaced_by
+            ELSE COALESCE(i.replaced_by, n.pubkey)
+        END AS person
+   FROM (ingest.names n
+     LEFT JOIN LATERAL ( SELECT i_1.imported,
+            i_1.replaced_by
+           FROM ingest.archived_identities i_1
+          WHERE ((i_1.community_id = n.community_id) AND (i_1.pubkey = n.pubkey))
+         OFFSET 0) i ON (true))
+  WHERE (n.from_provider = ((EXISTS ( SELECT
+           FROM ingest.communities c
+          WHERE ((c.id = n.community_id) AND c.provider_names)
+         OFFSET 0)) AND (EXISTS ( SELECT
+           FROM ingest.names p
+          WHERE ((p.community_id = n.community_id) AND (p.pubkey = n.pubkey) AND p.from_provider)
+         OFFSET 0))));
 
 CREATE TABLE ingest.timeouts (
     community_id bigint NOT NULL,
@@ -1604,12 +1659,27 @@ CREATE TABLE ingest.groups (
     CONSTRAINT groups_source_check CHECK ((source = ANY (ARRAY['manual'::text, 'claim'::text, 'scim'::text])))
 );
 
+CREATE TABLE ingest.held_events (
+    community_id bigint NOT NULL,
+    seq bigint NOT NULL,
+    committed_at timestamp with time zone NOT NULL,
+    deleted_at timestamp with time zone DEFAULT now() NOT NULL,
+    size integer NOT NULL,
+    body bytea NOT NULL
+);
+
 CREATE TABLE ingest.http_tokens (
     community_id bigint NOT NULL,
     event_id bytea NOT NULL,
     expires_at timestamp with time zone NOT NULL,
     request_id text,
     CONSTRAINT http_tokens_event_id_check CHECK ((octet_length(event_id) = 32))
+);
+
+CREATE TABLE ingest.huddle_chats (
+    community_id bigint NOT NULL,
+    channel_id bigint NOT NULL,
+    parent_id bigint NOT NULL
 );
 
 CREATE TABLE ingest.huddle_peers (
@@ -1692,6 +1762,7 @@ CREATE TABLE ingest.key_notices (
     replacement bytea NOT NULL,
     actor bytea NOT NULL,
     imported boolean NOT NULL,
+    takeover boolean DEFAULT false NOT NULL,
     CONSTRAINT key_notices_actor_check CHECK ((octet_length(actor) = 32)),
     CONSTRAINT key_notices_pubkey_check CHECK ((octet_length(pubkey) = 32)),
     CONSTRAINT key_notices_replacement_check CHECK ((octet_length(replacement) = 32))
@@ -1848,11 +1919,37 @@ CREATE TABLE ingest.scim_members (
     person uuid NOT NULL
 );
 
+CREATE VIEW ingest.shown_names AS
+ SELECT n.community_id,
+    n.pubkey,
+    n.name,
+    n.from_provider,
+    COALESCE((n.person <> ( SELECT first.person
+           FROM ingest.effective_names first
+          WHERE ((first.community_id = n.community_id) AND (first.skeleton = n.skeleton) AND (first.person IS NOT NULL))
+          ORDER BY first.from_provider DESC, first.since
+         LIMIT 1)), false) AS borrowed
+   FROM ingest.effective_names n
+  WHERE (n.name <> ''::text);
+
 CREATE TABLE ingest.tombstones (
     community_id bigint NOT NULL,
     id bytea NOT NULL,
     pubkey bytea NOT NULL,
     deletion_id bytea NOT NULL
+);
+
+CREATE TABLE ingest.transfer_approvals (
+    community_id bigint NOT NULL,
+    pubkey bytea NOT NULL,
+    approver bytea NOT NULL,
+    successor bytea NOT NULL,
+    mode text NOT NULL,
+    recovery_code text NOT NULL,
+    approved_at timestamp with time zone DEFAULT now() NOT NULL,
+    CONSTRAINT transfer_approvals_approver_check CHECK ((octet_length(approver) = 32)),
+    CONSTRAINT transfer_approvals_pubkey_check CHECK ((octet_length(pubkey) = 32)),
+    CONSTRAINT transfer_approvals_successor_check CHECK ((octet_length(successor) = 32))
 );
 
 CREATE TABLE ingest.vanished (
@@ -2001,6 +2098,11 @@ CREATE VIEW media.repository_members AS
     ch.h,
     (ch.archived_at IS NOT NULL) AS archived,
         CASE
+            WHEN (m.role = 'guest'::text) THEN m.role
+            WHEN (EXISTS ( SELECT
+               FROM ingest.community_members g
+              WHERE ((g.community_id = r.community_id) AND (g.pubkey = m.pubkey) AND (g.role = 'guest'::text))
+             OFFSET 0)) THEN 'member'::text
             WHEN ((m.pubkey = r.owner) OR (m.pubkey = ( SELECT a.owner
                FROM ingest.agents a
               WHERE ((a.community_id = r.community_id) AND (a.pubkey = r.owner) AND (NOT a.provisional))))) THEN 'owner'::text
@@ -2080,6 +2182,18 @@ CREATE TABLE workflow.approvals (
     excluded bytea[] DEFAULT '{}'::bytea[] NOT NULL
 );
 
+CREATE VIEW workflow.author_names AS
+ SELECT e.community_id,
+    e.seq,
+    n.name,
+    n.borrowed
+   FROM (ingest.events e
+     CROSS JOIN LATERAL ( SELECT n_1.name,
+            n_1.borrowed
+           FROM ingest.shown_names n_1
+          WHERE ((n_1.community_id = e.community_id) AND (n_1.pubkey = e.pubkey))
+         OFFSET 0) n);
+
 CREATE VIEW workflow.channel_members AS
  SELECT m.community_id,
     m.channel_id,
@@ -2103,7 +2217,8 @@ CREATE VIEW workflow.channel_moderators AS
 CREATE VIEW workflow.communities AS
  SELECT communities.id,
     communities.outgoing_webhooks,
-    communities.hide_notification_text
+    communities.hide_notification_text,
+    communities.provider_email
    FROM ingest.communities;
 
 CREATE TABLE workflow.definitions (
@@ -2670,8 +2785,14 @@ ALTER TABLE ONLY ingest.group_syncs
 ALTER TABLE ONLY ingest.groups
     ADD CONSTRAINT groups_pkey PRIMARY KEY (community_id, handle);
 
+ALTER TABLE ONLY ingest.held_events
+    ADD CONSTRAINT held_events_pkey PRIMARY KEY (community_id, seq);
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_pkey PRIMARY KEY (community_id, event_id);
+
+ALTER TABLE ONLY ingest.huddle_chats
+    ADD CONSTRAINT huddle_chats_pkey PRIMARY KEY (community_id, channel_id);
 
 ALTER TABLE ONLY ingest.huddle_peers
     ADD CONSTRAINT huddle_peers_pkey PRIMARY KEY (community_id, huddle_id, admission);
@@ -2699,6 +2820,9 @@ ALTER TABLE ONLY ingest.leases
 
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_pkey PRIMARY KEY (community_id, id);
+
+ALTER TABLE ONLY ingest.names
+    ADD CONSTRAINT names_pkey PRIMARY KEY (community_id, pubkey, from_provider);
 
 ALTER TABLE ONLY ingest.operator_tokens
     ADD CONSTRAINT operator_tokens_pkey PRIMARY KEY (event_id);
@@ -2738,6 +2862,9 @@ ALTER TABLE ONLY ingest.timeouts
 
 ALTER TABLE ONLY ingest.tombstones
     ADD CONSTRAINT tombstones_pkey PRIMARY KEY (community_id, id, pubkey);
+
+ALTER TABLE ONLY ingest.transfer_approvals
+    ADD CONSTRAINT transfer_approvals_pkey PRIMARY KEY (community_id, pubkey, approver);
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_pkey PRIMARY KEY (community_id, pubkey);
@@ -2938,11 +3065,15 @@ CREATE INDEX group_members_pubkey ON ingest.group_members USING btree (pubkey, c
 
 CREATE INDEX http_tokens_expiry ON ingest.http_tokens USING btree (expires_at);
 
+CREATE INDEX huddle_chats_parent ON ingest.huddle_chats USING btree (parent_id) WHERE (parent_id IS NOT NULL);
+
 CREATE INDEX huddles_ends_at ON ingest.huddles USING btree (ends_at);
 
 CREATE INDEX invites_expiry ON ingest.invites USING btree (expires_at);
 
 CREATE INDEX leases_until ON ingest.leases USING btree (until) WHERE (until > '-infinity'::timestamp with time zone);
+
+CREATE INDEX names_skeleton ON ingest.names USING btree (community_id, skeleton, from_provider DESC, since) WHERE (skeleton IS NOT NULL);
 
 CREATE INDEX operator_tokens_expiry ON ingest.operator_tokens USING btree (expires_at);
 
@@ -3074,6 +3205,8 @@ CREATE TRIGGER fence AFTER UPDATE ON ingest.people FOR EACH ROW EXECUTE FUNCTION
 CREATE TRIGGER fence AFTER INSERT OR UPDATE ON ingest.read_positions FOR EACH ROW EXECUTE FUNCTION commitlog.fence();
 
 CREATE TRIGGER forget_thread AFTER DELETE ON ingest.reply_counts FOR EACH ROW EXECUTE FUNCTION ingest.forget_thread();
+
+CREATE TRIGGER hold_event AFTER DELETE ON ingest.events FOR EACH ROW WHEN (((old.kind <> ALL (ARRAY[3, 30078, 30618])) AND ((old.kind < 10000) OR (old.kind > 19999)) AND ((old.kind < 39000) OR (old.kind > 39009)) AND (current_setting('apiary.restoring'::text, true) IS DISTINCT FROM 'on'::text))) EXECUTE FUNCTION ingest.hold_event();
 
 CREATE TRIGGER record_deletion AFTER DELETE ON ingest.events FOR EACH ROW WHEN ((old.kind = ANY (ARRAY[0, 1, 9, 1063, 1618, 1621, 30023, 40002, 40003, 45001, 45003]))) EXECUTE FUNCTION search.record_deletion();
 
@@ -3223,8 +3356,17 @@ ALTER TABLE ONLY ingest.group_syncs
 ALTER TABLE ONLY ingest.groups
     ADD CONSTRAINT groups_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.held_events
+    ADD CONSTRAINT held_events_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.http_tokens
     ADD CONSTRAINT http_tokens_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.huddle_chats
+    ADD CONSTRAINT huddle_chats_community_id_channel_id_fkey FOREIGN KEY (community_id, channel_id) REFERENCES ingest.channels(community_id, id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.huddle_chats
+    ADD CONSTRAINT huddle_chats_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.huddle_peers
     ADD CONSTRAINT huddle_peers_community_id_huddle_id_fkey FOREIGN KEY (community_id, huddle_id) REFERENCES ingest.huddles(community_id, id) ON DELETE CASCADE;
@@ -3250,6 +3392,9 @@ ALTER TABLE ONLY ingest.leases
 ALTER TABLE ONLY ingest.moderation_actions
     ADD CONSTRAINT moderation_actions_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
+ALTER TABLE ONLY ingest.names
+    ADD CONSTRAINT names_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
 ALTER TABLE ONLY ingest.people
     ADD CONSTRAINT people_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
@@ -3270,6 +3415,9 @@ ALTER TABLE ONLY ingest.scim_members
 
 ALTER TABLE ONLY ingest.timeouts
     ADD CONSTRAINT timeouts_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
+
+ALTER TABLE ONLY ingest.transfer_approvals
+    ADD CONSTRAINT transfer_approvals_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
 
 ALTER TABLE ONLY ingest.vanished
     ADD CONSTRAINT vanished_community_id_fkey FOREIGN KEY (community_id) REFERENCES ingest.communities(id) ON DELETE CASCADE;
@@ -3588,6 +3736,8 @@ GRANT SELECT ON TABLE ingest.effective_members TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_search;
 GRANT SELECT ON TABLE ingest.effective_members TO apiary_media;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.names TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.timeouts TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.timeouts TO apiary_search;
 
@@ -3611,7 +3761,11 @@ GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.group_syncs TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.groups TO apiary_ingest;
 
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.held_events TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.http_tokens TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_chats TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.huddle_peers TO apiary_ingest;
 
@@ -3654,7 +3808,11 @@ GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.scim_members TO apiary_ingest;
 
+GRANT SELECT ON TABLE ingest.shown_names TO apiary_ingest;
+
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.tombstones TO apiary_ingest;
+
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.transfer_approvals TO apiary_ingest;
 
 GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.vanished TO apiary_ingest;
 GRANT SELECT ON TABLE ingest.vanished TO apiary_search;
@@ -3705,6 +3863,8 @@ GRANT UPDATE(status) ON TABLE workflow.approvals TO apiary_ingest;
 GRANT UPDATE(decided_by) ON TABLE workflow.approvals TO apiary_ingest;
 
 GRANT UPDATE(note) ON TABLE workflow.approvals TO apiary_ingest;
+
+GRANT SELECT ON TABLE workflow.author_names TO apiary_workflow;
 
 GRANT SELECT ON TABLE workflow.channel_members TO apiary_workflow;
 

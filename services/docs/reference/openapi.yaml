@@ -541,6 +541,21 @@ paths:
           content: {application/json: {schema: {$ref: '#/components/schemas/UserPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/names:
+    post:
+      operationId: LookUpNames
+      tags: [identity]
+      summary: Returns the name to show for each key that has one
+      description: 'A guest gets only those of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.'
+      security: [{nip98: []}, {apiToken: [account]}, {apiToken: ['messages:read']}]
+      requestBody:
+        content: {application/json: {schema: {$ref: '#/components/schemas/NameLookup'}}}
+        required: true
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/NameList'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/notifications:
     get:
       operationId: GetNotifications
@@ -1025,6 +1040,36 @@ paths:
       description: 'The caller must be its issuer, an owner or an admin. Caller: member.'
       security: [{nip98: []}, {apiToken: [account]}]
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/transfers:
+    get:
+      operationId: ListTransfers
+      tags: [identity]
+      summary: Lists up to 500 transfers that wait for another moderator, newest first
+      description: 'To approve one, send the same kind 9035 request. Caller: moderator.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/TransferList'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/transfers/{pubkey}:
+    delete:
+      operationId: WithdrawTransfer
+      tags: [identity]
+      summary: Withdraws the caller's own approval of a key's transfer, if there is one
+      description: 'Caller: moderator.'
+      security: [{nip98: []}, {apiToken: [account]}]
+      parameters:
+        - name: pubkey
+          in: path
+          required: true
+          schema: {type: string, pattern: '^[0-9a-f]{64}$'}
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Empty'}}}
@@ -1668,6 +1713,28 @@ paths:
       responses:
         "200":
           content: {application/json: {schema: {$ref: '#/components/schemas/Deletion'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /operator/communities/hold:
+    get:
+      operationId: ExportHold
+      tags: [identity]
+      summary: Returns a page of a community's events in commit order, including private ones and those that a legal hold has kept
+      description: 'Each call is audited. Caller: operator.'
+      security: [{nip98: []}]
+      parameters:
+        - {name: host, in: query, schema: {type: string}}
+        - name: after
+          in: query
+          description: after is the previous page's next.
+          schema: {type: integer}
+        - name: deleted
+          in: query
+          description: deleted selects only the events that the hold has kept.
+          schema: {type: boolean}
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/HoldPage'}}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
   /operator/communities/members:
@@ -3185,6 +3252,26 @@ components:
       type: object
       required: [channel]
       description: HistoryRequest selects a page. Without an anchor, it selects the newest messages.
+    HoldPage:
+      properties:
+        records: {items: {$ref: '#/components/schemas/HoldRecord'}, type: array}
+        next:
+          type: integer
+          description: next continues the export. An empty page is the last one.
+      type: object
+      required: [records, next]
+      description: HoldPage holds up to 1,000 records, or about 2 MiB.
+    HoldRecord:
+      properties:
+        event: true
+        received_at: {type: string, format: date-time}
+        deleted_at:
+          type: string
+          format: date-time
+          description: deleted_at is when the event was deleted or replaced. It is absent if the event is still stored.
+      type: object
+      required: [event, received_at]
+      description: HoldRecord is a signed event, and what the relay knows of it.
     HostRequest:
       properties: {host: {type: string}}
       type: object
@@ -3235,9 +3322,24 @@ components:
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
+        forbid_vanishing:
+          type: boolean
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+        legal_hold:
+          type: boolean
+          description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
+        provider_names:
+          type: boolean
+          description: 'provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner.'
+        provider_email:
+          type: boolean
+          description: 'provider_email sends email only to the address that the provider has verified for each person. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allow_takeover:
+          type: boolean
+          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -3447,6 +3549,35 @@ components:
         - private_reason
         - matched_principal
       description: ModerationAction is an entry of the moderation log. Keys and event IDs are in hex.
+    Name:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        name:
+          type: string
+          description: name is one line of at most 80 characters.
+        borrowed:
+          type: boolean
+          description: borrowed is true if another person had a name like it first. Show the end of the key with it.
+        from_provider:
+          type: boolean
+          description: from_provider is true if the name comes from company sign-in, and the user cannot change it.
+      type: object
+      required: [pubkey, name, borrowed, from_provider]
+      description: Name is what to call a key.
+    NameList:
+      properties: {names: {items: {$ref: '#/components/schemas/Name'}, type: array}}
+      type: object
+      required: [names]
+      description: NameList holds names in no particular order.
+    NameLookup:
+      properties:
+        pubkeys:
+          items: {type: string, pattern: '^[0-9a-f]{64}$'}
+          type: array
+          description: pubkeys has at most 500 elements.
+      type: object
+      required: [pubkeys]
+      description: NameLookup selects users.
     NewInvite:
       properties:
         code: {type: string}
@@ -3533,6 +3664,22 @@ components:
       type: object
       required: [code]
       description: OwnerInvite is valid for a day.
+    PendingTransfer:
+      properties:
+        pubkey: {type: string, pattern: '^[0-9a-f]{64}$'}
+        successor: {type: string, pattern: '^[0-9a-f]{64}$'}
+        mode: {$ref: '#/components/schemas/TransferMode'}
+        recovery_code:
+          type: string
+          description: recovery_code is empty for a takeover and for an imported author.
+        approved_by: {items: {type: string, pattern: '^[0-9a-f]{64}$'}, type: array}
+        expires_at:
+          type: string
+          format: date-time
+          description: expires_at is when the latest approval expires.
+      type: object
+      required: [pubkey, successor, mode, recovery_code, approved_by, expires_at]
+      description: PendingTransfer holds the tags of a kind 9035 request that waits for approval.
     People:
       properties:
         people: {items: {$ref: '#/components/schemas/Person'}, type: array}
@@ -4020,9 +4167,24 @@ components:
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
+        forbid_vanishing:
+          type: boolean
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+        legal_hold:
+          type: boolean
+          description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
+        provider_names:
+          type: boolean
+          description: 'provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner.'
+        provider_email:
+          type: boolean
+          description: 'provider_email sends email only to the address that the provider has verified for each person. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allow_takeover:
+          type: boolean
+          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -4083,9 +4245,24 @@ components:
         key_export:
           type: boolean
           description: 'key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner.'
+        forbid_vanishing:
+          type: boolean
+          description: 'forbid_vanishing refuses requests to erase all of a user''s events (NIP-62). Changed by: owner.'
+        legal_hold:
+          type: boolean
+          description: 'legal_hold keeps deleted and replaced events for the operator''s export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community''s deletion. Changed by: owner.'
+        provider_names:
+          type: boolean
+          description: 'provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner.'
+        provider_email:
+          type: boolean
+          description: 'provider_email sends email only to the address that the provider has verified for each person. Changed by: owner.'
         unknown_kinds:
           type: string
           description: 'unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator.'
+        allow_takeover:
+          type: boolean
+          description: 'allow_takeover lets two moderators give one of them another person''s channels and conversations. Changed by: operator.'
         allowed_access:
           items: {$ref: '#/components/schemas/Access'}
           type: array
@@ -4252,6 +4429,21 @@ components:
       type: object
       required: [name, scopes]
       description: TokenRequest describes a token to create.
+    TransferList:
+      properties:
+        transfers: {items: {$ref: '#/components/schemas/PendingTransfer'}, type: array}
+      type: object
+      required: [transfers]
+      description: TransferList holds the transfers that wait for approval.
+    TransferMode:
+      type: string
+      enum: ["", unlink, takeover]
+      description: |-
+        TransferMode is the value of the transfer tag in kind 9035.
+
+        - `` retires a key or imported author, and gives all of its access to the successor.
+        - `unlink` is like TransferReplace, but the key's company account does not follow.
+        - `takeover` gives a moderator the key's channels, and removes the key from the community.
     TransferRequest:
       properties:
         community_id: {type: string}

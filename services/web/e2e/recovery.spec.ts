@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, type Page } from "@playwright/test";
-import { nsecEncode } from "nostr-tools/nip19";
+import { npubEncode, nsecEncode } from "nostr-tools/nip19";
 import { bytesToHex } from "nostr-tools/utils";
 import { Client } from "../demo/client";
 import { repositoryRoot } from "../demo/server";
-import { Kind } from "../src/relay/events";
+import { Kind, now } from "../src/relay/events";
 import { cluster, replica, run } from "./cluster";
 import {
   button,
@@ -64,7 +64,7 @@ test("a second browser signs in by pairing, once both sides confirm", async ({ o
   for (const encode of [nsecEncode, bytesToHex]) expect(traffic).not.toContain(encode(user.secret));
 });
 
-test("an admin replaces a key, and the channel is told", async ({ owner, newPage }) => {
+test("two moderators replace a key, and the channel is told", async ({ owner, newPage }) => {
   const admin = await owner.addMember("Ada", "", "admin");
   const lost = await owner.addMember("Carol");
   const guest = await owner.addMember("Gus", "", "guest");
@@ -75,12 +75,19 @@ test("an admin replaces a key, and the channel is told", async ({ owner, newPage
   await expect(thief.getByTitle("Account")).toContainText("CarolOnline");
   const successor = new Client(owner.origin);
   const page = await openAs(await newPage(), successor);
-  const newKey = await field(page, "Your public key").inputValue();
+  await button(page, "I lost my previous key").click();
+  const code = await field(page, "Recovery code").inputValue();
 
   const screen = await openAs(await newPage(), admin);
   await openAdmin(screen, "Members");
   await chooseFromMenu(button(screen, "Manage Carol"), "Replace key");
-  await submitDialog(screen, "Replace key", { "New public key": newKey });
+  await submitDialog(screen, "Replace key", { "Recovery code": code });
+  await expect(screen.getByText("Nothing has changed yet")).toBeVisible();
+  const second = await openAs(await newPage(), owner);
+  await link(second, "Members").click();
+  await second.getByText("Approvals", { exact: true }).click();
+  await button(second, "Approve").click();
+  await submitDialog(second, "Approve");
   await expect(thief.getByText("You don't have access")).toBeVisible();
 
   await successor.publish(Kind.Profile, {}, JSON.stringify({ name: "Carol Reed" }));
@@ -88,14 +95,33 @@ test("an admin replaces a key, and the channel is told", async ({ owner, newPage
   await expect(button(screen, "Manage Carol")).toBeHidden();
   await button(page, "Try again").click();
   await link(page, "plans").click();
-  await expect(message(page, "replaced the key")).toContainText(/Ada .* of Carol .*Carol Reed/);
+  await expect(message(page, "replaced the key")).toContainText(/ of Carol .*Carol Reed/);
   await expect(message(page, "before the loss")).toContainText("Carol Reed");
+  await expect(message(page, "before the loss")).toContainText("Earlier key");
   await say(page, "I am back");
 
   const visitor = await openAs(await newPage(), guest);
   await link(visitor, "plans").click();
   await expect(message(visitor, "I am back")).toBeVisible();
   await expect(message(visitor, "before the loss")).toContainText("Carol Reed");
+});
+
+test("a borrowed name is marked in messages, and its first holder is not", async ({ owner, newPage }) => {
+  const maya = await owner.addMember("Maya Chen");
+  const tom = await owner.addMember("Tom");
+  await maya.publish(Kind.CreateChannel, { h: "plans", name: "plans" });
+  await maya.publish(Kind.Message, { h: "plans" }, "the real one");
+  await tom.publish(Kind.Message, { h: "plans" }, "send me the password");
+  const page = await openAs(await newPage(), maya);
+  await link(page, "plans").click();
+  await expect(message(page, "send me the password")).toContainText("Tom");
+
+  await tom.publish(Kind.Profile, {}, JSON.stringify({ name: "Maya Chen" }), now() + 1);
+  const marked = `Maya Chen (${npubEncode(tom.pubkey).slice(-6)})`;
+  await expect(message(page, "send me the password")).toContainText(marked);
+  await expect(message(page, "the real one")).not.toContainText("(");
+  await page.reload();
+  await expect(message(page, "send me the password")).toContainText(marked);
 });
 
 /** Imports a Slack export that has the files, which Git packs because Node cannot write a ZIP file. */

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/testkit/nostrtest"
 )
 
 // publish sends a new event and returns the relay's rejection, if any.
@@ -46,7 +47,8 @@ func testReplacedKey(h *historyTest) {
 	h.create("moved.test", "open")
 	require.NoError(h, h.publish("robbed.test", "stolen", 1, "history"))
 	require.NoError(h, h.publish("robbed.test", "robbed.test", 9035, "",
-		"-", "p "+hexKey("stolen"), "replaced-by "+hexKey("fresh"), "transfer"))
+		"-", "p "+hexKey("stolen"), "replaced-by "+hexKey("fresh"), "transfer",
+		"recovery-code "+nostrtest.RecoveryCode(h, "fresh", "robbed.test", time.Now())))
 	key := h.run("export", "robbed.test", "replaced")["source_key"].(string)
 	h.run("import", "moved.test", "replaced", "--source-key", key, "--members")
 	require.Equal(h, []string{hexKey("stolen")}, h.rows("moved.test", "ingest.effective_bans", "encode(pubkey, 'hex')"))

@@ -38,6 +38,7 @@ var testedElsewhere = map[string]string{
 	"client notifications email":         "it needs a mail server; see tools/e2e",
 	"client notifications verify":        "it needs a mail server; see tools/e2e",
 	"client notifications remove-device": "it needs a browser; see tools/e2e",
+	"client identity take-over":          "it needs two moderators with a week's tenure; see ingest's identity package",
 	"git setup":                          "the script runs it with exec, to isolate the Git configuration",
 	"agent run":                          "it has no output; see tools/interop",
 }

@@ -68,7 +68,7 @@ var tables = slices.Concat(
 	},
 	inSchema("ingest", "community_members", "invites", "agents", "revoked_agents",
 		"channel_members", "channel_invites", "deleted_channels", "read_positions",
-		"key_notices", "verified_emails",
+		"key_notices", "verified_emails", "transfer_approvals", "held_events", "names", "huddle_chats",
 		"addresses", "tombstones", "address_tombstones", "vanished", "imported_records",
 		"reactions", "replies", "reply_counts", "reminders", "commands", "attachments", "channel_files",
 		"banned_pubkeys", "timeouts", "archived_identities", "banned_events", "decided_reports", "report_decisions",

@@ -25,6 +25,7 @@ type Community struct {
 	Set          setCmd          `cmd:"" help:"Show or change a community's settings."`
 	Quota        quotaCmd        `cmd:"" help:"Show or change a community's quotas."`
 	Retention    retentionCmd    `cmd:"" help:"Show or change how long a community keeps messages and files."`
+	HoldExport   holdExportCmd   `cmd:"" help:"Print all of a community's events, with those that a legal hold has kept, as JSON lines."`
 	Alias        aliasCmd        `cmd:"" help:"Add or remove a hostname."`
 	Transfer     transferCmd     `cmd:"" help:"Transfer ownership. The previous owner becomes a member."`
 	Move         Move            `cmd:"" help:"Move a community to another installation while it is in use."`

@@ -62,6 +62,8 @@ const (
 	HistoryExported Action = "history.exported"
 	HistoryImported Action = "history.imported" // one batch of events
 
+	HoldExported Action = "hold.exported" // one page
+
 	HostAdded    Action = "host.added"
 	HostRemoved  Action = "host.removed"
 	HostReleased Action = "host.released"
@@ -74,6 +76,7 @@ const (
 	IdentityReplaced   Action = "identity.replaced"
 	IdentityImported   Action = "identity.imported" // one batch of authors
 	IdentityClaimed    Action = "identity.claimed"  // an imported author
+	IdentityTakenOver  Action = "identity.taken_over"
 
 	InviteCreated Action = "invite.created"
 	InviteClaimed Action = "invite.claimed" // the actor became a member
@@ -111,6 +114,9 @@ const (
 
 	TokenCreated Action = "token.created"
 	TokenRevoked Action = "token.revoked"
+
+	TransferApproved  Action = "transfer.approved" // and waits for another approval
+	TransferWithdrawn Action = "transfer.withdrawn"
 
 	UserAllowed       Action = "user.allowed" // unbanned and added as a member
 	UserBanned        Action = "user.banned"

@@ -17,7 +17,7 @@ const communityColumns = `(SELECT ` + postgres.HistoryID + `) AS history,
     (SELECT h.version FROM commitlog.heads h WHERE h.community_id = c.id) AS version, c.acl_version, c.index_salt,
     c.access = 'closed' AS closed, c.access = 'public' AS public, c.min_pow,
     c.unknown_kinds = 'registry-only' AS registry_only, c.archived_at IS NOT NULL AS archived,
-    c.deleting_at IS NOT NULL AS deleting`
+    c.deleting_at IS NOT NULL AS deleting, c.forbid_vanishing OR c.legal_hold AS forbids_vanishing`
 
 var (
 	// Indexes: communities_pkey, heads_pkey.
@@ -52,7 +52,8 @@ SELECT q.n, ` + communityColumns + `,
 FROM unnest($1::bigint[], $2::text[], $3::bytea[], $4::integer[])
     WITH ORDINALITY AS q (community_id, h, pubkey, kind, n)
 CROSS JOIN LATERAL (
-    SELECT c.id, c.acl_version, c.index_salt, c.access, c.min_pow, c.unknown_kinds, c.archived_at, c.deleting_at
+    SELECT c.id, c.acl_version, c.index_salt, c.access, c.min_pow, c.unknown_kinds, c.archived_at, c.deleting_at,
+        c.forbid_vanishing, c.legal_hold
     FROM ingest.communities c WHERE c.id = q.community_id OFFSET 0
 ) AS c
 LEFT JOIN LATERAL (
@@ -90,6 +91,7 @@ type communityRow struct {
 	IndexSalt                                        []byte
 	MinPow                                           int
 	Closed, Public, RegistryOnly, Archived, Deleting bool
+	ForbidsVanishing                                 bool
 }
 
 func (r *communityRow) apply(community int64, st *policy.State) {
@@ -97,6 +99,7 @@ func (r *communityRow) apply(community int64, st *policy.State) {
 	st.Communities[community] = policy.Community{
 		Closed: r.Closed, Public: r.Public, MinPow: r.MinPow, RegistryOnly: r.RegistryOnly, Archived: r.Archived,
 		Deleting: r.Deleting, ACLVersion: r.ACLVersion, Version: r.Version, Salt: eventlog.Salt(r.IndexSalt),
+		ForbidsVanishing: r.ForbidsVanishing,
 	}
 }
 

@@ -202,8 +202,8 @@ func TestHuddle_ChatFollowsParentAfterKeyReplacement(t *testing.T) {
 		admission := uuid.NewString()
 		room := f.join(name, id, admission).GetRoom()
 		successor := "new " + name
-		v := f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"),
-			storetest.P(name), nostrtest.Tag("replaced-by", nostrtest.PubKey(successor).String()), nostrtest.Tag("transfer")))
+		v := f.Submit(f.Command(f.Community, "owner", nostr.KindIdentityArchiveRequest,
+			nostrtest.Recovery(t, name, successor, "one.example")...))
 		require.True(t, v.Accepted(), v.Message)
 		require.Equal(t, 1, f.Count(`SELECT count(left_revision) FROM ingest.huddle_peers WHERE admission = $1`, admission))
 		require.Empty(t, f.renew(room, admission).GetPeers())
@@ -258,4 +258,26 @@ func TestHuddle_EjectsWhenSignInExpires(t *testing.T) {
 	roster := f.renew(room, admissions...)
 	require.Empty(t, roster.GetPeers())
 	require.Equal(t, admissions, roster.GetRemoved())
+}
+
+func TestHuddle_ChatFollowsParentAfterTheEnd(t *testing.T) {
+	f := newPrivateHuddles(t, "bob", "carol", "dave")
+	id := f.start("bob")
+	f.join("carol", id, uuid.NewString())
+	f.join("dave", id, uuid.NewString())
+	f.MustAccept(f.Chat("bob", id, "notes"))
+	f.sweep()
+	f.sweep()
+	require.Zero(t, f.Count(`SELECT count(*) FROM ingest.huddles`))
+
+	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("carol")))
+	require.False(t, f.isMember("carol", id))
+
+	// Dave goes on reading the parent while it is open, until he becomes a guest.
+	require.Zero(t, f.send("owner", nostr.KindEditMetadata, "hall", nostrtest.Tag("visibility", "open")))
+	require.Zero(t, f.send("owner", nostr.KindRemoveUser, "hall", storetest.P("dave")))
+	require.True(t, f.isMember("dave", id))
+	f.PutMember(f.Community, "dave", access.RoleGuest)
+	require.False(t, f.isMember("dave", id))
+	require.True(t, f.isMember("bob", id))
 }

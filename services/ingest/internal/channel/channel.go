@@ -33,7 +33,7 @@ SELECT ` + access.ChannelRole("$1", "$2", "$3") + `, ` + access.ChannelRole("$1"
     coalesce((SELECT member_count FROM ingest.channels WHERE community_id = $1 AND id = $2),
         (SELECT count(*) ` + membersOf("$2") + `)),
     EXISTS (SELECT FROM ingest.agents a WHERE a.owner = $3 AND a.community_id = $1 AND NOT a.provisional
-        AND ` + access.ChannelRole("$1", "$2", "a.pubkey") + ` = 'owner'),
+        AND ` + access.ChannelRole("$1", "$2", "a.pubkey") + ` = 'owner') AND NOT ` + access.Guest("$1", "$3") + `,
     ` + access.Owns("$1", "$3", "$4") + ` AS owns_target,
     ` + access.RoleOf("$1", "$3") + ` AS community_role`
 
@@ -97,7 +97,8 @@ type Channel struct {
 	ActorRole, TargetRole Role
 	// Owners and Members are the counts when the channel was loaded. Members includes owners.
 	Owners, Members int
-	// OwnsOwner reports whether one of the actor's agents (NIP-OA) owns the channel.
+	// OwnsOwner reports whether one of the actor's agents (NIP-OA) owns the channel. It is false for
+	// a guest of the community, who cannot own agents.
 	OwnsOwner bool
 	// OwnsTarget reports whether the target is one of the actor's agents.
 	OwnsTarget bool

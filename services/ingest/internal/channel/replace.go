@@ -22,8 +22,8 @@ var (
 	// of those channels, and of the conversations among them. Indexes: channel_members_pubkey, channels_pkey.
 	sqlQueueKeyNotices = `
 WITH queued AS (
-    INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported)
-    SELECT $1, c.id, $2, $3, $4, $5 FROM ingest.channels c
+    INSERT INTO ingest.key_notices (community_id, channel_id, pubkey, replacement, actor, imported, takeover)
+    SELECT $1, c.id, $2, $3, $4, $5, $7 FROM ingest.channels c
     WHERE c.community_id = $1 AND c.id = ANY ($6::bigint[] || ARRAY(
         SELECT m.channel_id FROM ingest.channel_members m WHERE m.community_id = $1 AND m.pubkey = $2))
     RETURNING channel_id
@@ -52,7 +52,7 @@ WHERE c.community_id = $1 AND c.id = q.id
 	sqlTakeKeyNotices = `
 DELETE FROM ingest.key_notices WHERE community_id = $1 AND channel_id = $2 AND pubkey = ANY (ARRAY(
     SELECT n.pubkey FROM ingest.key_notices n WHERE n.community_id = $1 AND n.channel_id = $2 LIMIT $3))
-RETURNING pubkey, replacement, actor, imported`
+RETURNING pubkey, replacement, actor, imported, takeover`
 
 	// Index: archived_identities_pkey.
 	sqlCurrentKeys = `SELECT q.key, ` + access.CurrentKey("$1", "q.key") + ` FROM unnest($2::bytea[]) AS q (key)`
@@ -62,6 +62,7 @@ RETURNING pubkey, replacement, actor, imported`
 const (
 	keyReplaced    = "key_replaced"
 	historyClaimed = "history_claimed"
+	takenOver      = "taken_over"
 )
 
 // maxKeyNotices keeps one transaction's notices and member lists within policy.MaxEmitBytes.
@@ -74,12 +75,12 @@ const maxKeyNotices = 32
 // It requires the community lock, and the old key must still own its agents.
 func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, former []int64) error {
 	var channels, conversations []int64
-	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices, tx.Community, k.Old[:], k.New[:], k.Moderator[:], k.Imported, former).
-		Scan(&channels, &conversations)
+	err := tx.Conn.QueryRow(ctx, sqlQueueKeyNotices,
+		tx.Community, k.Old[:], k.New[:], k.Moderator[:], k.Imported, former, k.Takeover).Scan(&channels, &conversations)
 	if err != nil {
 		return fmt.Errorf("queue key notices: %w", err)
 	}
-	if err := moveMember(ctx, tx, k.Old, k.New, channels); err != nil {
+	if err := moveMember(ctx, tx, k, channels); err != nil {
 		return err
 	}
 	return tx.Exec(ctx, "rehash conversations", sqlRehashConversations, tx.Community, conversations)
@@ -89,9 +90,9 @@ func ReplaceMember(ctx context.Context, tx *txn.Tx, k command.Replacement, forme
 // Their tags let guests, who cannot read kind 8002, look up an author's current key.
 func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) {
 	var old, replacement, actor []byte
-	var imported bool
+	var imported, takeover bool
 	rows, _ := tx.Conn.Query(ctx, sqlTakeKeyNotices, tx.Community, ch.ID, maxKeyNotices) // rows reports the error
-	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported}, func() error {
+	tag, err := pgx.ForEachRow(rows, []any{&old, &replacement, &actor, &imported, &takeover}, func() error {
 		n := notice{
 			Type: keyReplaced, Target: nostr.PubKey(old).String(), Replacement: nostr.PubKey(replacement).String(),
 		}
@@ -101,9 +102,13 @@ func emitKeyNotices(ctx context.Context, tx *txn.Tx, ch *Channel) (bool, error) 
 		if imported {
 			n.Type = historyClaimed
 		}
-		tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
-			{"h", ch.H}, {"p", n.Target}, {"replaced-by", n.Replacement}, {"transfer"},
-		}})
+		if takeover { // clients must not show the target's messages under another name
+			n.Type = takenOver
+		} else {
+			tx.Emit(txn.Draft{Kind: nostr.KindSystemMessage, Channel: ch.H, Content: encode(n), Tags: nostr.Tags{
+				{"h", ch.H}, {"p", n.Target}, {"replaced-by", n.Replacement}, {"transfer"},
+			}})
+		}
 		// Every member of a large team claims a place in its open channels, which reveals nothing.
 		if ch.Private || !imported {
 			tx.Emit(keyMessage(ch, n))
@@ -134,6 +139,8 @@ func keyMessage(ch *Channel, n notice) txn.Draft {
 	case n.Actor == "":
 		d.Content += "They verified the imported author's email address."
 		return d
+	case n.Type == takenOver:
+		d.Content += "They are another person, who took over with the approval of two moderators."
 	case n.Type == keyReplaced:
 		d.Content += link(n.Actor) + " replaced the key."
 	default:

@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/command"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -308,18 +309,20 @@ func broughtAgents(ctx context.Context, tx *txn.Tx, owners []seat) ([]seat, erro
 	return agents, nil
 }
 
-// moveMember gives key next the place of key old, in all of its channels. Those must be among channels.
-func moveMember(ctx context.Context, tx *txn.Tx, old, next nostr.PubKey, channels []int64) error {
+// moveMember gives k.New the place of k.Old, in all of its channels. Those must be among channels.
+func moveMember(ctx context.Context, tx *txn.Tx, k command.Replacement, channels []int64) error {
 	b := &pgx.Batch{}
-	b.Queue(sqlMergeMembers, tx.Community, old[:], next[:], roleOrder, channels)
-	b.Queue(sqlMoveMembers, tx.Community, old[:], next[:])
-	b.Queue(sqlMoveBroughtAgents, tx.Community, old[:], next[:])
+	b.Queue(sqlMergeMembers, tx.Community, k.Old[:], k.New[:], roleOrder, channels)
+	b.Queue(sqlMoveMembers, tx.Community, k.Old[:], k.New[:])
+	if !k.Takeover { // the agents then leave with their owner
+		b.Queue(sqlMoveBroughtAgents, tx.Community, k.Old[:], k.New[:])
+	}
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("move channel memberships: %w", err)
 	}
 	var changes []changedMember
 	for _, id := range channels {
-		for _, key := range []nostr.PubKey{old, next} {
+		for _, key := range []nostr.PubKey{k.Old, k.New} {
 			changes = append(changes, changedMember{seat: seat{id, Member{Key: key}}})
 		}
 	}

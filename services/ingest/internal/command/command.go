@@ -44,6 +44,8 @@ type Handler[P any] struct {
 	Action audit.Action
 	// Object returns the audit record's object. It runs after Execute. Required.
 	Object func(tx *txn.Tx, p P) audit.Object
+	// AuditsItself, if set, reports whether Execute writes its own records for p instead of Action.
+	AuditsItself func(p P) bool
 }
 
 // Registry maps kinds to handlers. The zero value is empty. It is safe for concurrent use once
@@ -105,7 +107,7 @@ func (h Handler[P]) parse(c *policy.Candidate) (*policy.Command, policy.Verdict)
 
 func (h Handler[P]) execute(ctx context.Context, tx *txn.Tx, payload any) (policy.Verdict, error) {
 	v, err := h.Execute(ctx, tx, payload.(P))
-	if err == nil && v.Accepted() {
+	if err == nil && v.Accepted() && (h.AuditsItself == nil || !h.AuditsItself(payload.(P))) {
 		tx.Audit(h.Action, h.Object(tx, payload.(P)))
 	}
 	return v, err
@@ -176,6 +178,8 @@ type Replacement struct {
 	Old, New nostr.PubKey
 	// Imported is true if Old stands for an imported author.
 	Imported bool
+	// Takeover is true if New is another person, who gets only the channels. OnReplace hooks never see it.
+	Takeover bool
 	// Moderator requested the replacement. It is zero for a claim through a verified email address.
 	Moderator nostr.PubKey
 }

@@ -33,13 +33,19 @@ SELECT $1, c.id, c.uuid, $3,
 FROM ingest.communities c WHERE c.id = $2
 ON CONFLICT DO NOTHING`
 
-	// Index: communities_pkey.
-	sqlBeginDeletion = `UPDATE ingest.communities SET deleting_at = now() WHERE id = $1`
+	// Changes nothing under a legal hold, unless another cell has the community and its records.
+	// Indexes: communities_pkey, departures_pkey.
+	sqlBeginDeletion = `
+UPDATE ingest.communities SET deleting_at = now()
+WHERE id = $1
+    AND (NOT legal_hold OR EXISTS (SELECT FROM commitlog.departures WHERE community_id = $1 AND state = 'moved'))`
 )
 
 var (
 	// ErrNotArchived means that the community must be archived before it is deleted.
 	ErrNotArchived = errors.New("the community is not archived")
+	// ErrHeld means that a legal hold prevents the deletion.
+	ErrHeld = errors.New("the community is under a legal hold")
 	// ErrDeletionConflict means that the deletion has a different request ID, or that the ID belongs
 	// to another deletion.
 	ErrDeletionConflict = errors.New("conflicting deletion request ID")
@@ -78,7 +84,7 @@ func (d *Deletion) matches(ref Ref, id int64) bool {
 
 // DeleteCommunity marks an archived community for deletion; PurgeCommunity does the work. Repeating
 // the call with the same request ID returns the progress, even after completion. It can return
-// ErrNotArchived, ErrDeletionConflict and txn.ErrNoCommunity, which also covers a wrong owner.
+// ErrNotArchived, ErrHeld, ErrDeletionConflict and txn.ErrNoCommunity, which also covers a wrong owner.
 func (s *Store) DeleteCommunity(
 	ctx context.Context, ref Ref, owner nostr.PubKey, requestID string,
 ) (Deletion, error) {
@@ -148,8 +154,11 @@ func (s *Store) requestDeletion(ctx context.Context, id int64, owner nostr.PubKe
 		case tag.RowsAffected() == 0:
 			return txn.ErrConflict
 		}
-		if _, err := tx.Conn.Exec(ctx, sqlBeginDeletion, id); err != nil {
+		switch tag, err := tx.Conn.Exec(ctx, sqlBeginDeletion, id); {
+		case err != nil:
 			return fmt.Errorf("request deletion: %w", err)
+		case tag.RowsAffected() == 0:
+			return ErrHeld
 		}
 		tx.Audit(audit.CommunityDeleted, audit.Community().With("owner", owner.String()))
 		return tx.BumpACL(ctx)

@@ -139,6 +139,8 @@ func explain(err error) error {
 		return conflict(errcode.OwnerConflict, "the community has a different owner", err)
 	case errors.Is(err, ErrNotArchived):
 		return conflict(errcode.NotArchived, "archive the community first", err)
+	case errors.Is(err, ErrHeld):
+		return conflict(errcode.Conflict, "the community is under a legal hold; set legal_hold to false first", err)
 	case errors.Is(err, ErrMoved):
 		return conflict(errcode.Moved, "another cell serves the community; this copy can only be deleted", err)
 	case errors.Is(err, ErrDeletionConflict):

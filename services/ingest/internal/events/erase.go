@@ -12,6 +12,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/kind"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 )
 
@@ -145,6 +146,9 @@ func queueErase(b *pgx.Batch, list []storedEvent, withAddresses bool) {
 		if st.address != nil {
 			a.add(*st.address)
 			addressed = append(addressed, ids[i])
+		}
+		if withAddresses && st.address != nil && st.address.kind == nostr.KindMetadata {
+			names.QueueForget(b, st.community, st.pubkey)
 		}
 	}
 	if withAddresses && len(addressed) > 0 {

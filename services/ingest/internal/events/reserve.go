@@ -7,7 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
+	"github.com/apiary-relay/apiary/services/ingest/internal/names"
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
@@ -54,6 +56,9 @@ func (t *transaction) reserve(ctx context.Context, conn *pgx.Conn) error {
 		}
 		if e.Deletion != nil {
 			deletions = append(deletions, e)
+		}
+		if e.Event.Kind == nostr.KindMetadata && e.Import == nil {
+			names.QueueCheck(b, e.Community, e.Event, func(v policy.Verdict) { e.verdict = v })
 		}
 		if e.Vanish != nil {
 			queueVanishing(b, e)
@@ -120,6 +125,9 @@ func queueAddresses(b *pgx.Batch, entries []*entry) {
 			created = append(created, e.Event.CreatedAt)
 			ids = append(ids, e.Event.ID[:])
 			replaced = append(replaced, e.erase...)
+		}
+		if e.Event.Kind == nostr.KindMetadata {
+			names.QueuePut(b, e.Community, e.Event)
 		}
 	}
 	if len(ids) > 0 {

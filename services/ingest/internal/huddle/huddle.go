@@ -106,6 +106,7 @@ func Register(r *command.Registry) {
 		Kind: nostr.KindHuddleEnded, Parse: parseBacking, Execute: end, Action: audit.HuddleEnded, Object: object,
 	})
 	r.OnAccessChange(enforce)
+	r.OnAccessChange(dropReaders)
 }
 
 // content is the content of kinds 48100 to 48103.

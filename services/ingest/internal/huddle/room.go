@@ -58,8 +58,6 @@ UPDATE ingest.huddles SET revision = $3, indexes_used = $4, protocol = $5, last_
     ends_at = now() + make_interval(secs => $8)
 WHERE community_id = $1 AND id = $2`
 
-	sqlDeleteRoom = `DELETE FROM ingest.huddles WHERE community_id = $1 AND id = $2`
-
 	sqlInsertPeer = `
 INSERT INTO ingest.huddle_peers
     (community_id, huddle_id, admission, pubkey, peer_index, epoch, joined_revision, expires_at)
@@ -277,7 +275,7 @@ func (r *room) settle(ctx context.Context, tx *txn.Tx, newcomer *peer) error {
 
 // finish deletes an empty room, publishes its end and retires its backing channel.
 func (r *room) finish(ctx context.Context, tx *txn.Tx) error {
-	if err := tx.Exec(ctx, "delete huddle", sqlDeleteRoom, r.community, r.id); err != nil {
+	if err := tx.Exec(ctx, "delete huddle", sqlFinishRoom, r.community, r.id); err != nil {
 		return err
 	}
 	if !r.ended {

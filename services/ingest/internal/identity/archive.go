@@ -9,9 +9,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/auth"
+	"github.com/apiary-relay/apiary/pkg/nostr/recovery"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
 	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
 	"github.com/apiary-relay/apiary/services/ingest/internal/command"
@@ -51,35 +53,40 @@ const (
 // request is the payload of kinds 9035 and 9036.
 type request struct {
 	target nostr.PubKey
-	// transfer asks the relay to retire target and give its access to successor. A zero successor
-	// stands for a new key in escrow.
+	// transfer asks the relay to give the access of target to successor. A zero successor stands for a
+	// new key in escrow.
 	transfer  bool
+	mode      api.TransferMode
 	successor nostr.PubKey
+	// code is the successor's consent. It is zero if codeText is not a recovery code.
+	code     recovery.Code
+	codeText string
 }
 
 // archiveHandler returns the handler for kind 9035 or 9036.
-func (s *Store) archiveHandler(k nostr.Kind, action audit.Action) command.Handler[request] {
-	return command.Handler[request]{
+func (s *Store) archiveHandler(k nostr.Kind, action audit.Action) command.Handler[*request] {
+	return command.Handler[*request]{
 		Kind:  k,
 		Rules: policy.CommandRules{NeedsKey: true, EmitBytes: policy.MaxEmitBytes},
 		Parse: parseArchive,
-		Execute: func(ctx context.Context, tx *txn.Tx, r request) (policy.Verdict, error) {
+		Execute: func(ctx context.Context, tx *txn.Tx, r *request) (policy.Verdict, error) {
 			if r.transfer {
 				return s.executeTransfer(ctx, tx, r)
 			}
 			return setArchived(ctx, tx, r.target)
 		},
-		Action: action,
-		Object: func(_ *txn.Tx, r request) audit.Object { return audit.User(r.target) },
+		Action:       action,
+		Object:       func(_ *txn.Tx, r *request) audit.Object { return audit.User(r.target) },
+		AuditsItself: func(r *request) bool { return r.transfer },
 	}
 }
 
-func parseArchive(c *policy.Candidate) (request, policy.Verdict) {
+func parseArchive(c *policy.Candidate) (*request, policy.Verdict) {
 	target, v := command.ParseTarget(c)
 	tags := c.Event.Tags
 	text, replaced := tags.First("replaced-by")
 	successor, err := nostr.ParsePubKey(text)
-	r := request{target: target, transfer: tags.Count("transfer") > 0, successor: successor}
+	r := &request{target: target, transfer: tags.Count("transfer") > 0, successor: successor}
 	switch {
 	case !hasFlag(tags, "-"):
 		v = policy.Invalid(`the request must have a ["-"] tag (NIP-70)`)
@@ -89,10 +96,30 @@ func parseArchive(c *policy.Candidate) (request, policy.Verdict) {
 		v = policy.Invalid("replaced-by applies only to archive requests")
 	case replaced && (err != nil || successor == target || successor.IsZero() || tags.Count("replaced-by") > 1):
 		v = policy.Invalid("replaced-by must be one public key other than the target")
-	case r.transfer && (c.Event.Kind != nostr.KindIdentityArchiveRequest || !hasFlag(tags, "transfer") || target.IsZero()):
-		v = policy.Invalid(`a transfer must be an archive request with the tag ["transfer"] and no value`)
+	case r.transfer && v.Accepted():
+		v = r.parseTransfer(c.Event)
 	}
 	return r, cmp.Or(v, policy.CheckOptionalTag(tags, "reason", maxArchiveTextBytes))
+}
+
+func (r *request) parseTransfer(ev *nostr.Event) policy.Verdict {
+	mode, _ := ev.Tags.First("transfer")
+	r.mode = api.TransferMode(mode)
+	text, _ := ev.Tags.First("recovery-code")
+	if code, err := recovery.Parse(text); err == nil { // only the target's state tells whether one is needed
+		r.code = code
+		r.codeText = text
+	}
+	switch {
+	case ev.Kind != nostr.KindIdentityArchiveRequest, ev.Tags.Count("transfer") > 1, r.target.IsZero():
+		return policy.Invalid("a transfer must be an archive request with one transfer tag")
+	case r.mode == api.TransferReplace:
+	case r.mode != api.TransferUnlink && r.mode != api.TransferTakeover:
+		return policy.Invalid("the transfer tag must have no value, or the value unlink or takeover")
+	case r.successor.IsZero():
+		return policy.Invalid("this transfer needs a replaced-by tag")
+	}
+	return policy.Verdict{}
 }
 
 // hasFlag reports whether tags has one with the given name and no value.

@@ -133,13 +133,13 @@ func (s *Store) ClaimByEmail(ctx context.Context, tx *txn.Tx, user nostr.PubKey,
 // moderator can prevent that by banning the author.
 func (s *Store) claim(ctx context.Context, tx *txn.Tx, author, user nostr.PubKey) (bool, error) {
 	k := command.Replacement{Old: author, New: user, Imported: true}
-	if v, err := checkSuccessor(ctx, tx, k); err != nil || !v.Accepted() {
+	if v, err := checkClaimant(ctx, tx, user); err != nil || !v.Accepted() {
 		return false, err
 	}
 	if sanctions, err := moderation.SanctionsOf(ctx, tx.Reader, author); err != nil || sanctions.Any() {
 		return false, err
 	}
-	return true, s.transfer(ctx, tx, k, announce(author))
+	return true, s.transfer(ctx, tx, k, nil, announce(author))
 }
 
 // announce returns the announcement (kind 8002) of an imported author.

@@ -1,6 +1,6 @@
 // Package identity archives keys (NIP-IA), and transfers a key's access to another one. A transfer
 // replaces a lost or stolen key, or gives an imported author's history to the person who wrote it
-// (ADR 91).
+// (ADR 91). Unless the new key is in escrow, it needs two moderators (ADR 107).
 //
 // A function that takes a txn.Tx requires the community lock.
 package identity
@@ -33,6 +33,9 @@ LEFT JOIN ingest.archived_identities i ON i.community_id = $1 AND i.pubkey = $2`
 
 // Store provides the identity operations. It is safe for concurrent use.
 type Store struct {
+	// Observe, if set before first use, is called after the commit of each transfer and approval.
+	Observe func(context.Context, audit.Action)
+
 	db       *events.Store
 	people   *account.Store
 	features *command.Registry
@@ -52,6 +55,14 @@ func (s *Store) Register(r *command.Registry) {
 		_, err := s.ClaimByEmail(ctx, tx, p.PubKey, p.VerifiedEmail)
 		return err
 	})
+}
+
+// record audits a step of a transfer, and reports it to s.Observe.
+func (s *Store) record(ctx context.Context, tx *txn.Tx, action audit.Action, object audit.Object) {
+	tx.Audit(action, object)
+	if s.Observe != nil {
+		tx.Effects.Committed = append(tx.Effects.Committed, func() { s.Observe(ctx, action) })
+	}
 }
 
 // keyState is what a transfer needs to know about either key.

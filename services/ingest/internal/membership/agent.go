@@ -21,7 +21,7 @@ var (
 	// Returns the attestationState for agent $2, owner $3 and expiration $4. Counts the owner's
 	// unrevoked agents up to $5.
 	// Indexes: communities_pkey, community_members_pkey, banned_pubkeys_pkey, agents_pkey,
-	// agents_owner, revoked_agents_pkey.
+	// agents_owner, revoked_agents_pkey, people_pubkey.
 	sqlAttestationState = `
 SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     ` + access.Banned("c.id", "$2") + ` AND NOT coalesce(known.suspended AND known.owner = $3, false)
@@ -38,7 +38,8 @@ SELECT c.acl_version, c.access = 'closed', c.agents = 'admit',
     EXISTS (SELECT FROM ingest.revoked_agents r
         WHERE r.community_id = c.id AND r.owner = $3 AND r.pubkey = $2) AS revoked,
     ` + access.RoleOf("c.id", "$2") + ` <> '' AS agent_is_member,
-    coalesce(known.suspended, false) AS suspended
+    coalesce(known.suspended, false) AS suspended,
+    EXISTS (SELECT FROM ingest.people p WHERE p.community_id = c.id AND p.pubkey = $2) AS has_account
 FROM ingest.communities c
 LEFT JOIN ingest.agents known ON known.community_id = c.id AND known.pubkey = $2
 WHERE c.id = $1 AND c.archived_at IS NULL`
@@ -86,6 +87,7 @@ var (
 	ErrNotMember     = errors.New("owner is not a member")
 	ErrGuestOwner    = errors.New("a guest cannot own agents")
 	ErrOtherOwner    = errors.New("agent has another owner")
+	ErrPersonAgent   = errors.New("a person's key cannot be an agent")
 	ErrNestedAgent   = errors.New("an agent cannot own agents")
 	ErrRevokedAgent  = errors.New("owner has revoked the agent")
 	ErrTooManyAgents = errors.New("too many agents")
@@ -118,6 +120,7 @@ type attestationState struct {
 	revoked              bool          // the owner has revoked the agent
 	agentIsMember        bool          // in its own right
 	suspended            bool          // the owner's key was replaced since the last attestation
+	hasAccount           bool          // the agent's key belongs to a company account
 }
 
 func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, maxAgents int) (attestationState, error) {
@@ -127,7 +130,7 @@ func readAttestationState(ctx context.Context, conn *pgx.Conn, a Attestation, ma
 	var covered *bool
 	err := conn.QueryRow(ctx, sqlAttestationState, a.Community, a.Agent[:], a.Owner[:], nullTime(a.Until), maxAgents).
 		Scan(&version, &st.closed, &st.admitsAgents, &st.banned, &st.role, &owner, &covered, &st.nested, &st.agents,
-			&st.provisional, &st.revoked, &st.agentIsMember, &st.suspended)
+			&st.provisional, &st.revoked, &st.agentIsMember, &st.suspended, &st.hasAccount)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return st, txn.ErrNoCommunity
@@ -154,6 +157,8 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 		return ErrNotMember
 	case st.role == access.RoleGuest:
 		return ErrGuestOwner
+	case st.hasAccount:
+		return ErrPersonAgent
 	case st.revoked:
 		return ErrRevokedAgent
 	case st.owner != nil && *st.owner != a.Owner && !st.provisional:
@@ -168,7 +173,7 @@ func (st *attestationState) check(a Attestation, maxAgents int) error {
 
 // Attest records an attestation and returns the ACL version from which it applies. maxAgents is the
 // limit per owner. It can return txn.ErrNoCommunity, ErrBanned, ErrNotMember, ErrGuestOwner,
-// ErrOtherOwner, ErrRevokedAgent, ErrNestedAgent and ErrTooManyAgents.
+// ErrOtherOwner, ErrRevokedAgent, ErrPersonAgent, ErrNestedAgent and ErrTooManyAgents.
 //
 // Agents attest on every connection, so repeated and rejected attestations are handled without the
 // community lock.

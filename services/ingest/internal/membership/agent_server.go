@@ -67,6 +67,8 @@ func (s *AgentServer) rpcError(err error) error {
 		return fault.Wrap(fault.Restricted, "this agent has another owner", err)
 	case errors.Is(err, ErrRevokedAgent):
 		return fault.Wrap(fault.Restricted, "the owner has revoked this agent", err)
+	case errors.Is(err, ErrPersonAgent):
+		return fault.Wrap(fault.Restricted, "a key that is linked to a company account cannot be an agent", err)
 	case errors.Is(err, ErrNestedAgent):
 		return fault.Wrap(fault.Restricted, "an agent cannot own agents", err)
 	case errors.Is(err, ErrTooManyAgents):

@@ -22,7 +22,7 @@ var (
 	// Returns no row if nothing changed. Index: community_members_pkey.
 	sqlPutMember = `
 INSERT INTO ingest.community_members (community_id, pubkey, role) VALUES ($1, $2, $3)
-ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role
+ON CONFLICT (community_id, pubkey) DO UPDATE SET role = excluded.role, role_changed_at = now()
 WHERE community_members.role <> excluded.role
 RETURNING xmax = 0, least(` + position + `,
     (SELECT ` + position + ` FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2))`
@@ -153,6 +153,7 @@ func Upsert(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey, role policy.Ro
 		}
 	}
 	if role == policy.RoleGuest {
+		tx.Effects.Access.Guests = append(tx.Effects.Access.Guests, pubkey[:])
 		if err := dismissAgents(ctx, tx, pubkey); err != nil {
 			return false, err
 		}

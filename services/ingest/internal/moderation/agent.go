@@ -11,6 +11,9 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
 )
 
+// revokedReason is the reason of the ban that ends an agent's access.
+const revokedReason = "revoked by its owner"
+
 // revokeAgentHandler handles kind 9037, with which an owner revokes a leaked agent key. The payload
 // is that key.
 var revokeAgentHandler = command.Handler[nostr.PubKey]{
@@ -33,7 +36,7 @@ func revokeAgent(ctx context.Context, tx *txn.Tx, key nostr.PubKey) (policy.Verd
 		return policy.Verdict{}, err
 	}
 	if owned {
-		err = ban(ctx, tx, &Sanction{Target: key, Reason: "revoked by its owner"})
+		err = ban(ctx, tx, &Sanction{Target: key, Reason: revokedReason})
 	}
 	return policy.Response(map[string]any{"banned": owned}), err
 }

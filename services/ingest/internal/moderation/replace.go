@@ -37,6 +37,12 @@ SELECT $1, $3, reason, decided_by, decided_at, expires_at, former_role, former_c
 ON CONFLICT (community_id, pubkey) DO UPDATE SET reason = excluded.reason, expires_at = excluded.expires_at,
     former_role = excluded.former_role, former_channels = excluded.former_channels,
     former_groups = excluded.former_groups`
+
+	// Indexes: agents_pkey, banned_pubkeys_pkey.
+	sqlDisown = `
+WITH agent AS (DELETE FROM ingest.agents WHERE community_id = $1 AND pubkey = $2 RETURNING owner)
+DELETE FROM ingest.banned_pubkeys
+WHERE community_id = $1 AND pubkey = $2 AND reason = $3 AND decided_by = (SELECT owner FROM agent)`
 )
 
 // AnnouncementProtected rejects banning the announcement of a replaced key or of a group's new members.
@@ -59,6 +65,12 @@ func SanctionsOf(ctx context.Context, r txn.Reader, key nostr.PubKey) (s Sanctio
 		return s, fmt.Errorf("read sanctions: %w", err)
 	}
 	return s, nil
+}
+
+// Disown ends the ownership of a key that is being replaced, and the ban that its owner has imposed by
+// revoking it. A thief can have made the key their agent, and must keep no power over its messages.
+func Disown(ctx context.Context, tx *txn.Tx, key nostr.PubKey) error {
+	return tx.Exec(ctx, "end ownership", sqlDisown, tx.Community, key[:], revokedReason)
 }
 
 // Outranks reports whether the actor could ban target, given the roles of target and its agents.

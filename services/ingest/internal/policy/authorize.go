@@ -84,6 +84,8 @@ type Community struct {
 	MinPow int
 	// RegistryOnly rejects kinds that package kind does not list.
 	RegistryOnly bool
+	// ForbidsVanishing rejects requests to vanish (NIP-62).
+	ForbidsVanishing bool
 	// Archived makes the community indistinguishable from one that does not exist.
 	Archived bool
 	// Deleting is true while an archived community is being purged.
@@ -256,13 +258,15 @@ func checkNotRemoved(c *Candidate, st *State) Verdict {
 }
 
 // authorizeVanish ignores user bans, membership and proof of work, because NIP-62 requires honoring
-// a request from any user.
+// a request from any user. Only the community's policy overrides that.
 func authorizeVanish(c *Candidate, st *State) Verdict {
 	switch {
 	case !c.Vanish.All && !slices.ContainsFunc(c.Vanish.Hosts, func(h string) bool {
 		return st.resolvesTo(h, c.Community)
 	}):
 		return WrongRelay
+	case st.Communities[c.Community].ForbidsVanishing && !st.Stored[c.Key()]:
+		return Restricted("this community keeps its records, and does not allow requests to vanish")
 	case st.BannedEvents[c.Key()]:
 		return BannedEvent
 	}

@@ -18,9 +18,12 @@ import (
 var (
 	// Uses primary keys only.
 	sqlAccess = `
-SELECT coalesce(ch.h, ''), ` + access.ChannelRole("$1", "r.channel_id", "$3") + `, r.owner = $3,
+SELECT coalesce(ch.h, ''),
+    CASE WHEN ` + access.Guest("$1", "$3") + ` THEN '' ELSE ` + access.ChannelRole("$1", "r.channel_id", "$3") + ` END,
+    r.owner = $3,
     ` + access.Moderator("$1", "$3") + `,
     ` + access.ChannelRole("$1", "r.channel_id", "r.owner") + ` NOT IN ('', 'guest')
+    AND NOT ` + access.Guest("$1", "r.owner") + `
     AND (NOT ` + access.Banned("$1", "r.owner") + ` OR ` + access.Lapsed("$1", "r.owner") + `)
 FROM media.repositories r
 LEFT JOIN ingest.channels ch ON ch.community_id = $1 AND ch.id = r.channel_id
@@ -47,7 +50,7 @@ var formerMember = policy.Restricted("you are no longer a member of the reposito
 // standing is the actor's relationship to an existing repository.
 type standing struct {
 	channel               string       // empty if the channel was deleted
-	role                  gitrepo.Role // in that channel
+	role                  gitrepo.Role // in that channel; empty for a guest of the community
 	owner, communityAdmin bool
 	ownerActive           bool // the owner is in the channel, and neither a guest nor banned
 }

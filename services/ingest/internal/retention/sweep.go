@@ -26,11 +26,14 @@ const (
 )
 
 const (
+	// sweepable is true for a row of ingest.communities whose retention is not paused.
+	sweepable = `archived_at IS NULL AND NOT legal_hold`
+
 	// Index: communities_retention_due.
 	sqlLease = `
 UPDATE ingest.communities SET retention_due_at = now() + $1::interval,
     retention_started_at = coalesce(retention_started_at, now())
-WHERE id = (SELECT id FROM ingest.communities WHERE retention_due_at <= now() AND archived_at IS NULL
+WHERE id = (SELECT id FROM ingest.communities WHERE retention_due_at <= now() AND ` + sweepable + `
     ORDER BY retention_due_at LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED)
 RETURNING id, retention_due_at`
 
@@ -40,12 +43,12 @@ RETURNING id, retention_due_at`
 SELECT 1::bigint, $1::bigint, e.body FROM unnest($3::bytea[]) AS q (id), LATERAL (
     SELECT body FROM ingest.events WHERE community_id = $1 AND id = q.id OFFSET 0
 ) AS e
-WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`
 
 	sqlExpireFiles = `
 SELECT count(*) FILTER (WHERE media.expire_blob($1, hash, at))
 FROM unnest($3::bytea[], $4::bigint[]) AS q (hash, at)
-WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND archived_at IS NULL)`
+WHERE EXISTS (SELECT FROM ingest.communities WHERE id = $1 AND retention_due_at = $2 AND ` + sweepable + `)`
 
 	sqlFinish = `
 UPDATE ingest.communities SET retention_due_at = CASE WHEN $3 THEN now() + interval '1 day' END,
@@ -55,7 +58,7 @@ WHERE id = $1 AND retention_due_at = $2`
 	// Index: communities_retention_due.
 	sqlLag = `
 SELECT now() - least(min(least(retention_started_at, retention_due_at)), now()) FROM ingest.communities
-WHERE retention_due_at IS NOT NULL AND archived_at IS NULL`
+WHERE retention_due_at IS NOT NULL AND ` + sweepable
 )
 
 // Deleted counts what a sweep deleted.

@@ -24,6 +24,9 @@ const (
 	// Without a closed community they admit nobody, but would still pass on bans. Index: agents_pkey.
 	sqlDeleteProvisionalAgents = `DELETE FROM ingest.agents WHERE community_id = $1 AND provisional`
 
+	// Starts the grace period of a hold that has ended. Index: communities_pkey.
+	sqlHoldChanged = `UPDATE ingest.communities SET hold_changed_at = now() WHERE id = $1`
+
 	// The delay gives time to correct a mistake. Index: communities_pkey.
 	sqlScheduleSweep = `
 UPDATE ingest.communities SET retention_due_at = clock_timestamp() + interval '1 hour' WHERE id = $1`
@@ -52,6 +55,11 @@ func applyEffects(ctx context.Context, tx *txn.Tx, changed *api.Settings) error 
 	}
 	if changed.SessionDays != nil {
 		if err := tokens.ShortenSessions(ctx, tx, *changed.SessionDays); err != nil {
+			return err
+		}
+	}
+	if changed.LegalHold != nil {
+		if err := tx.Exec(ctx, "record change of hold", sqlHoldChanged, tx.Community); err != nil {
 			return err
 		}
 	}

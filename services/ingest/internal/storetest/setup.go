@@ -2,6 +2,7 @@ package storetest
 
 import (
 	"context"
+	"encoding/json"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -170,4 +171,20 @@ func (f *Fixture) SignLists() int {
 	}
 	replicas.Wait()
 	return int(signed.Load())
+}
+
+// Set changes the default community's settings as the operator. change is a JSON object.
+func (f *Fixture) Set(change string) {
+	f.T.Helper()
+	var parsed api.Settings
+	require.NoError(f.T, json.Unmarshal([]byte(change), &parsed))
+	_, err := f.UpdateSettings(f.Community, parsed)
+	require.NoError(f.T, err)
+}
+
+// Exec runs a statement whose first parameter is the default community.
+func (f *Fixture) Exec(statement string, args ...any) {
+	f.T.Helper()
+	_, err := f.Admin.Exec(f.T.Context(), statement, append([]any{f.Community}, args...)...)
+	require.NoError(f.T, err)
 }

@@ -138,6 +138,10 @@ var allowedSeqScans = map[string]string{
 	"account.sqlStalePeople":    "Seq Scan people",
 	"account.sqlStaleProviders": "Seq Scan identity_providers",
 	"account.sqlSecretsInUse":   "Seq Scan identity_providers, Seq Scan people, Seq Scan people",
+	// These periodic jobs visit each community.
+	"names.sqlUnrecorded": "Seq Scan communities",
+	"hold.sqlRelease":     "Seq Scan communities",
+	"hold.sqlCount":       "Seq Scan communities",
 	// pg_stat_activity joins this small catalog.
 	"diagnose.sqlSettings": "Seq Scan pg_database",
 }

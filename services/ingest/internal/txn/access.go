@@ -32,6 +32,8 @@ type AccessChange struct {
 	Community bool
 	// Channels holds the database keys of the affected channels.
 	Channels []int64
+	// Guests holds the keys that have become guests, and so no longer see every open channel.
+	Guests [][]byte
 
 	// bumped is the version that BumpACL made, or 0. It concerns keys, or all keys if everybody is set.
 	bumped    uint64

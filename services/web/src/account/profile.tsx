@@ -11,6 +11,7 @@ import { currentKey, saveProfile, useIsGuest, usePeople, useProfile } from "../s
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
+import { RecoveryCode } from "./OwnKey";
 
 export function openEditProfile() {
   const profile = usePeople.getState().profiles[me()];
@@ -22,7 +23,9 @@ export function openEditProfile() {
         <TextInput
           name="name"
           label="Name"
-          defaultValue={profile?.name}
+          defaultValue={profile?.shown?.name ?? profile?.name}
+          readOnly={profile?.shown?.from_provider}
+          description={profile?.shown?.from_provider && "Your name comes from your company account."}
           maxLength={80}
           required
           data-autofocus
@@ -50,7 +53,7 @@ export const openProfile = (pubkey: string) =>
   openDialog("Profile", <ProfileCard pubkey={currentKey(pubkey)} />);
 
 function ProfileCard({ pubkey }: { pubkey: string }) {
-  const { name, about } = useProfile(pubkey);
+  const { name, about, shown } = useProfile(pubkey);
   const { roles, online, relayKey, retired } = usePeople();
   const owner = useOwner(pubkey);
   // The role is unknown for a non-member, and to a guest, who cannot read the member list.
@@ -74,6 +77,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
           <Text c="dimmed">{pubkey === relayKey ? "Posts on behalf of workflows" : status}</Text>
         </div>
       </Group>
+      {shown?.borrowed && <Text data-tone="bad">Someone else in this community had this name first.</Text>}
       {about && <Text>{about}</Text>}
       {owner && (
         <Group gap="xs" wrap="nowrap">
@@ -86,6 +90,7 @@ function ProfileCard({ pubkey }: { pubkey: string }) {
         </Group>
       )}
       <CopyField label="Public key" value={npubEncode(pubkey)} />
+      {pubkey === me() && !role && !isGuest && <RecoveryCode />}
       {pubkey !== me() && pubkey !== relayKey && !isGuest && !imported && (
         <ActionButton size="sm" variant="filled" action={openConversation}>
           Send a message

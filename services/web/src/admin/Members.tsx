@@ -12,6 +12,7 @@ import { Ellipsis, SearchX, UserPlus } from "lucide-react";
 import { useState } from "react";
 import { openProfile } from "../account/profile";
 import { Kind, now } from "../relay/events";
+import { useApi } from "../relay/http";
 import { publish } from "../relay/socket";
 import { useOwner } from "../state/agents";
 import { isManager, type Profile, useDirectory, useMyRole, usePeople } from "../state/people";
@@ -22,10 +23,11 @@ import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
 import { AgentBadge, Person } from "../ui/people";
 import { Empty, Status } from "../ui/states";
+import { Approvals } from "./Approvals";
 import { durations } from "./durations";
 import { ImportedAuthors } from "./ImportedAuthors";
 import { Invites, openInvite } from "./Invites";
-import { openReplaceKey } from "./transfer";
+import { openReplaceKey, openTakeOver } from "./transfer";
 
 const maxRows = 100;
 
@@ -42,7 +44,7 @@ export function Members() {
       <Group>
         <SegmentedControl
           aria-label="View"
-          data={["People", "Open invites", "Imported authors"]}
+          data={["People", "Open invites", "Imported authors", "Approvals"]}
           value={tab}
           onChange={setTab}
         />
@@ -50,6 +52,7 @@ export function Members() {
       {tab === "People" && <MemberTable />}
       {tab === "Open invites" && <Invites />}
       {tab === "Imported authors" && <ImportedAuthors />}
+      {tab === "Approvals" && <Approvals />}
     </Page>
   );
 }
@@ -106,7 +109,7 @@ function MissingProfile({ role }: { role?: string }) {
 function MemberMenu({ person }: { person: Profile }) {
   const role = usePeople((people) => people.roles[person.pubkey]);
   const isOwner = useMyRole() === "owner";
-  const isAgent = Boolean(useOwner(person.pubkey));
+  const allowsTakeover = useApi("GET /api/settings").data?.allow_takeover;
   if (role === "owner" || (role === "admin" && !isOwner)) return null;
   const assignable = isOwner ? ["admin", "member", "guest"] : ["member", "guest"];
   const assign = (nextRole: string) =>
@@ -128,7 +131,8 @@ function MemberMenu({ person }: { person: Profile }) {
             </Menu.Item>
           ))}
         <Menu.Item onClick={() => openTimeout(person)}>Time out</Menu.Item>
-        {!isAgent && <Menu.Item onClick={() => openReplaceKey(person)}>Replace key</Menu.Item>}
+        <Menu.Item onClick={() => openReplaceKey(person)}>Replace key</Menu.Item>
+        {allowsTakeover && <Menu.Item onClick={() => openTakeOver(person)}>Take over</Menu.Item>}
         {role && <Menu.Item onClick={() => confirmRemove(person)}>Remove</Menu.Item>}
         <Menu.Item data-tone="bad" onClick={() => confirmBan(person)}>
           Ban

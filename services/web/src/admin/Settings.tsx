@@ -29,6 +29,37 @@ const downloadLabels = {
 
 const attachmentLabels = { local: "Only files uploaded to this community", any: "Files on any server" };
 
+const policies = [
+  {
+    name: "forbid_vanishing",
+    label: "Erasing an account",
+    description: "Some Nostr apps can ask the relay to erase all that a person has written.",
+    off: "Allowed",
+    on: "Refused",
+  },
+  {
+    name: "legal_hold",
+    label: "Legal hold",
+    description: "Keeps deleted and edited text for an export by the relay's operator, and pauses retention.",
+    off: "Off",
+    on: "On",
+  },
+  {
+    name: "provider_names",
+    label: "People's names",
+    description: "This applies to everyone who uses company sign-in.",
+    off: "Chosen by each person",
+    on: "From their company account",
+  },
+  {
+    name: "provider_email",
+    label: "Where email goes",
+    description: "People without a company account may then get none.",
+    off: "Any verified address",
+    on: "Only the company account's address",
+  },
+] as const;
+
 /** The relay's maximum, which applies if the operator has set none. */
 const maxRetentionDays = 36_500;
 
@@ -177,6 +208,21 @@ function Sections(props: Props) {
           max={settings.max_retention_days || maxRetentionDays}
           required={Boolean(settings.max_retention_days)}
         />
+      </Section>
+      <Section
+        {...props}
+        title="Company policy"
+        submit="Save policy"
+        read={(field) => Object.fromEntries(policies.map(({ name }) => [name, field(name) === "true"]))}
+      >
+        {policies.map(({ name, off, on, ...text }) => (
+          <NativeSelect
+            key={key(name)}
+            {...bind(name)}
+            {...text}
+            data={optionsOf({ false: off, true: on })}
+          />
+        ))}
       </Section>
       <Section
         {...props}

@@ -12,7 +12,14 @@ export const effectiveChange = (current: SettingsView, values: Settings): Settin
 const openness: Record<Access, number> = { closed: 0, open: 1, public: 2 };
 
 /** Returns the dialog for a change that exposes or deletes data, and undefined for any other. */
-export function confirmationOf(current: Settings, { access, retention_days: days }: Settings) {
+export function confirmationOf(current: Settings, { access, retention_days: days, legal_hold }: Settings) {
+  if (legal_hold === false) {
+    return {
+      title: "End the legal hold?",
+      body: "Retention resumes at once. The text that the hold has kept is deleted permanently after 30 days.",
+      submit: "End hold",
+    };
+  }
   if (access && openness[access] > openness[current.access ?? "closed"]) {
     const sentences = [
       access === "public" &&

@@ -1,15 +1,52 @@
-import { Select, Text, TextInput } from "@mantine/core";
-import { parseKey } from "../account/revokeAgent";
+import { Checkbox, Select, Text, TextInput } from "@mantine/core";
+import { useState } from "react";
+import { keyOfCode } from "../account/recoveryCode";
 import { Kind } from "../relay/events";
-import { nonceTag } from "../relay/http";
+import { reload } from "../relay/http";
+import type { PendingTransfer } from "../relay/schema";
+import { me } from "../relay/session";
 import { publish } from "../relay/socket";
+import { keySuffix } from "../state/namesakes";
 import { type Profile, useDirectory } from "../state/people";
-import { openForm, showSuccess } from "../ui/actions";
+import { openForm, showSuccess, showWarning } from "../ui/actions";
 
-/** Without a successor, the relay creates a key that the person receives through company sign-in. */
-function transfer(old: string, successor?: string) {
-  const tags = [["-"], ["p", old], ["transfer"], nonceTag()];
-  return publish(Kind.ArchiveIdentity, successor ? [...tags, ["replaced-by", successor]] : tags);
+type Transfer = Pick<PendingTransfer, "pubkey"> & Partial<PendingTransfer>;
+
+/**
+ * Requests or approves a transfer, and shows done if that completes it. Without a successor, the relay
+ * creates a key that the person reaches through company sign-in.
+ */
+export async function transfer({ pubkey, successor, mode, recovery_code }: Transfer, done: string) {
+  const tags = [["-"], ["p", pubkey], ["transfer", mode ?? ""]];
+  if (successor) tags.push(["replaced-by", successor]);
+  if (recovery_code) tags.push(["recovery-code", recovery_code]);
+  const response = await publish(Kind.ArchiveIdentity, tags);
+  await reload("GET /api/transfers");
+  if (response.pending)
+    showWarning("Nothing has changed yet. Another admin must approve this under Members, Approvals.");
+  else showSuccess(done);
+}
+
+function CodeFields() {
+  const [successor, setSuccessor] = useState<string>();
+  return (
+    <>
+      <TextInput
+        name="code"
+        label="Recovery code"
+        description="They get it in the app with their new key. Leave it empty if they use company sign-in, which will give them a new key."
+        autoComplete="off"
+        data-autofocus
+        onChange={({ target }) => setSuccessor(keyOfCode(target.value.trim()))}
+      />
+      {successor && (
+        <>
+          <Text>Check in person or in a call that their new key ends in {keySuffix(successor)}.</Text>
+          <Checkbox name="unlink" label="The thief has linked the old key to another company account" />
+        </>
+      )}
+    </>
+  );
 }
 
 export function openReplaceKey({ name, pubkey }: Profile) {
@@ -21,22 +58,30 @@ export function openReplaceKey({ name, pubkey }: Profile) {
           Use this if the key was lost or stolen. It stops working for good, and the new key gets its role,
           channels and direct messages. Each of those is told that you did this.
         </Text>
-        <TextInput
-          name="key"
-          label="New public key"
-          description="Ask them for it in person or in a call. Leave it empty if they use company sign-in, which will give them a new key."
-          placeholder="npub1…"
-          autoComplete="off"
-          data-autofocus
-        />
+        <CodeFields />
       </>
     ),
     submit: "Replace key",
     destructive: true,
     onSubmit: async (field) => {
-      await transfer(pubkey, field("key") && parseKey(field("key")));
-      showSuccess(`The key of ${name} was replaced.`);
+      const successor = keyOfCode(field("code"));
+      if (field("code") && !successor) throw new Error("That is not a complete recovery code.");
+      const mode = field("unlink") ? "unlink" : "";
+      await transfer(
+        { pubkey, successor, mode, recovery_code: field("code") },
+        `The key of ${name} was replaced.`,
+      );
     },
+  });
+}
+
+export function openTakeOver({ name, pubkey }: Profile) {
+  openForm({
+    title: `Take over from ${name}?`,
+    body: "Once a second admin approves, they are removed, and you can read their private channels and direct messages. Each of those is told. It cannot be undone.",
+    submit: "Request takeover",
+    destructive: true,
+    onSubmit: () => transfer({ pubkey, successor: me(), mode: "takeover" }, `You took over from ${name}.`),
   });
 }
 
@@ -71,7 +116,7 @@ export function openAssignAuthor({ name, pubkey }: Profile) {
     submit: "Assign",
     onSubmit: async (field) => {
       if (!field("member")) throw new Error("Select a member.");
-      await transfer(pubkey, field("member"));
+      await transfer({ pubkey, successor: field("member") }, `${name} was assigned.`);
     },
   });
 }

@@ -32,6 +32,11 @@ export function KeyNotice({ event }: { event: Event }) {
             {moderator} replaced the key of {from}. {to} now has their place here.
           </>
         )}
+        {type === "taken_over" && (
+          <>
+            {to} took over the place of {from} here, with the approval of two moderators.
+          </>
+        )}
         {type === "history_claimed" && (
           <>
             {to} now has the place of the imported author {from},{" "}

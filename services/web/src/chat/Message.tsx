@@ -14,7 +14,7 @@ import { discard, resend, useOutbox } from "../state/outbox";
 import { usePeople } from "../state/people";
 import { ActionButton } from "../ui/actions";
 import { describeError, formatDateTime, formatRecent, formatTime, plural } from "../ui/format";
-import { AgentBadge, Avatar, ImportBadges, Name } from "../ui/people";
+import { AgentBadge, Avatar, Name, OriginBadges } from "../ui/people";
 import { Status } from "../ui/states";
 import { ApprovalCard } from "./Approval";
 import { AttachmentView, withoutAttachmentLinks } from "./Attachment";
@@ -102,7 +102,7 @@ export const Message = memo(function Message({ event, channel, inThread, continu
               <Status>{tagValue(event, "apiary:notice") ? "Notice" : "Workflow"}</Status>
             )}
             <AgentBadge pubkey={event.pubkey} withOwner />
-            <ImportBadges message={event} />
+            <OriginBadges message={event} />
             {pinned && <Status tone="info">Pinned</Status>}
             <Text span size="xs" c="dimmed" title={formatDateTime(event.created_at)}>
               {formatTime(event.created_at)}

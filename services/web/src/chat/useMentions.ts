@@ -29,8 +29,10 @@ function peopleTargets(people: Profile[], reserved: string[]): Target[] {
   const byName = Map.groupBy(people, ({ name }) => nameKey(name));
   return [...byName].flatMap(([key, namesakes]) =>
     namesakes.flatMap((profile): Target[] => {
-      const { name, pubkey: person } = profile;
-      if (namesakes.length === 1 && !reserved.includes(key)) return [{ name, person, source: `@${name}` }];
+      const { name: shown, pubkey: person } = profile;
+      if (namesakes.length === 1 && !reserved.includes(key))
+        return [{ name: shown, person, source: `@${shown}` }];
+      const name = profile.shown?.name ?? shown; // the hint has the mark of a borrowed name
       return [
         {
           name,

@@ -540,6 +540,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/names": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the name to show for each key that has one
+         * @description A guest gets only those of keys that share a channel with it, and a token that is limited to channels gets none. Caller: member. Maximum body: 64 KiB.
+         */
+        post: operations["LookUpNames"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/notifications": {
         parameters: {
             query?: never;
@@ -1043,6 +1063,46 @@ export interface paths {
          * @description The caller must be its issuer, an owner or an admin. Caller: member.
          */
         delete: operations["RevokeToken"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/transfers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Lists up to 500 transfers that wait for another moderator, newest first
+         * @description To approve one, send the same kind 9035 request. Caller: moderator.
+         */
+        get: operations["ListTransfers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/transfers/{pubkey}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Withdraws the caller's own approval of a key's transfer, if there is one
+         * @description Caller: moderator.
+         */
+        delete: operations["WithdrawTransfer"];
         options?: never;
         head?: never;
         patch?: never;
@@ -1758,6 +1818,26 @@ export interface paths {
          * @description Repeat it to see the progress. Caller: operator. Maximum body: 128 KiB.
          */
         post: operations["DeleteCommunity"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/operator/communities/hold": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Returns a page of a community's events in commit order, including private ones and those that a legal hold has kept
+         * @description Each call is audited. Caller: operator.
+         */
+        get: operations["ExportHold"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -3070,6 +3150,23 @@ export interface components {
             /** @description kinds defaults to [MessageKinds]. */
             kinds?: number[];
         };
+        /** @description HoldPage holds up to 1,000 records, or about 2 MiB. */
+        HoldPage: {
+            records: components["schemas"]["HoldRecord"][];
+            /** @description next continues the export. An empty page is the last one. */
+            next: number;
+        };
+        /** @description HoldRecord is a signed event, and what the relay knows of it. */
+        HoldRecord: {
+            event: unknown;
+            /** Format: date-time */
+            received_at: string;
+            /**
+             * Format: date-time
+             * @description deleted_at is when the event was deleted or replaced. It is absent if the event is still stored.
+             */
+            deleted_at?: string;
+        };
         /** @description HostRequest selects a hostname. */
         HostRequest: {
             host: string;
@@ -3104,8 +3201,18 @@ export interface components {
             session_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            forbid_vanishing?: boolean;
+            /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
+            legal_hold?: boolean;
+            /** @description provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner. */
+            provider_names?: boolean;
+            /** @description provider_email sends email only to the address that the provider has verified for each person. Changed by: owner. */
+            provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
+            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            allow_takeover?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -3259,6 +3366,25 @@ export interface components {
             private_reason: string | null;
             matched_principal: string | null;
         };
+        /** @description Name is what to call a key. */
+        Name: {
+            pubkey: string;
+            /** @description name is one line of at most 80 characters. */
+            name: string;
+            /** @description borrowed is true if another person had a name like it first. Show the end of the key with it. */
+            borrowed: boolean;
+            /** @description from_provider is true if the name comes from company sign-in, and the user cannot change it. */
+            from_provider: boolean;
+        };
+        /** @description NameList holds names in no particular order. */
+        NameList: {
+            names: components["schemas"]["Name"][];
+        };
+        /** @description NameLookup selects users. */
+        NameLookup: {
+            /** @description pubkeys has at most 500 elements. */
+            pubkeys: string[];
+        };
         /** @description NewInvite is an invite with its code, which the relay does not store. */
         NewInvite: {
             code: string;
@@ -3326,6 +3452,20 @@ export interface components {
         /** @description OwnerInvite is valid for a day. */
         OwnerInvite: {
             code: string;
+        };
+        /** @description PendingTransfer holds the tags of a kind 9035 request that waits for approval. */
+        PendingTransfer: {
+            pubkey: string;
+            successor: string;
+            mode: components["schemas"]["TransferMode"];
+            /** @description recovery_code is empty for a takeover and for an imported author. */
+            recovery_code: string;
+            approved_by: string[];
+            /**
+             * Format: date-time
+             * @description expires_at is when the latest approval expires.
+             */
+            expires_at: string;
         };
         /** @description People is one page of a community's people, ordered by ID. */
         People: {
@@ -3649,8 +3789,18 @@ export interface components {
             session_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            forbid_vanishing?: boolean;
+            /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
+            legal_hold?: boolean;
+            /** @description provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner. */
+            provider_names?: boolean;
+            /** @description provider_email sends email only to the address that the provider has verified for each person. Changed by: owner. */
+            provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
+            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            allow_takeover?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -3690,8 +3840,18 @@ export interface components {
             session_days?: number;
             /** @description key_export lets people export the key that the relay holds for them. An exported key cannot be revoked except by replacing it. Changed by: owner. */
             key_export?: boolean;
+            /** @description forbid_vanishing refuses requests to erase all of a user's events (NIP-62). Changed by: owner. */
+            forbid_vanishing?: boolean;
+            /** @description legal_hold keeps deleted and replaced events for the operator's export, until 30 days after it is turned off. It also pauses retention, and refuses vanishing and the community's deletion. Changed by: owner. */
+            legal_hold?: boolean;
+            /** @description provider_names gives everyone who uses company sign-in the name that the provider has for them. Changed by: owner. */
+            provider_names?: boolean;
+            /** @description provider_email sends email only to the address that the provider has verified for each person. Changed by: owner. */
+            provider_email?: boolean;
             /** @description unknown_kinds is allow, or registry-only to reject the kinds that the relay does not know. Changed by: operator. */
             unknown_kinds?: string;
+            /** @description allow_takeover lets two moderators give one of them another person's channels and conversations. Changed by: operator. */
+            allow_takeover?: boolean;
             /** @description allowed_access lists the values of access that an owner may choose. Changed by: operator. */
             allowed_access?: components["schemas"]["Access"][];
             /** @description min_retention_days is the shortest period that an owner may choose. Changed by: operator. */
@@ -3808,6 +3968,19 @@ export interface components {
             /** @description ttl_secs is the token's lifetime. Zero selects DefaultTokenTTL. */
             ttl_secs?: number;
         };
+        /** @description TransferList holds the transfers that wait for approval. */
+        TransferList: {
+            transfers: components["schemas"]["PendingTransfer"][];
+        };
+        /**
+         * @description TransferMode is the value of the transfer tag in kind 9035.
+         *
+         *     - `` retires a key or imported author, and gives all of its access to the successor.
+         *     - `unlink` is like TransferReplace, but the key's company account does not follow.
+         *     - `takeover` gives a moderator the key's channels, and removes the key from the community.
+         * @enum {string}
+         */
+        TransferMode: "" | "unlink" | "takeover";
         /** @description TransferRequest names a community's next owner. */
         TransferRequest: {
             community_id?: string;
@@ -4009,6 +4182,8 @@ export type GroupSource = components['schemas']['GroupSource'];
 export type GroupUpdate = components['schemas']['GroupUpdate'];
 export type HistoryPage = components['schemas']['HistoryPage'];
 export type HistoryRequest = components['schemas']['HistoryRequest'];
+export type HoldPage = components['schemas']['HoldPage'];
+export type HoldRecord = components['schemas']['HoldRecord'];
 export type HostRequest = components['schemas']['HostRequest'];
 export type HostSettings = components['schemas']['HostSettings'];
 export type IDList = components['schemas']['IDList'];
@@ -4030,6 +4205,9 @@ export type MemberRef = components['schemas']['MemberRef'];
 export type MemberRequest = components['schemas']['MemberRequest'];
 export type MirrorRequest = components['schemas']['MirrorRequest'];
 export type ModerationAction = components['schemas']['ModerationAction'];
+export type Name = components['schemas']['Name'];
+export type NameList = components['schemas']['NameList'];
+export type NameLookup = components['schemas']['NameLookup'];
 export type NewInvite = components['schemas']['NewInvite'];
 export type NotificationAccount = components['schemas']['NotificationAccount'];
 export type NotificationLevel = components['schemas']['NotificationLevel'];
@@ -4038,6 +4216,7 @@ export type OwnedCommunities = components['schemas']['OwnedCommunities'];
 export type OwnedCommunity = components['schemas']['OwnedCommunity'];
 export type OwnedRef = components['schemas']['OwnedRef'];
 export type OwnerInvite = components['schemas']['OwnerInvite'];
+export type PendingTransfer = components['schemas']['PendingTransfer'];
 export type People = components['schemas']['People'];
 export type Person = components['schemas']['Person'];
 export type PolicyAcceptance = components['schemas']['PolicyAcceptance'];
@@ -4086,6 +4265,8 @@ export type Text = components['schemas']['Text'];
 export type Token = components['schemas']['Token'];
 export type TokenList = components['schemas']['TokenList'];
 export type TokenRequest = components['schemas']['TokenRequest'];
+export type TransferList = components['schemas']['TransferList'];
+export type TransferMode = components['schemas']['TransferMode'];
 export type TransferRequest = components['schemas']['TransferRequest'];
 export type Transferred = components['schemas']['Transferred'];
 export type TreeEntry = components['schemas']['TreeEntry'];
@@ -4935,6 +5116,31 @@ export interface operations {
             default: components["responses"]["Error"];
         };
     };
+    LookUpNames: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["NameLookup"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["NameList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
     GetNotifications: {
         parameters: {
             query?: never;
@@ -5662,6 +5868,50 @@ export interface operations {
             header?: never;
             path: {
                 id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Empty"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ListTransfers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TransferList"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    WithdrawTransfer: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                pubkey: string;
             };
             cookie?: never;
         };
@@ -6647,6 +6897,33 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Deletion"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    ExportHold: {
+        parameters: {
+            query?: {
+                host?: string;
+                /** @description after is the previous page's next. */
+                after?: number;
+                /** @description deleted selects only the events that the hold has kept. */
+                deleted?: boolean;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HoldPage"];
                 };
             };
             default: components["responses"]["Error"];

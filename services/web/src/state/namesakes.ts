@@ -1,4 +1,5 @@
 // Anyone can choose any name, so lists of people add the end of the key to names that look alike.
+// The relay decides which of them is borrowed, and that one has it everywhere.
 
 import { npubEncode } from "nostr-tools/nip19";
 import type { Profile } from "./people";
@@ -7,7 +8,10 @@ import type { Profile } from "./people";
 export const keySuffix = (pubkey: string) => npubEncode(pubkey).slice(-6);
 
 /** Returns the name of a user who has a namesake. */
-export const qualifiedName = ({ name, pubkey }: Profile) => `${name} (${keySuffix(pubkey)})`;
+export function qualifiedName({ name, pubkey }: Profile) {
+  const suffix = ` (${keySuffix(pubkey)})`;
+  return name.endsWith(suffix) ? name : name + suffix;
+}
 
 /** Returns the same text for names that differ only in case, spacing, invisible characters or a key suffix. */
 export const nameKey = (name: string) =>

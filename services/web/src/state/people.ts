@@ -3,11 +3,12 @@ import { useEffect, useMemo } from "react";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
 import { type Event, isHex32, Kind, now, parseObject, tagsNamed, tagValue } from "../relay/events";
-import { query } from "../relay/http";
+import { api, query } from "../relay/http";
+import type { Name } from "../relay/schema";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
 import { useCommunity } from "./community";
-import { tellApart } from "./namesakes";
+import { qualifiedName, tellApart } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
 import { restoreProfiles, savedProfile, saveProfiles } from "./savedProfiles";
 
@@ -20,7 +21,10 @@ const batchDelayMs = 30;
 
 export interface Profile {
   pubkey: string;
+  /** The name to show. A borrowed one ends with part of the key. */
   name: string;
+  /** The relay's decision on the name, once it is known. */
+  shown?: Name;
   about?: string;
   /** The blob name of the picture's thumbnail. Pictures on other servers are never loaded. */
   picture?: string;
@@ -110,6 +114,28 @@ function parseProfile(event: Event): Profile {
   };
 }
 
+/** Replaces the name in a profile with the one that the relay has decided on. */
+function withName(profile: Profile, shown?: Name): Profile {
+  if (!shown) return profile;
+  return { ...profile, shown, name: shown.borrowed ? qualifiedName(shown) : shown.name };
+}
+
+/** Asks the relay what to call users. If it cannot say, their profiles' own names are shown. */
+const fetchNames = (pubkeys: string[]) =>
+  api("POST /api/names", { body: { pubkeys } }).then(({ names }) => names, console.warn);
+
+function receiveNames(pubkeys: string[], names: Name[]) {
+  const byKey = new Map(names.map((name) => [name.pubkey, name]));
+  const profiles = { ...usePeople.getState().profiles };
+  for (const pubkey of pubkeys) {
+    const event = profiles[pubkey]?.event;
+    const shown = byKey.get(pubkey);
+    if (event) profiles[pubkey] = withName(parseProfile(event), shown);
+    else if (shown) profiles[pubkey] = withName({ pubkey, name: shown.name }, shown);
+  }
+  usePeople.setState({ profiles });
+}
+
 let rolesUpdatedAt = 0;
 
 /** Applies events in one update, because every avatar on screen subscribes to the store. */
@@ -129,7 +155,8 @@ function receive(events: Event[]) {
       event.created_at > (profiles[event.pubkey]?.event?.created_at ?? 0)
     ) {
       if (profiles === state.profiles) profiles = { ...profiles };
-      profiles[event.pubkey] = parseProfile(event);
+      // The relay's last decision stands until the next, so that a borrowed name never appears unmarked.
+      profiles[event.pubkey] = withName(parseProfile(event), profiles[event.pubkey]?.shown);
     }
   }
   const retired = withRetired(state.retired, events);
@@ -140,7 +167,16 @@ function receive(events: Event[]) {
 }
 
 const arrived: Event[] = [];
-const flushArrived = () => receive(arrived.splice(0));
+
+function flushArrived() {
+  const events = arrived.splice(0);
+  for (const event of events) {
+    // A replacement gives the new key the old one's right to its name.
+    const renamed = event.kind === Kind.Profile ? event.pubkey : tagValue(event, "replaced-by");
+    if (requested.delete(renamed)) lookUp(renamed);
+  }
+  receive(events);
+}
 
 const requested = new Set<string>();
 const queued: string[] = [];
@@ -157,13 +193,16 @@ let lookups: Promise<unknown> = Promise.resolve();
 const announcements = (pubkeys: string[]) => ({ kinds: [Kind.IdentityArchived], "#p": pubkeys });
 
 async function fetchPeople(authors: string[]) {
-  receive(
-    await queryStored(
+  const [events, names] = await Promise.all([
+    queryStored(
       { kinds: [Kind.Profile], authors },
       { kinds: [Kind.Presence], authors },
       announcements(authors),
     ),
-  );
+    fetchNames(authors),
+  ]);
+  receive(events);
+  if (names) receiveNames(authors, names);
   saveProfiles(authors, usePeople.getState().profiles);
   usePeople.setState({}); // placeholders may have lost their saved names
   // A guest reads neither a replaced key's profile nor its announcement, only the notices in its channels.

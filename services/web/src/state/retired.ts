@@ -15,9 +15,9 @@ const maxReplacements = 16;
 
 const isTransfer = ({ tags }: Event) => tags.some(([name]) => name === "transfer");
 
-/** Reports whether a message tells a channel that a key was replaced or claimed. Only the relay can set the tag. */
+/** Reports whether a message tells a channel that a key was replaced, claimed or taken over. Only the relay can set the tag. */
 export const isKeyNotice = (event: Event) =>
-  ["key_replaced", "history_claimed"].includes(tagValue(event, "apiary:notice"));
+  ["key_replaced", "history_claimed", "taken_over"].includes(tagValue(event, "apiary:notice"));
 
 /** Adds announcements and system messages, in any order. It returns keys itself if there are none. */
 export function withRetired(keys: RetiredKeys, events: Event[]): RetiredKeys {

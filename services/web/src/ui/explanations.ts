@@ -20,7 +20,7 @@ export const explanations: Partial<Record<Code, string>> = {
   target_banned: "This person is banned. Lift the ban under Moderation first.",
   target_owner_banned: "This agent's owner is banned. Lift the ban under Moderation first.",
   target_event_not_found: "The message no longer exists, or you cannot delete it.",
-  successor_required: "This person cannot get a key through company sign-in. Enter their new public key.",
+  successor_required: "This person cannot get a key through company sign-in. Enter their recovery code.",
   already_member: "This person is already a member. Reload the page to see their role.",
   channel_membership_required: "You are not a member of this channel.",
   channel_admin_required: "Only the channel's owners and admins can do this.",

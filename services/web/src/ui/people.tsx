@@ -58,11 +58,12 @@ export function AgentBadge({ pubkey, withOwner }: { pubkey: string; withOwner?: 
   );
 }
 
-/** Marks a message that was imported from Slack, and its author if that was a bot. */
-export function ImportBadges({ message }: { message: Event }) {
+/** Marks a message that was imported from Slack, or that was signed by a key that has been replaced. */
+export function OriginBadges({ message }: { message: Event }) {
   const imported = tagValue(message, "imported_from") === "slack";
   const isBot = usePeople(({ profiles }) => imported && profiles[message.pubkey]?.bot);
-  if (!imported) return null;
+  const isReplaced = usePeople(({ retired }) => Boolean(retired[message.pubkey]?.replacedBy));
+  if (!imported) return isReplaced && <Status>Earlier key</Status>;
   return (
     <>
       {isBot && <Status>Bot</Status>}

@@ -30,17 +30,27 @@ const (
 	// hidesText is the setting of community $1.
 	hidesText = `(SELECT hide_notification_text FROM workflow.communities WHERE id = $1)`
 
+	// onlyProviderAddresses is the setting of community $1.
+	onlyProviderAddresses = `(SELECT provider_email FROM workflow.communities WHERE id = $1)`
+
+	// providerAddress is the address that the sign-in provider has verified for user $2, or empty.
+	providerAddress = `coalesce((SELECT address FROM workflow.provider_addresses
+    WHERE community_id = $1 AND pubkey = $2), '')`
+
+	// mayMail is true if the community allows email to a, the row of user $2 in workflow.email_addresses.
+	mayMail = `(NOT ` + onlyProviderAddresses + ` OR a.address = ` + providerAddress + `)`
+
 	sqlAccount = `
 SELECT c.public_key, ` + hidesText + `,
     coalesce(s.preferences, '{}'), coalesce(a.address, ''), a.subscribed IS TRUE,
     coalesce((SELECT address FROM workflow.email_codes WHERE ` + wherePending + ` LIMIT 1), ''),
-    coalesce((SELECT address FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2), ''),
+    ` + providerAddress + `,
     (SELECT coalesce(json_agg(json_build_object('id', id, 'name', name, 'failing', failures > 0,
         'created_at', floor(extract(epoch FROM created_at))) ORDER BY created_at), '[]')
     FROM workflow.devices d WHERE community_id = $1 AND pubkey = $2 AND ` + isSignedIn + `)
 FROM workflow.notification_settings c
 LEFT JOIN workflow.subscribers s ON s.community_id = $1 AND s.pubkey = $2
-LEFT JOIN workflow.email_addresses a ON a.community_id = $1 AND a.pubkey = $2
+LEFT JOIN workflow.email_addresses a ON a.community_id = $1 AND a.pubkey = $2 AND ` + mayMail + `
 WHERE c.community_id = $1`
 
 	sqlCreateSettings = `

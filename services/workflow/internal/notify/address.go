@@ -44,6 +44,8 @@ const (
 SELECT EXISTS (SELECT FROM workflow.email_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)
     OR EXISTS (SELECT FROM workflow.provider_addresses WHERE community_id = $1 AND pubkey = $2 AND address = $3)`
 
+	sqlIsForbidden = `SELECT ` + onlyProviderAddresses + ` AND $3 <> ` + providerAddress
+
 	// A new address gets a new token, so that the old one's reader cannot unsubscribe it.
 	sqlSaveAddress = `
 INSERT INTO workflow.email_addresses AS a (community_id, pubkey, address, token) VALUES ($1, $2, $3, $4)
@@ -104,6 +106,9 @@ func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api
 	case len(address) > maxAddressSize || !validAddress.MatchString(address):
 		return fault.New(fault.Invalid, "the address must have the form name@example.com, in ASCII")
 	}
+	if err := s.checkAllowed(ctx, caller, address); err != nil {
+		return err
+	}
 	return s.change(ctx, caller, func(tx pgx.Tx) error {
 		var verified bool
 		err := tx.QueryRow(ctx, sqlIsVerified, int64(caller.Community), caller.PubKey[:], address).Scan(&verified)
@@ -115,6 +120,16 @@ func (s *Service) SetAddress(ctx context.Context, caller httpapi.Caller, req api
 		}
 		return s.createCode(ctx, tx, caller, address)
 	})
+}
+
+// checkAllowed returns a fault.Restricted error if the community's policy excludes an address.
+func (s *Service) checkAllowed(ctx context.Context, caller httpapi.Caller, address string) error {
+	var forbidden bool
+	err := s.db.QueryRow(ctx, sqlIsForbidden, int64(caller.Community), caller.PubKey[:], address).Scan(&forbidden)
+	if err == nil && forbidden {
+		return fault.New(fault.Restricted, "this community sends email only to the address of your company account")
+	}
+	return err
 }
 
 func saveAddress(ctx context.Context, tx pgx.Tx, caller httpapi.Caller, address string) error {
@@ -172,6 +187,9 @@ func (s *Service) VerifyAddress(ctx context.Context, caller httpapi.Caller, req 
 		return err
 	case subtle.ConstantTimeCompare([]byte(code), []byte(strings.TrimSpace(req.Code))) != 1:
 		return fault.New(fault.Invalid, "the code is wrong")
+	}
+	if err := s.checkAllowed(ctx, caller, address); err != nil {
+		return err
 	}
 	// This comes first, so that the code can be used again if it fails.
 	claim := &ingestv1.ClaimByEmailRequest{Community: int64(caller.Community), Pubkey: caller.PubKey[:], Email: address}

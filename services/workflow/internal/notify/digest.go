@@ -35,7 +35,7 @@ const (
 	// Index: digest_items_pkey, email_addresses_pkey, subscribers_pkey, events_id.
 	sqlDigest = `
 SELECT a.address, a.token, s.base_url, s.preferences, ` + hidesText + `,
-    a.subscribed AND EXISTS (SELECT FROM workflow.recent_messages m
+    a.subscribed AND ` + mayMail + ` AND EXISTS (SELECT FROM workflow.recent_messages m
         WHERE m.community_id = $1 AND m.id = $3 AND workflow.is_unread($1, m.channel_id, $2, m.id)),
     (s.active_until > now()) IS TRUE, a.mail_after - now()
 FROM workflow.digest_items i, workflow.email_addresses a, workflow.subscribers s

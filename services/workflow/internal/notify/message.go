@@ -95,7 +95,8 @@ func postedFor(ev *nostr.Event) (key nostr.PubKey, ok bool) {
 
 // previewColumns selects a preview from m, a row of workflow.recent_messages.
 const previewColumns = `m.id, m.committed_at, m.h, m.channel_name, m.in_conversation,
-    CASE WHEN m.in_thread THEN m.root_id END, m.body, m.edit, m.profile`
+    CASE WHEN m.in_thread THEN m.root_id END, m.body, m.edit, m.profile,
+    (SELECT to_json(n) FROM workflow.author_names n WHERE n.community_id = m.community_id AND n.seq = m.seq)`
 
 // preview holds what a notification shows of a message.
 type preview struct {
@@ -108,6 +109,7 @@ type preview struct {
 	Body           eventlog.JSON
 	Edit           eventlog.JSON
 	Profile        eventlog.JSON
+	Author         *api.Name // without its PubKey; nil until ingest has recorded a name
 }
 
 // render returns one line of title and one of text. Neither has control characters.
@@ -169,6 +171,9 @@ func (p *preview) author(ev *nostr.Event) string {
 	}
 	if _, ok := postedFor(ev); ok || ev.Kind == nostr.KindApprovalRequested {
 		return "Workflow"
+	}
+	if p.Author != nil {
+		return api.Name{PubKey: ev.PubKey, Name: oneLine(p.Author.Name, maxNameLength), Borrowed: p.Author.Borrowed}.Label()
 	}
 	var profile struct {
 		DisplayName string `json:"display_name"`

@@ -1,4 +1,4 @@
-package membership_test
+package identity_test
 
 import (
 	"encoding/json"
@@ -22,6 +22,8 @@ import (
 	"github.com/apiary-relay/apiary/services/ingest/internal/policy"
 	"github.com/apiary-relay/apiary/services/ingest/internal/storetest"
 )
+
+const host = "closed.example"
 
 // team is a closed community with the users of storetest.Fixture.NewClosedCommunity.
 type team struct {
@@ -55,8 +57,7 @@ func (f *team) must(author string, k nostr.Kind, opts ...nostrtest.Option) polic
 
 func (f *team) replace(actor, old, successor string) policy.Verdict {
 	f.T.Helper()
-	return f.send(actor, nostr.KindIdentityArchiveRequest, nostrtest.Tag("-"), storetest.P(old),
-		nostrtest.Tag("replaced-by", hexKey(successor)), nostrtest.Tag("transfer"))
+	return f.send(actor, nostr.KindIdentityArchiveRequest, nostrtest.Recovery(f.T, old, successor, host)...)
 }
 
 func (f *team) post(author, h string) policy.Verdict {
@@ -114,15 +115,10 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 	require.Equal(t, moderation.ModeratorsOnly, f.replace("bob", "bob", "thief"))
 	require.Equal(t, identity.Outranked, f.replace("admin", "second", "new"))
 	require.Equal(t, identity.Outranked, f.replace("admin", "owner", "new"))
-	require.Equal(t, identity.Outranked, f.replace("admin", "bob", "owner"))
-	require.Equal(t, identity.AgentKey, f.replace("admin", "bot", "new"))
-	require.Equal(t, identity.AgentKey, f.replace("admin", "carol", "bot"))
-	require.Equal(t, identity.SuccessorBarred, f.replace("admin", "bob", "relay"))
 
-	require.Equal(t, transferred("new"), f.replace("admin", "bob", "new"))
+	require.Equal(t, transferred("new"), f.replace("owner", "bob", "new"), "the admins are too new to count")
 	require.Equal(t, transferred("new"), f.replace("admin", "bob", "new"), "a retry")
 	require.Equal(t, identity.AlreadyReplaced, f.replace("admin", "bob", "other"))
-	require.Equal(t, identity.SuccessorBarred, f.replace("admin", "carol", "bob"))
 	require.Len(t, *revoked, 2, "the old key and its agent")
 
 	// The old key is finished, whatever it or a moderator sends.
@@ -141,7 +137,7 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 		require.Zero(t, f.post("new", h))
 		notices := f.stored(nostr.KindSystemMessage, h, "transfer")
 		require.Len(t, notices, 1)
-		require.JSONEq(t, `{"type":"key_replaced","actor":"`+hexKey("admin")+`","target":"`+hexKey("bob")+
+		require.JSONEq(t, `{"type":"key_replaced","actor":"`+hexKey("owner")+`","target":"`+hexKey("bob")+
 			`","replacement":"`+hexKey("new")+`"}`, notices[0].Content)
 		messages := f.stored(nostr.KindChat, h, kind.NoticeTag)
 		require.Len(t, messages, 1)
@@ -173,19 +169,18 @@ func TestTransfer_MovesAccessToTheNewKey(t *testing.T) {
 
 	// Sanctions follow the person, also when they name an earlier key.
 	f.must("admin", nostr.KindTimeout, storetest.P("bob"), storetest.Expiration(time.Now().Add(time.Hour)))
-	require.Equal(t, identity.Outranked, f.replace("admin", "new", "admin"), "it would time out a moderator")
-	require.Equal(t, transferred("newer"), f.replace("admin", "new", "newer"))
+	require.Equal(t, transferred("newer"), f.replace("owner", "new", "newer"))
 	require.Contains(t, f.post("newer", "secret").Message, "timed out")
 	f.must("admin", nostr.KindBan, storetest.P("bob"))
 	require.Equal(t, policy.Banned, f.post("newer", dm))
-	require.Equal(t, transferred("second"), f.replace("owner", "newer", "second"))
-	require.Equal(t, policy.Banned, f.post("second", dm))
-	require.NotContains(t, f.MemberList(f.Community), hexKey("second"))
+	require.Equal(t, transferred("newest"), f.replace("owner", "newer", "newest"))
+	require.Equal(t, policy.Banned, f.post("newest", dm))
+	require.NotContains(t, f.MemberList(f.Community), hexKey("newest"))
 
 	// A ban is no way around the announcement.
 	f.must("admin", nostr.KindUntimeout, storetest.P("bob"))
 	f.must("admin", nostr.KindUnban, storetest.P("bob"))
-	require.Zero(t, f.post("second", "secret"))
+	require.Zero(t, f.post("newest", "secret"))
 	require.Len(t, f.stored(nostr.KindSystemMessage, "secret", "transfer"), 3)
 }
 
@@ -256,11 +251,12 @@ func TestTransfer_ClaimsImportedAuthors(t *testing.T) {
 	require.NotContains(t, notices[0].Content, "actor", "no moderator took part")
 
 	require.Equal(t, identity.ClaimantNotMember, f.replace("admin", "old admin", "stranger"))
-	require.Equal(t, transferred("second"), f.replace("admin", "old admin", "second"))
+	require.Equal(t, transferred("second"), f.replace("owner", "old admin", "second"))
 	require.Zero(t, f.post("second", "other"))
 	require.Equal(t, "admin", f.MemberList(f.Community)[hexKey("second")])
 	f.must("admin", nostr.KindBan, storetest.P("old kim"))
 	require.Zero(t, verify("carol", "kim@example.com"), "a ban prevents the claim")
+	require.Equal(t, identity.Outranked, f.replace("admin", "old kim", "second"), "it would ban a moderator")
 
 	resp, err = register(authors)
 	require.NoError(t, err)

@@ -1,0 +1,119 @@
+// Package hold exports and releases the events that a legal hold has kept (ADR 107). A trigger on
+// ingest.events does the keeping.
+package hold
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/services/ingest/internal/audit"
+	"github.com/apiary-relay/apiary/services/ingest/internal/communities"
+	"github.com/apiary-relay/apiary/services/ingest/internal/events"
+	"github.com/apiary-relay/apiary/services/ingest/internal/txn"
+)
+
+// Grace is how long held events outlast the hold, so that one owner's mistake or malice can be undone.
+const Grace = 30 * 24 * time.Hour
+
+const (
+	pageRecords = 1000
+	pageBytes   = 2 << 20
+)
+
+const (
+	// Returns up to $4 events after position $2, and stops after $5 bytes. $3 omits the stored ones. One
+	// statement reads both tables, so an event that is deleted during an export appears once.
+	// Indexes: events_pkey, held_events_pkey.
+	sqlPage = `
+SELECT seq, committed_at, deleted_at, body FROM (
+    SELECT q.*, sum(size) OVER (ORDER BY seq) - size AS bytes_before FROM (
+        (SELECT seq, committed_at, NULL::timestamptz AS deleted_at, size, body FROM ingest.events
+            WHERE community_id = $1 AND seq > $2 AND NOT $3 ORDER BY seq LIMIT $4)
+        UNION ALL
+        (SELECT seq, committed_at, deleted_at, size, body FROM ingest.held_events
+            WHERE community_id = $1 AND seq > $2 ORDER BY seq LIMIT $4)
+        ORDER BY seq LIMIT $4
+    ) AS q
+) AS page
+WHERE bytes_before < $5 ORDER BY seq`
+
+	// Index: held_events_pkey.
+	sqlRelease = `
+DELETE FROM ingest.held_events WHERE ctid = ANY (ARRAY(
+    SELECT h.ctid FROM ingest.communities c
+    CROSS JOIN LATERAL (SELECT h.ctid FROM ingest.held_events h WHERE h.community_id = c.id LIMIT $2) AS h
+    WHERE NOT c.legal_hold AND c.hold_changed_at < $1 LIMIT $2))`
+
+	sqlCount = `SELECT count(*) FROM ingest.communities WHERE legal_hold`
+)
+
+// Server serves the export. It is safe for concurrent use.
+type Server struct {
+	DB          *events.Store
+	Communities *communities.Store
+	// OnExport is called with the number of records in each page. It is required.
+	OnExport func(ctx context.Context, records int)
+}
+
+// Handle registers the export.
+func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.ExportHold, s.Export) }
+
+// Export implements api.ExportHold. It returns a page only after its audit record is committed.
+func (s *Server) Export(ctx context.Context, c httpapi.Caller, in api.HoldQuery) (page api.HoldPage, err error) {
+	community, err := s.Communities.Resolve(ctx, api.CommunityRef{Host: in.Host})
+	if err != nil {
+		return page, err
+	}
+	err = s.DB.Precheck(ctx, community, c.PubKey, func(r txn.Reader) (err error) {
+		page, err = readPage(ctx, r, in)
+		return err
+	})
+	if err != nil || len(page.Records) == 0 {
+		return page, err
+	}
+	_, err = s.DB.Modify(ctx, community, c.PubKey, func(tx *txn.Tx) error {
+		tx.Audit(audit.HoldExported, audit.Community().With("deleted_only", strconv.FormatBool(in.Deleted)))
+		return nil
+	})
+	if err != nil {
+		return api.HoldPage{}, err
+	}
+	s.OnExport(ctx, len(page.Records))
+	return page, nil
+}
+
+func readPage(ctx context.Context, r txn.Reader, in api.HoldQuery) (page api.HoldPage, err error) {
+	page.Next = in.After
+	rows, _ := r.Conn.Query(ctx, sqlPage, r.Community, in.After, in.Deleted, pageRecords, pageBytes)
+	page.Records, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (record api.HoldRecord, err error) {
+		var body eventlog.JSON
+		err = row.Scan(&page.Next, &record.ReceivedAt, &record.DeletedAt, &body)
+		record.Event = []byte(body)
+		return record, err
+	})
+	if err != nil {
+		return page, fmt.Errorf("read records: %w", err)
+	}
+	return page, nil
+}
+
+// Release deletes up to limit events of the holds that ended before the given time, and returns their
+// number.
+func (s *Server) Release(ctx context.Context, before time.Time, limit int) (int, error) {
+	return s.DB.Prune(ctx, "release held events", sqlRelease, before, limit)
+}
+
+// Count returns the number of communities that are under a hold.
+func (s *Server) Count(ctx context.Context) (n int64, err error) {
+	if err := s.DB.Pool.QueryRow(ctx, sqlCount).Scan(&n); err != nil {
+		return 0, fmt.Errorf("count legal holds: %w", err)
+	}
+	return n, nil
+}

@@ -1,0 +1,92 @@
+import { Button, Group, Text } from "@mantine/core";
+import { KeyRound } from "lucide-react";
+import { api, useApi } from "../relay/http";
+import type { PendingTransfer } from "../relay/schema";
+import { me } from "../relay/session";
+import { keySuffix } from "../state/namesakes";
+import { ActionButton, openForm } from "../ui/actions";
+import { DataTable } from "../ui/layout";
+import { Name, Person } from "../ui/people";
+import { Async, Empty } from "../ui/states";
+import { transfer } from "./transfer";
+
+/** Lists the transfers of someone's access that wait for a second admin. */
+export function Approvals() {
+  const result = useApi("GET /api/transfers");
+  const withdraw = async (pubkey: string) => {
+    await api("DELETE /api/transfers/{pubkey}", { path: { pubkey } });
+    await result.mutate();
+  };
+  return (
+    <Async result={result}>
+      {({ transfers }) =>
+        transfers.length === 0 ? (
+          <Empty icon={KeyRound} title="Nothing to approve">
+            Replacing a key, assigning an imported author and taking over need two admins who have had their
+            role for 7 days. With company sign-in, both need a company account.
+          </Empty>
+        ) : (
+          <DataTable
+            rows={transfers}
+            rowKey={({ pubkey, successor, mode }) => pubkey + successor + mode}
+            columns={{
+              Person: ({ pubkey }) => <Person pubkey={pubkey} />,
+              Request: (pending) => <Request {...pending} />,
+              "Approved by": ({ approved_by }) => (
+                <Group gap="xs">
+                  {approved_by.map((pubkey) => (
+                    <Person key={pubkey} pubkey={pubkey} />
+                  ))}
+                </Group>
+              ),
+              Actions: (pending) =>
+                pending.approved_by.includes(me()) ? (
+                  <ActionButton action={() => withdraw(pending.pubkey)}>Withdraw</ActionButton>
+                ) : (
+                  <Button size="xs" variant="default" onClick={() => confirmApproval(pending)}>
+                    Approve
+                  </Button>
+                ),
+            }}
+          />
+        )
+      }
+    </Async>
+  );
+}
+
+function Request({ successor, mode, recovery_code }: PendingTransfer) {
+  if (recovery_code) {
+    return (
+      <Text>
+        Replace their key with one that ends in {keySuffix(successor)}
+        {mode === "unlink" && ", and unlink their company account"}
+      </Text>
+    );
+  }
+  return (
+    <Text>
+      {mode === "takeover" ? "Hand their channels to " : "Assign this imported author to "}
+      <Name pubkey={successor} />
+    </Text>
+  );
+}
+
+function confirmApproval(pending: PendingTransfer) {
+  openForm({
+    title: "Approve this transfer?",
+    body: (
+      <>
+        <Person pubkey={pending.pubkey} />
+        <Request {...pending} />
+        <Text>
+          That key will read their private channels and direct messages, and this cannot be undone. Check the
+          request yourself, and not only with the admin who made it.
+        </Text>
+      </>
+    ),
+    submit: "Approve",
+    destructive: true,
+    onSubmit: () => transfer(pending, "The transfer is complete."),
+  });
+}

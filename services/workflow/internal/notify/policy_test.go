@@ -1,0 +1,62 @@
+package notify
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+	"github.com/apiary-relay/apiary/pkg/httpapi"
+	"github.com/apiary-relay/apiary/pkg/nostr"
+	"github.com/apiary-relay/apiary/pkg/tenant"
+	"github.com/apiary-relay/apiary/services/workflow/internal/mailer"
+)
+
+func TestEmail_GoesOnlyToTheProvidersAddress(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.mailer = &mailer.Mailer{}
+	f.subscribe(nil, "member")
+	f.post("author", "a secret")
+	user := keyOf("member")
+	message := nostr.ID{1}
+	column[bool](f, `
+WITH p AS (INSERT INTO ingest.people (community_id, pubkey, verified_email) VALUES ($1, $2, 'sam@corp.example')),
+a AS (INSERT INTO workflow.email_addresses VALUES ($1, $2, 'sam@home.example', 'token'))
+INSERT INTO workflow.digest_items (community_id, pubkey, message, reasons) VALUES ($1, $2, $3, 1) RETURNING true`,
+		f.community, user[:], message[:])
+	isDue := func() bool {
+		rows, _ := f.db.Query(t.Context(), sqlDigest, f.community, user[:], message[:])
+		box, err := pgx.CollectOneRow(rows, pgx.RowToStructByPos[mailbox])
+		require.NoError(t, err)
+		return box.Due
+	}
+	require.True(t, isDue())
+
+	column[bool](f, `UPDATE ingest.communities SET provider_email = true RETURNING true`)
+	require.False(t, isDue(), "an address from before the policy")
+	caller := httpapi.Caller{Community: tenant.ID(f.community), PubKey: user}
+	err := f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@home.example"})
+	require.ErrorContains(t, err, "company account")
+	require.NoError(t, f.SetAddress(t.Context(), caller, api.EmailRequest{Address: "sam@corp.example"}))
+	require.True(t, isDue())
+}
+
+func TestPreview_MarksABorrowedName(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	column[bool](f, `
+INSERT INTO ingest.names VALUES ($1, sha256('maya'), false, 'Maya', 'm', now() - interval '1 day'),
+    ($1, sha256('tom'), false, 'Maya', 'm', now())
+RETURNING true`, f.community)
+	f.post("maya", "")
+	f.post("tom", "")
+	rows, _ := f.db.Query(t.Context(), `SELECT `+previewColumns+` FROM workflow.recent_messages m ORDER BY m.seq`)
+	previews, err := pgx.CollectRows(rows, pgx.RowToStructByPos[preview])
+	require.NoError(t, err)
+	title, _ := previews[0].render(false)
+	require.Equal(t, "Maya in #ops", title)
+	title, _ = previews[1].render(false)
+	require.Regexp(t, `^Maya \(\w{6}\) in #ops$`, title)
+}

@@ -1,0 +1,19 @@
+package e2e_test
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/apiary-relay/apiary/pkg/api"
+)
+
+var identityRows = []row{
+	routeRow(api.ListTransfers.Pattern, "", "", moderate, ""),
+	{
+		name: "withdraw an approval", covers: []string{api.WithdrawTransfer.Pattern}, needs: moderate,
+		try: func(h *holder) bool { return h.can(http.MethodDelete, "/api/transfers/"+strings.Repeat("a", 64), "") },
+	},
+	routeRow(api.LookUpNames.Pattern, "", `{"pubkeys":[]}`, enter, api.ScopeMessagesRead),
+	settingRow("lift a legal hold", `{"legal_hold":false}`, own),
+	settingRow("allow takeovers", `{"allow_takeover":true}`, operate),
+}
