@@ -14,6 +14,7 @@ TOOLS_SUM   := $(firstword $(shell sha256sum tools/dev/go.sum 2>/dev/null || sha
 TOOLS_STAMP := .bin/.tools-$(TOOLS_SUM)
 CHART_SUM   := $(firstword $(shell sha256sum tools/dev/chart/go.sum 2>/dev/null || shasum -a 256 tools/dev/chart/go.sum))
 CHART_STAMP := .bin/.chart-tools-$(CHART_SUM)
+DEX_SUM     := $(firstword $(shell sha256sum tools/dev/dex/go.sum 2>/dev/null || shasum -a 256 tools/dev/dex/go.sum))
 # Kubernetes version that the chart is validated against.
 KUBERNETES  := v1.37.2
 
@@ -93,7 +94,7 @@ test: postgres gotestsum ## Run the unit and in-process end-to-end tests (PACKAG
 test-all: ## Run every suite: Go with -race and real processes, interop and web (ONLY, PACKAGES, ARGS, SPECS)
 	@tools/setup/suites.sh $(or $(ONLY),go interop web)
 
-suite/go: postgres web-if-possible build nats-server versitygw gotestsum
+suite/go: postgres web-if-possible build nats-server versitygw dex gotestsum
 	@$(call go_test,work,-tags integration $(RACE) -shuffle=on)
 
 suite/interop: postgres web-if-possible build nats-server
@@ -182,7 +183,7 @@ release-check: ## Lint the release configuration (needs goreleaser and actionlin
 include tools/measure.mk
 
 # The remaining targets install or build what the others need.
-.PHONY: go postgres node web-if-possible tools nats-server gotestsum chart-tools versitygw FORCE
+.PHONY: go postgres node web-if-possible tools nats-server gotestsum chart-tools versitygw dex FORCE
 FORCE:
 
 go:
@@ -240,3 +241,8 @@ VERSITYGW := v1.8.0
 versitygw: go
 	@[ -e .bin/.versitygw-$(VERSITYGW) ] || { echo "building versitygw (first run only)" && GOWORK=off GOBIN=$(CURDIR)/.bin \
 		go install github.com/versity/versitygw/cmd/versitygw@$(VERSITYGW) && touch .bin/.versitygw-$(VERSITYGW); }
+
+# The OpenID Connect provider for tests. They give it Postgres, so it does not need cgo for SQLite.
+dex: go
+	@[ -e .bin/.dex-$(DEX_SUM) ] || { mkdir -p .bin && echo "building Dex (first run only)" && CGO_ENABLED=0 GOWORK=off \
+		GOFLAGS=-buildvcs=false GOBIN=$(CURDIR)/.bin go -C tools/dev/dex install tool && touch .bin/.dex-$(DEX_SUM); }

@@ -111,6 +111,9 @@ type Settings struct {
 	MinRetentionDays *int `json:"min_retention_days,omitempty" role:"operator"`
 	// MaxRetentionDays is the longest period that an owner may choose, or 0 to allow forever.
 	MaxRetentionDays *int `json:"max_retention_days,omitempty" role:"operator"`
+	// ApprovedClientID lets an owner move the accounts of company sign-in to this client of their issuer,
+	// once. Whoever controls that client's claims can then sign in as anyone.
+	ApprovedClientID *string `json:"approved_client_id,omitempty" role:"operator"`
 	// Quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps
 	// the overrides that it does not name, and removes those that it sets to -1 or null.
 	Quotas *Quotas `json:"quotas,omitempty" role:"operator"`
@@ -171,6 +174,7 @@ func (s *Settings) Validate() error {
 	err := cmp.Or(
 		maxText("name", s.Name, MaxNameBytes),
 		maxText("description", s.Description, MaxDescriptionBytes),
+		maxText("approved_client_id", s.ApprovedClientID, MaxNameBytes),
 		checkIcon(s.Icon),
 		upTo("min_pow", s.MinPow, MaxPowBits),
 		oneOf("downloads", s.Downloads, "auto", "members", "public"),

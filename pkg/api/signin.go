@@ -110,16 +110,18 @@ type SignInFinished struct {
 // Provider holds a community's settings. Only an owner can change them.
 type Provider struct {
 	// Issuer is the provider's URL, exactly as it appears in ID tokens.
-	Issuer   string `json:"issuer"`
+	Issuer string `json:"issuer"`
+	// ClientID can change only with the operator's approval once the issuer has accounts here. See the
+	// setting approved_client_id.
 	ClientID string `json:"client_id"`
-	// ClientSecret is never returned. Omit it to keep the current one, unless Issuer changes.
+	// ClientSecret is never returned. Omit it to keep the current one, unless Issuer or ClientID changes.
 	ClientSecret string `json:"client_secret,omitempty"`
 	// Scopes are requested in addition to openid. The default is profile, email and offline_access.
 	Scopes []string `json:"scopes"`
 	// PromptConsent sends prompt=consent, without which some providers issue no refresh token.
 	PromptConsent bool `json:"prompt_consent"`
 	// GroupsClaim names the claim that lists a person's groups. Dots select a nested claim. The default is
-	// "groups".
+	// "groups". A claim that people edit themselves, such as name, is refused here and in ExternalIDClaim.
 	GroupsClaim string `json:"groups_claim"`
 	// ExternalIDClaim names the claim that SCIM's externalId matches. The default is "sub".
 	ExternalIDClaim string `json:"external_id_claim"`
@@ -128,6 +130,11 @@ type Provider struct {
 	AdminGroups  []string `json:"admin_groups"`
 	MemberGroups []string `json:"member_groups"`
 	GuestGroups  []string `json:"guest_groups"`
+	// Domains, unless it is empty, limits admins and members to verified addresses in these domains.
+	Domains []string `json:"domains,omitempty"`
+	// AdmitAll confirms that every account at the provider can join. It must be true if MemberGroups and
+	// Domains are both empty, and is ignored otherwise.
+	AdmitAll bool `json:"admit_all,omitempty"`
 	// Required denies access to members who have not signed in, except ExemptKey. It needs a closed
 	// community.
 	Required bool `json:"required"`

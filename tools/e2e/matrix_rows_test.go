@@ -43,6 +43,10 @@ var matrixExemptions = map[string][]string{
 		"GET /api/sign-in", "POST /api/sign-in/start", "GET /api/sign-in/callback", "POST /api/sign-in/finish",
 		"POST /api/sign-in/logout",
 	},
+	"only an owner can use it, which TestRoutes checks": {
+		"POST /api/sign-in/test/start", "POST /api/sign-in/test/finish",
+	},
+	"the test's state is the credential":                {"GET /api/sign-in/test/callback"},
 	"only an owner can use it, which TestSignIn checks": {"PUT /api/sign-in/provider", "DELETE /api/sign-in/provider"},
 
 	"a member must approve the login, which TestSessions checks": {"POST /oauth/device", "POST /oauth/token"},

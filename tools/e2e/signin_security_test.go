@@ -26,26 +26,26 @@ func rejectsForgedTokens(co *company) {
 			return co.provider.Sign(claims)
 		}
 	}
-	const wrong = "its signature, issuer or audience is wrong"
+	const wrongIssuer = `its issuer is "http://127.0.0.1`
 	for name, tt := range map[string]struct {
 		forge func(oidctest.Claims) string
 		want  string
 	}{
-		"wrong issuer":           {with("iss", other.URL), wrong},
-		"wrong audience":         {with("aud", "another client"), wrong},
+		"wrong issuer":           {with("iss", other.URL), wrongIssuer},
+		"wrong audience":         {with("aud", "another client"), "its audience"},
 		"wrong authorized party": {with("azp", "another client"), "issued to another client"},
 		"wrong nonce":            {with("nonce", "another"), "belongs to another sign-in"},
 		"no nonce":               {with("nonce", nil), "belongs to another sign-in"},
 		"no subject":             {with("sub", ""), "has no subject"},
 		"expired":                {with("exp", time.Now().Add(-time.Hour).Unix()), "has expired"},
-		"algorithm none":         {oidctest.Unsigned, wrong},
+		"algorithm none":         {oidctest.Unsigned, `its algorithm is "none" instead of EdDSA`},
 		"missing":                {func(oidctest.Claims) string { return "" }, "is missing"},
 		"replayed":               {func(oidctest.Claims) string { return earlier }, "belongs to another sign-in"},
-		"another signer":         {other.Sign, wrong},
+		"another signer":         {other.Sign, "its signature matches none"},
 		"another community's provider": {func(claims oidctest.Claims) string {
 			claims["iss"] = other.URL
 			return other.Sign(claims)
-		}, wrong},
+		}, wrongIssuer},
 	} {
 		co.provider.Forge(tt.forge)
 		_, err := co.trySignIn("victim")

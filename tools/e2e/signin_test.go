@@ -34,6 +34,8 @@ type company struct {
 	host     string
 	owner    *nostr.SecretKey
 	provider *oidctest.Provider
+	// browser, if set, signs in at a real provider instead.
+	browser func(tb testing.TB, page, subject string) *url.URL
 }
 
 func newCompany(t *testing.T, c *e2e.Cluster) *company {
@@ -77,7 +79,11 @@ func (co *company) configure(change func(*api.Provider)) {
 func (co *company) begin(key *nostr.SecretKey, link bool, subject string) api.SignInFinish {
 	co.Helper()
 	started := co.start(key, api.SignInStart{Link: link})
-	answer := co.provider.Approve(co, started.URL, subject).Query()
+	approve := co.provider.Approve
+	if co.browser != nil {
+		approve = co.browser
+	}
+	answer := approve(co, started.URL, subject).Query()
 	return api.SignInFinish{Code: answer.Get("code"), State: answer.Get("state")}
 }
 

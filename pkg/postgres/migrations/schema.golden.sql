@@ -1029,6 +1029,7 @@ CREATE TABLE ingest.communities (
     provider_email boolean DEFAULT false NOT NULL,
     allow_takeover boolean DEFAULT false NOT NULL,
     hold_changed_at timestamp with time zone,
+    approved_client_id text DEFAULT ''::text NOT NULL,
     default_channels text[] DEFAULT '{}'::text[] NOT NULL,
     CONSTRAINT communities_access_check CHECK ((access = ANY (ARRAY['open'::text, 'closed'::text, 'public'::text]))),
     CONSTRAINT communities_agents_check CHECK ((agents = ANY (ARRAY['admit'::text, 'refuse'::text]))),
@@ -1727,6 +1728,9 @@ CREATE TABLE ingest.identity_providers (
     required boolean DEFAULT false NOT NULL,
     escrow boolean DEFAULT true NOT NULL,
     exempt_key bytea NOT NULL,
+    domains text[] DEFAULT '{}'::text[] NOT NULL,
+    groups_set_by bytea,
+    test_answer bytea,
     CONSTRAINT identity_providers_exempt_key_check CHECK ((octet_length(exempt_key) = 32))
 );
 
@@ -1828,6 +1832,10 @@ CREATE TABLE ingest.people (
     updated_at timestamp with time zone DEFAULT now() NOT NULL,
     scim_id uuid,
     scim_attributes jsonb DEFAULT '{}'::jsonb NOT NULL,
+    client_id text,
+    failures integer DEFAULT 0 NOT NULL,
+    role_limit text DEFAULT ''::text NOT NULL,
+    last_role text DEFAULT ''::text NOT NULL,
     CONSTRAINT people_check CHECK (((subject IS NULL) = (issuer IS NULL))),
     CONSTRAINT people_check1 CHECK (((escrowed_key IS NULL) OR (pubkey IS NOT NULL))),
     CONSTRAINT people_pubkey_check CHECK ((octet_length(pubkey) = 32))
@@ -1916,7 +1924,8 @@ CREATE TABLE ingest.revoked_agents (
 CREATE TABLE ingest.scim_members (
     community_id bigint NOT NULL,
     handle text NOT NULL COLLATE pg_catalog."C",
-    person uuid NOT NULL
+    person uuid NOT NULL,
+    added_by bytea
 );
 
 CREATE VIEW ingest.shown_names AS
@@ -3806,7 +3815,7 @@ GRANT SELECT ON TABLE ingest.report_decisions TO apiary_search;
 
 GRANT SELECT,INSERT,DELETE ON TABLE ingest.revoked_agents TO apiary_ingest;
 
-GRANT SELECT,INSERT,DELETE ON TABLE ingest.scim_members TO apiary_ingest;
+GRANT SELECT,INSERT,DELETE,UPDATE ON TABLE ingest.scim_members TO apiary_ingest;
 
 GRANT SELECT ON TABLE ingest.shown_names TO apiary_ingest;
 

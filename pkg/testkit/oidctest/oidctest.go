@@ -45,6 +45,14 @@ type Provider struct {
 	forge    func(Claims) string
 	failure  string
 	failures int
+	refusals map[string]refusal // by subject
+	document Claims
+	requests map[string]int // by path
+}
+
+type refusal struct {
+	status int
+	code   string
 }
 
 // New starts a provider on the loopback address. It stops when the test ends.
@@ -54,15 +62,23 @@ func New(tb testing.TB) *Provider {
 	require.NoError(tb, err)
 	p := &Provider{clientSecret: rand.Text(), key: key, accounts: map[string]Claims{}, grants: map[string]url.Values{}}
 	mux := http.NewServeMux()
+	p.refusals = map[string]refusal{}
+	p.requests = map[string]int{}
 	server := httptest.NewUnstartedServer(mux)
 	p.URL = "http://" + server.Listener.Addr().String()
 	serve := func(pattern string, body any) {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { httpapi.WriteJSON(w, http.StatusOK, body) })
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.requests[r.URL.Path]++
+			httpapi.WriteJSON(w, http.StatusOK, body)
+		})
 	}
-	serve("GET /.well-known/openid-configuration", Claims{
+	p.document = Claims{
 		"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
 		"jwks_uri": p.URL + "/keys", "id_token_signing_alg_values_supported": []string{"EdDSA", "none"},
-	})
+	}
+	serve("GET /.well-known/openid-configuration", p.document)
 	serve("GET /keys", Claims{"keys": []Claims{{"kty": "OKP", "crv": "Ed25519", "x": encode(public)}}})
 	mux.HandleFunc("POST /token", p.serveToken)
 	server.Start()
@@ -72,7 +88,28 @@ func New(tb testing.TB) *Provider {
 
 // Settings returns the minimum with which a community can use p.
 func (p *Provider) Settings() api.Provider {
-	return api.Provider{Issuer: p.URL, ClientID: ClientID, ClientSecret: p.clientSecret}
+	return api.Provider{Issuer: p.URL, ClientID: ClientID, ClientSecret: p.clientSecret, AdmitAll: true}
+}
+
+// Advertise sets a field of the discovery document.
+func (p *Provider) Advertise(field string, value any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.document[field] = value
+}
+
+// Requests returns how often the discovery document or the keys at path have been fetched.
+func (p *Provider) Requests(path string) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.requests[path]
+}
+
+// Refuse makes the token endpoint answer one account with a status and an error code. Status 0 ends that.
+func (p *Provider) Refuse(subject string, status int, code string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.refusals[subject] = refusal{status, code}
 }
 
 // SetAccount sets the claims of an account, which has none by default. nil disables the account.
@@ -137,17 +174,22 @@ func (p *Provider) serveToken(w http.ResponseWriter, r *http.Request) {
 	account, known := p.accounts[request.Get("sub")]
 	challenge := sha256.Sum256([]byte(r.PostFormValue("code_verifier")))
 	failure := p.failure
+	status := http.StatusBadRequest
+	refused := p.refusals[request.Get("sub")]
 	id, secret, _ := r.BasicAuth()
 	switch {
 	case failure != "":
 	case id != ClientID || secret != p.clientSecret:
 		failure = "invalid_client"
+	case refused.status != 0:
+		status = refused.status
+		failure = refused.code
 	case request == nil, known && account == nil, code != "" && encode(challenge[:]) != request.Get("code_challenge"):
 		failure = "invalid_grant"
 	}
 	if failure != "" {
 		p.failures++
-		httpapi.WriteJSON(w, http.StatusBadRequest, Claims{"error": failure, "error_description": p.clientSecret + grant})
+		httpapi.WriteJSON(w, status, Claims{"error": failure, "error_description": p.clientSecret + grant})
 		return
 	}
 	delete(p.grants, grant)

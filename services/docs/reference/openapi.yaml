@@ -984,6 +984,45 @@ paths:
             application/json: {schema: {$ref: '#/components/schemas/SignInStarted'}}
           description: OK
         default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/test/callback:
+    get:
+      operationId: SignInTestCallback
+      tags: [signin_trial]
+      summary: Shows the confirmation code
+      description: 'SignInCallback redirects the browser to it. Caller: anyone.'
+      security: []
+      responses:
+        "200": {content: {text/plain: {}}, description: OK}
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/test/finish:
+    post:
+      operationId: FinishSignInTest
+      tags: [signin_trial]
+      summary: Redeems the provider's code, renews the result once, and reports on both
+      description: 'Caller: owner. Maximum body: 4 KiB.'
+      security: [{nip98: []}]
+      requestBody:
+        content:
+          application/json: {schema: {$ref: '#/components/schemas/SignInTestFinish'}}
+        required: true
+      responses:
+        "200":
+          content:
+            application/json: {schema: {$ref: '#/components/schemas/SignInReport'}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
+  /api/sign-in/test/start:
+    post:
+      operationId: StartSignInTest
+      tags: [signin_trial]
+      summary: Returns the provider's page
+      description: 'Caller: owner.'
+      security: [{nip98: []}]
+      responses:
+        "200":
+          content: {application/json: {schema: {$ref: '#/components/schemas/SignInTest'}}}
+          description: OK
+        default: {$ref: '#/components/responses/Error'}
   /api/tokens:
     delete:
       operationId: RevokeTokens
@@ -3350,6 +3389,9 @@ components:
         max_retention_days:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        approved_client_id:
+          type: string
+          description: 'approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client''s claims can then sign in as anyone. Changed by: operator.'
         quotas:
           $ref: '#/components/schemas/Quotas'
           description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
@@ -3768,10 +3810,12 @@ components:
         issuer:
           type: string
           description: issuer is the provider's URL, exactly as it appears in ID tokens.
-        client_id: {type: string}
+        client_id:
+          type: string
+          description: client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id.
         client_secret:
           type: string
-          description: client_secret is never returned. Omit it to keep the current one, unless issuer changes.
+          description: client_secret is never returned. Omit it to keep the current one, unless issuer or client_id changes.
         scopes:
           items: {type: string}
           type: array
@@ -3781,7 +3825,7 @@ components:
           description: prompt_consent sends prompt=consent, without which some providers issue no refresh token.
         groups_claim:
           type: string
-          description: groups_claim names the claim that lists a person's groups. Dots select a nested claim. The default is "groups".
+          description: groups_claim names the claim that lists a person's groups. Dots select a nested claim. The default is "groups". A claim that people edit themselves, such as name, is refused here and in external_id_claim.
         external_id_claim:
           type: string
           description: external_id_claim names the claim that SCIM's externalId matches. The default is "sub".
@@ -3791,6 +3835,13 @@ components:
           description: admin_groups, member_groups and guest_groups give their roles, in that order of precedence. If member_groups is empty, an account in none of the groups is a member. Otherwise it is refused.
         member_groups: {items: {type: string}, type: array}
         guest_groups: {items: {type: string}, type: array}
+        domains:
+          items: {type: string}
+          type: array
+          description: domains, unless it is empty, limits admins and members to verified addresses in these domains.
+        admit_all:
+          type: boolean
+          description: admit_all confirms that every account at the provider can join. It must be true if member_groups and domains are both empty, and is ignored otherwise.
         required:
           type: boolean
           description: required denies access to members who have not signed in, except exempt_key. It needs a closed community.
@@ -4195,6 +4246,9 @@ components:
         max_retention_days:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        approved_client_id:
+          type: string
+          description: 'approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client''s claims can then sign in as anyone. Changed by: operator.'
         quotas:
           $ref: '#/components/schemas/Quotas'
           description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
@@ -4273,6 +4327,9 @@ components:
         max_retention_days:
           type: integer
           description: 'max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator.'
+        approved_client_id:
+          type: string
+          description: 'approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client''s claims can then sign in as anyone. Changed by: operator.'
         quotas:
           $ref: '#/components/schemas/Quotas'
           description: 'quotas holds the overrides of the relay''s default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator.'
@@ -4325,6 +4382,35 @@ components:
       type: object
       required: [enabled, required, escrow]
       description: SignInInfo tells anyone how to sign in to a community.
+    SignInReport:
+      properties:
+        id_token:
+          type: object
+          description: id_token and user_info are the provider's claims. user_info is absent if it was not needed or failed.
+        user_info: {type: object}
+        subject:
+          type: string
+          description: subject, name, email, external_id and groups are what the relay takes from the claims. email is empty unless the provider has verified it.
+        name: {type: string}
+        email: {type: string}
+        external_id: {type: string}
+        groups: {items: {type: string}, type: array}
+        role:
+          type: string
+          description: role is what the settings give the account, or empty if they refuse it.
+        renews:
+          type: boolean
+          description: renews is true if a renewal has succeeded and gave the same role.
+        error:
+          type: string
+          description: error says why the sign-in or its renewal failed. It can quote the provider.
+        warnings:
+          items: {type: string}
+          type: array
+          description: warnings describe problems that do not prevent a sign-in.
+      type: object
+      required: [subject, name, email, external_id, role, renews]
+      description: SignInReport is the result of a test.
     SignInStart:
       properties:
         link:
@@ -4341,6 +4427,22 @@ components:
       type: object
       required: [url, state]
       description: SignInStarted is the response to [SignInStart]. It is valid for ten minutes.
+    SignInTest:
+      properties:
+        url: {type: string, description: url is the provider's page.}
+        state: {type: string, description: state identifies the test.}
+      type: object
+      required: [url, state]
+      description: SignInTest is a test that has started. It is valid for ten minutes.
+    SignInTestFinish:
+      properties:
+        state: {type: string}
+        confirmation:
+          type: string
+          description: confirmation is the code that the browser has shown.
+      type: object
+      required: [state, confirmation]
+      description: SignInTestFinish completes a test. Only the owner who started it can.
     Skip:
       properties:
         reason: {type: string}

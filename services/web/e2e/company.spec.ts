@@ -54,6 +54,10 @@ async function startProvider(origin: string) {
 async function signInAs(page: Page, name: string) {
   await page.route(/fonts\.googleapis/, (route) => route.abort()); // the provider's page imports a font
   await button(page, "Sign in with your company account").click();
+  await approveAs(page, name);
+}
+
+async function approveAs(page: Page, name: string) {
   await page.locator("[name=login]").fill(name);
   await page.locator("[name=password]").fill("any");
   await button(page, "Sign-in").click();
@@ -102,7 +106,25 @@ test("a company account is the same person in a new browser", async ({ owner, ne
   await admin.getByLabel("Ask for consent").check();
   await admin.getByLabel("Require company sign-in").check();
   await button(admin, "Connect provider").click();
+  await expect(admin.getByRole("alert")).toContainText("Enter member groups or email domains");
+  await admin.getByRole("textbox", { name: "Email domains" }).fill("example.com");
+  await admin.keyboard.press("Enter");
+  await button(admin, "Connect provider").click();
   await expect(admin.getByText("Settings saved.")).toBeVisible();
+
+  await test.step("the owner tests the settings", async () => {
+    await button(admin, "Test sign-in").click();
+    const tab = await newPage();
+    await tab.route(/fonts\.googleapis/, (route) => route.abort());
+    await tab.goto((await link(admin, "Sign in at the provider").getAttribute("href")) ?? "");
+    await approveAs(tab, "Tess");
+    const text = await tab.getByText("This is a test").textContent();
+    await field(admin, "Confirmation code").fill(text?.match(/\w{4}-\w{4}-\w{4}/)?.[0] ?? "");
+    await button(admin, "Show result").click();
+    const result = admin.getByRole("dialog", { name: "Test result" });
+    await expect(result).toContainText(/role member. Its access renews.*Tess Lovelace/s);
+    await admin.screenshot({ path: info.outputPath("test.png") });
+  });
 
   const page = await newPage();
   await page.goto(`${owner.origin}/#/channels/general`);

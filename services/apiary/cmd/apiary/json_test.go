@@ -33,6 +33,7 @@ var testedElsewhere = map[string]string{
 	"serve":                              "TestCommands_SupportJSON starts it with --json",
 	"login":                              "it needs a browser; see the TestLogin tests",
 	"sign-in people":                     "it needs a sign-in; see the same tests",
+	"sign-in test":                       "it needs a browser; see TestSignInTest_PrintsReport",
 	"mcp":                                "its output is JSON-RPC; see tools/interop",
 	"community move":                     "it needs a second relay; see tools/chaos",
 	"client notifications email":         "it needs a mail server; see tools/e2e",

@@ -105,7 +105,7 @@ func TestLogin_SurvivesRotationAndRestoreWithoutLeakingSecrets(t *testing.T) {
 	s := newSite(t, pgtest.URL(t))
 	first := s.serveWithProviders()
 	seen := map[string]string{}
-	seen["settings"] = s.run("sign-in set --issuer %s --client-id %s --client-secret %s"+owner,
+	seen["settings"] = s.run("sign-in set --issuer %s --client-id %s --client-secret %s --admit-all"+owner,
 		provider.URL, oidctest.ClientID, provider.Settings().ClientSecret)
 
 	previous := s.read("alice.key")

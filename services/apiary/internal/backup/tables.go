@@ -75,7 +75,7 @@ var tables = slices.Concat(
 		"allowed_kinds", "blocked_networks", "moderation_actions", "http_tokens"),
 	[]table{
 		{name: "ingest.api_tokens", key: communityID, session: []string{"signed_in"}},
-		{name: "ingest.identity_providers", key: communityID},
+		{name: "ingest.identity_providers", key: communityID, omit: []string{"test_answer"}},
 		// A restore ends every lease, because accounts may have been disabled since the backup. Using a
 		// refresh token from a backup could also end the session that the original relay still holds.
 		{name: "ingest.people", key: communityID, session: []string{"refresh_token", "renew_at", "sid"}},

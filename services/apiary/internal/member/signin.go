@@ -18,6 +18,7 @@ import (
 type SignIn struct {
 	Show   signInShowCmd   `cmd:"" help:"Show the provider's settings."`
 	Set    setCmd          `cmd:"" help:"Connect an OpenID Connect provider, or change its settings. Requires an owner."`
+	Test   signInTestCmd   `cmd:"" help:"Try a sign-in and a renewal, and print the claims, the role and any error. It creates no account. Requires an owner."`
 	Remove signInRemoveCmd `cmd:"" help:"Disconnect the provider. People whose access has ended are banned, and the others keep theirs."`
 	People peopleCmd       `cmd:"" help:"List the people who have signed in, and when their access ends."`
 }
@@ -52,8 +53,9 @@ func printProvider(env command.Env, relayURL string, p api.Provider) error {
 		{"groups claim", p.GroupsClaim},
 		{"external ID claim", p.ExternalIDClaim},
 		{"admin groups", list(p.AdminGroups, "none")},
-		{"member groups", list(p.MemberGroups, "every account")},
+		{"member groups", list(p.MemberGroups, "any")},
 		{"guest groups", list(p.GuestGroups, "none")},
+		{"domains", list(p.Domains, "any")},
 		{"required", p.Required},
 		{"escrow", !p.ForbidEscrow},
 		{"exempt key", p.ExemptKey},
@@ -64,15 +66,17 @@ type setCmd struct {
 	command.RequestFlags `embed:""`
 
 	Issuer          string         `help:"The provider's issuer URL. Changing it ends everyone's access, and does not carry over escrowed keys." env:"-" placeholder:"URL"`
-	ClientID        string         `help:"Client ID at the provider." env:"-" placeholder:"ID"`
-	ClientSecret    config.Secret  `help:"Client secret. Required for a new issuer." placeholder:"SECRET"`
+	ClientID        string         `help:"Client ID at the provider. Once people have signed in, changing it needs the operator's approval." env:"-" placeholder:"ID"`
+	ClientSecret    config.Secret  `help:"Client secret. Required for a new issuer or client." placeholder:"SECRET"`
 	Scopes          []string       `help:"Scopes to request in addition to openid. Default: profile,email,offline_access." env:"-" placeholder:"SCOPE"`
 	PromptConsent   *bool          `help:"Ask for consent at each sign-in. Some providers issue no refresh token otherwise." negatable:"" env:"-"`
 	GroupsClaim     string         `help:"Claim that lists a person's groups. Default: groups." env:"-" placeholder:"CLAIM"`
 	ExternalIDClaim string         `name:"external-id-claim" help:"Claim that SCIM's externalId matches. Default: sub." env:"-" placeholder:"CLAIM"`
 	AdminGroups     *string        `help:"Comma-separated groups whose people are admins." env:"-" placeholder:"GROUPS"`
-	MemberGroups    *string        `help:"Comma-separated groups whose people are members. An empty value admits every account." env:"-" placeholder:"GROUPS"`
+	MemberGroups    *string        `help:"Comma-separated groups whose people are members." env:"-" placeholder:"GROUPS"`
 	GuestGroups     *string        `help:"Comma-separated groups whose people are guests." env:"-" placeholder:"GROUPS"`
+	Domains         *string        `help:"Comma-separated domains. Admins and members need a verified address in one of them." env:"-" placeholder:"DOMAINS"`
+	AdmitAll        bool           `help:"Let every account at the provider join. Required without --member-groups or --domains." env:"-"`
 	Required        *bool          `help:"Deny access to members until they sign in, except the exempt key." negatable:"" env:"-"`
 	Escrow          *bool          `help:"Keep people's keys and release them after sign-in. On by default." negatable:"" env:"-"`
 	ExemptKey       command.PubKey `help:"An owner's key that never depends on the provider. Default: your key." env:"-" placeholder:"PUBKEY"`
@@ -95,6 +99,8 @@ func (c *setCmd) Run(ctx context.Context, env command.Env) error {
 
 // apply changes the settings for which a flag was given.
 func (c *setCmd) apply(p *api.Provider) {
+	// A confirmation does not carry over to another issuer, which may be shared with strangers.
+	p.AdmitAll = c.AdmitAll || p.AdmitAll && cmp.Or(c.Issuer, p.Issuer) == p.Issuer
 	p.Issuer = cmp.Or(c.Issuer, p.Issuer)
 	p.ClientID = cmp.Or(c.ClientID, p.ClientID)
 	p.ClientSecret = strings.TrimSpace(c.ClientSecret.Reveal())
@@ -106,6 +112,7 @@ func (c *setCmd) apply(p *api.Provider) {
 	}
 	for groups, flag := range map[*[]string]*string{
 		&p.AdminGroups: c.AdminGroups, &p.MemberGroups: c.MemberGroups, &p.GuestGroups: c.GuestGroups,
+		&p.Domains: c.Domains,
 	} {
 		if flag != nil {
 			*groups = slices.DeleteFunc(strings.Split(*flag, ","), func(group string) bool { return group == "" })

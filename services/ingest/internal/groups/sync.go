@@ -187,8 +187,12 @@ func announce(
 		return nil
 	}
 	if ch.Private && len(joined) > 0 {
+		notice, err := describe(ctx, tx, joined)
+		if err != nil {
+			return err
+		}
 		tx.Emit(txn.Draft{
-			Kind: nostr.KindChat, Channel: ch.H, Content: describe(joined),
+			Kind: nostr.KindChat, Channel: ch.H, Content: notice,
 			Tags: nostr.Tags{{"h", ch.H}, {kind.NoticeTag, "member_joined"}},
 		})
 	}
@@ -196,14 +200,15 @@ func announce(
 }
 
 // describe returns one sentence for each group and actor. NIP-27 links without p tags notify nobody.
-func describe(joined []channel.Member) string {
+func describe(ctx context.Context, tx *txn.Tx, joined []channel.Member) (string, error) {
 	var causes []string
 	names := map[string][]string{}
 	for _, c := range joined {
-		cause := "the group @" + c.Group + ", added by the identity provider."
-		if actor, err := nostr.ParsePubKey(c.Actor); err == nil {
-			cause = "the group @" + c.Group + ", added by " + profileLink(actor) + "."
+		by, err := addedBy(ctx, tx, c.Group, c.Key, c.Actor)
+		if err != nil {
+			return "", err
 		}
+		cause := "the group @" + c.Group + ", " + by + "."
 		if names[cause] == nil {
 			causes = append(causes, cause)
 		}
@@ -213,7 +218,7 @@ func describe(joined []channel.Member) string {
 	for _, cause := range causes {
 		lines = append(lines, strings.Join(names[cause], ", ")+" joined through "+cause)
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(lines, "\n"), nil
 }
 
 func profileLink(key nostr.PubKey) string {

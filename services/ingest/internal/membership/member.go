@@ -30,6 +30,11 @@ RETURNING xmax = 0, least(` + position + `,
 	// Index: community_members_pkey.
 	sqlRemoveMember = `DELETE FROM ingest.community_members WHERE community_id = $1 AND pubkey = $2 RETURNING ` + position
 
+	// Lets company sign-in keep a demotion when the person returns. Indexes: people_pubkey, community_members_pkey.
+	sqlRememberRole = `
+UPDATE ingest.people p SET last_role = m.role FROM ingest.community_members m
+WHERE p.community_id = $1 AND p.pubkey = $2 AND m.community_id = $1 AND m.pubkey = $2`
+
 	// Index: banned_pubkeys_pkey.
 	sqlForgetFormerAccess = `
 UPDATE ingest.banned_pubkeys SET former_role = '', former_channels = '[]', former_groups = '[]'
@@ -199,6 +204,9 @@ func Remove(ctx context.Context, tx *txn.Tx, pubkey nostr.PubKey) error {
 	}
 	for _, agent := range agents {
 		tx.Revoke(agent)
+	}
+	if err := tx.Exec(ctx, "remember role", sqlRememberRole, tx.Community, pubkey[:]); err != nil {
+		return err
 	}
 	var changed []byte
 	err = tx.Conn.QueryRow(ctx, sqlRemoveMember, tx.Community, pubkey[:]).Scan(&changed)

@@ -75,7 +75,7 @@ func changed() api.Settings {
 		OutgoingWebhooks: new(true), Downloads: new("public"), Attachments: new("any"), HideNotificationText: new(true),
 		Access: new(api.AccessOpen), RetentionDays: new(90), Agents: new("refuse"), UnknownKinds: new("registry-only"),
 		AllowedAccess: &[]api.Access{api.AccessOpen, api.AccessPublic}, MinRetentionDays: new(7), MaxRetentionDays: new(400),
-		Quotas: &api.Quotas{"connections": 50}, DefaultChannels: &[]string{"lobby"},
+		ApprovedClientID: new("apiary"), Quotas: &api.Quotas{"connections": 50}, DefaultChannels: &[]string{"lobby"},
 	}
 }
 
@@ -88,7 +88,7 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 		"downloads": "admin", "attachments": "admin", "hide_notification_text": "admin", "default_channels": "admin",
 		"access": "owner", "retention_days": "owner", "agents": "owner",
 		"unknown_kinds": "operator", "allowed_access": "operator", "min_retention_days": "operator",
-		"max_retention_days": "operator", "quotas": "operator",
+		"max_retention_days": "operator", "approved_client_id": "operator", "quotas": "operator",
 	}
 	refusals := map[string]map[string]errcode.Code{
 		"admin":    {"bob": moderator},
@@ -116,6 +116,7 @@ func TestUpdate_RequiresRoleOfEachField(t *testing.T) {
 	want.AllowedAccess = nil
 	want.MinRetentionDays = nil
 	want.MaxRetentionDays = nil
+	want.ApprovedClientID = nil
 	want.Quotas = nil
 	require.Equal(t, api.SettingsView{Settings: want, Editable: []string{}}, f.get("bob"))
 }

@@ -1,4 +1,14 @@
-import { Button, Checkbox, Fieldset, Group, Stack, TagsInput, Text, TextInput } from "@mantine/core";
+import {
+  Button,
+  Checkbox,
+  Fieldset,
+  Group,
+  NativeSelect,
+  Stack,
+  TagsInput,
+  Text,
+  TextInput,
+} from "@mantine/core";
 import { npubEncode } from "nostr-tools/nip19";
 import { useState } from "react";
 import useSWR from "swr";
@@ -6,11 +16,13 @@ import { api, apiUrl, HttpError, reload, useApi } from "../relay/http";
 import type { Person as Account, Provider } from "../relay/schema";
 import { me } from "../relay/session";
 import { useMyRole } from "../state/people";
-import { CopyField, type Fields, Form, openForm, showSuccess } from "../ui/actions";
+import { ActionButton, CopyField, type Fields, Form, openForm, showSuccess } from "../ui/actions";
 import { formatDateTime } from "../ui/format";
 import { DataTable, Heading, Page } from "../ui/layout";
 import { Person } from "../ui/people";
 import { Async, Status } from "../ui/states";
+import { type Preset, presets } from "./providerPresets";
+import { testSignIn } from "./signInTest";
 
 const providerRoute = "GET /api/sign-in/provider";
 
@@ -38,7 +50,7 @@ export function SignInSettings() {
               <Stack maw={560}>
                 <CopyField label="Redirect URI" value={apiUrl("/api/sign-in/callback")} />
                 <CopyField label="Back-channel logout URI" value={apiUrl("/api/sign-in/logout")} />
-                <ProviderForm key={provider?.issuer} provider={provider} />
+                {provider ? <ProviderForm key={provider.issuer} provider={provider} /> : <NewProvider />}
               </Stack>
             </Stack>
             {provider && <Accounts />}
@@ -49,14 +61,32 @@ export function SignInSettings() {
   );
 }
 
-const groupFields = [
+function NewProvider() {
+  const [name, setName] = useState("Other");
+  return (
+    <>
+      <NativeSelect
+        label="Provider type"
+        description={presets[name]?.advice}
+        data={Object.keys(presets)}
+        value={name}
+        onChange={(event) => setName(event.target.value)}
+      />
+      <ProviderForm key={name} preset={presets[name]} />
+    </>
+  );
+}
+
+const listFields = [
   ["admin_groups", "Admin groups", undefined],
-  ["member_groups", "Member groups", "If there are none, every account at the provider can join."],
+  ["member_groups", "Member groups", "If there are any, members need to be in one."],
   ["guest_groups", "Guest groups", "These need member groups too."],
+  ["domains", "Email domains", "If there are any, admins and members need a verified address in one."],
 ] as const;
 
-function ProviderForm({ provider }: { provider: Provider | null }) {
+function ProviderForm({ provider, preset }: { provider?: Provider; preset?: Preset }) {
   const isOwner = useMyRole() === "owner";
+  const initial = provider ?? preset?.settings;
   const save = async (field: Fields) => {
     const groups = (name: string) => field(name).split("\n").filter(Boolean);
     const settings: Provider = {
@@ -70,10 +100,14 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
       admin_groups: groups("admin_groups"),
       member_groups: groups("member_groups"),
       guest_groups: groups("guest_groups"),
+      domains: groups("domains"),
+      admit_all: Boolean(field("admit_all")),
       required: Boolean(field("required")),
       forbid_escrow: !field("escrow"),
       exempt_key: field("exempt") ? me() : undefined,
     };
+    if (!settings.admit_all && settings.member_groups.length === 0 && !settings.domains?.length)
+      throw new Error("Enter member groups or email domains, or admit every account.");
     const store = async () => {
       await api("PUT /api/sign-in/provider", { body: settings });
       await refresh();
@@ -92,8 +126,21 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
     <Fieldset variant="unstyled" m={0} disabled={!isOwner}>
       <Form submit={provider ? "Save" : "Connect provider"} button={{ mr: "auto" }} onSubmit={save}>
         {!isOwner && <Text c="dimmed">Only an owner can change these settings.</Text>}
-        <TextInput name="issuer" type="url" label="Issuer URL" defaultValue={provider?.issuer} required />
-        <TextInput name="client_id" label="Client ID" defaultValue={provider?.client_id} required />
+        <TextInput
+          name="issuer"
+          type="url"
+          label="Issuer URL"
+          placeholder={preset?.issuer}
+          defaultValue={provider?.issuer}
+          required
+        />
+        <TextInput
+          name="client_id"
+          label="Client ID"
+          description={provider && "Once people have signed in, a change needs the operator's approval."}
+          defaultValue={provider?.client_id}
+          required
+        />
         <TextInput
           name="client_secret"
           type="password"
@@ -105,27 +152,27 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
         <TextInput
           name="scopes"
           label="Scopes"
-          defaultValue={provider?.scopes.join(" ") ?? "profile email offline_access"}
+          defaultValue={initial?.scopes?.join(" ") ?? "profile email offline_access"}
         />
         <Checkbox
           name="prompt_consent"
           label="Ask for consent at each sign-in"
           description="Some providers, such as Google, do not confirm accounts in the background otherwise."
-          defaultChecked={provider?.prompt_consent}
+          defaultChecked={initial?.prompt_consent}
         />
         <Group grow>
           <TextInput
             name="groups_claim"
             label="Groups claim"
-            defaultValue={provider?.groups_claim ?? "groups"}
+            defaultValue={initial?.groups_claim ?? "groups"}
           />
           <TextInput
             name="external_id_claim"
             label="Claim for SCIM's externalId"
-            defaultValue={provider?.external_id_claim ?? "sub"}
+            defaultValue={initial?.external_id_claim ?? "sub"}
           />
         </Group>
-        {groupFields.map(([name, label, description]) => (
+        {listFields.map(([name, label, description]) => (
           <TagsInput
             key={name}
             name={name}
@@ -136,6 +183,12 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
             hiddenInputValuesDivider={"\n"}
           />
         ))}
+        <Checkbox
+          name="admit_all"
+          label="Admit every account"
+          description="Applies without member groups and domains. At a shared provider such as Google, that is anyone."
+          defaultChecked={provider?.admit_all}
+        />
         <Checkbox
           name="escrow"
           label="Keep people's keys for them"
@@ -151,9 +204,14 @@ function ProviderForm({ provider }: { provider: Provider | null }) {
         <EmergencyKey pubkey={provider?.exempt_key ?? me()} />
       </Form>
       {provider && (
-        <Button variant="default" mt="md" onClick={confirmDisconnect}>
-          Disconnect provider
-        </Button>
+        <Group mt="md">
+          <ActionButton size="sm" action={testSignIn}>
+            Test sign-in
+          </ActionButton>
+          <Button variant="default" onClick={confirmDisconnect}>
+            Disconnect provider
+          </Button>
+        </Group>
       )}
     </Fieldset>
   );

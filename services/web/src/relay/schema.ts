@@ -1020,6 +1020,66 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/sign-in/test/callback": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Shows the confirmation code
+         * @description SignInCallback redirects the browser to it. Caller: anyone.
+         */
+        get: operations["SignInTestCallback"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sign-in/test/finish": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Redeems the provider's code, renews the result once, and reports on both
+         * @description Caller: owner. Maximum body: 4 KiB.
+         */
+        post: operations["FinishSignInTest"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/sign-in/test/start": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Returns the provider's page
+         * @description Caller: owner.
+         */
+        post: operations["StartSignInTest"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/tokens": {
         parameters: {
             query?: never;
@@ -3219,6 +3279,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
+            /** @description approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client's claims can then sign in as anyone. Changed by: operator. */
+            approved_client_id?: string;
             /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
             quotas?: components["schemas"]["Quotas"];
         };
@@ -3533,14 +3595,15 @@ export interface components {
         Provider: {
             /** @description issuer is the provider's URL, exactly as it appears in ID tokens. */
             issuer: string;
+            /** @description client_id can change only with the operator's approval once the issuer has accounts here. See the setting approved_client_id. */
             client_id: string;
-            /** @description client_secret is never returned. Omit it to keep the current one, unless issuer changes. */
+            /** @description client_secret is never returned. Omit it to keep the current one, unless issuer or client_id changes. */
             client_secret?: string;
             /** @description scopes are requested in addition to openid. The default is profile, email and offline_access. */
             scopes: string[];
             /** @description prompt_consent sends prompt=consent, without which some providers issue no refresh token. */
             prompt_consent: boolean;
-            /** @description groups_claim names the claim that lists a person's groups. Dots select a nested claim. The default is "groups". */
+            /** @description groups_claim names the claim that lists a person's groups. Dots select a nested claim. The default is "groups". A claim that people edit themselves, such as name, is refused here and in external_id_claim. */
             groups_claim: string;
             /** @description external_id_claim names the claim that SCIM's externalId matches. The default is "sub". */
             external_id_claim: string;
@@ -3548,6 +3611,10 @@ export interface components {
             admin_groups: string[];
             member_groups: string[];
             guest_groups: string[];
+            /** @description domains, unless it is empty, limits admins and members to verified addresses in these domains. */
+            domains?: string[];
+            /** @description admit_all confirms that every account at the provider can join. It must be true if member_groups and domains are both empty, and is ignored otherwise. */
+            admit_all?: boolean;
             /** @description required denies access to members who have not signed in, except exempt_key. It needs a closed community. */
             required: boolean;
             /** @description forbid_escrow makes everyone link a key of their own. */
@@ -3807,6 +3874,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
+            /** @description approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client's claims can then sign in as anyone. Changed by: operator. */
+            approved_client_id?: string;
             /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
             quotas?: components["schemas"]["Quotas"];
         };
@@ -3858,6 +3927,8 @@ export interface components {
             min_retention_days?: number;
             /** @description max_retention_days is the longest period that an owner may choose, or 0 to allow forever. Changed by: operator. */
             max_retention_days?: number;
+            /** @description approved_client_id lets an owner move the accounts of company sign-in to this client of their issuer, once. Whoever controls that client's claims can then sign in as anyone. Changed by: operator. */
+            approved_client_id?: string;
             /** @description quotas holds the overrides of the relay's default quotas, by name. 0 is unlimited. An update keeps the overrides that it does not name, and removes those that it sets to -1 or null. Changed by: operator. */
             quotas?: components["schemas"]["Quotas"];
             /** @description editable names the settings that the caller may change. */
@@ -3892,6 +3963,26 @@ export interface components {
             /** @description escrow is true if the relay keeps keys, so that a sign-in does not need one. */
             escrow: boolean;
         };
+        /** @description SignInReport is the result of a test. */
+        SignInReport: {
+            /** @description id_token and user_info are the provider's claims. user_info is absent if it was not needed or failed. */
+            id_token?: Record<string, unknown>;
+            user_info?: Record<string, unknown>;
+            /** @description subject, name, email, external_id and groups are what the relay takes from the claims. email is empty unless the provider has verified it. */
+            subject: string;
+            name: string;
+            email: string;
+            external_id: string;
+            groups?: string[];
+            /** @description role is what the settings give the account, or empty if they refuse it. */
+            role: string;
+            /** @description renews is true if a renewal has succeeded and gave the same role. */
+            renews: boolean;
+            /** @description error says why the sign-in or its renewal failed. It can quote the provider. */
+            error?: string;
+            /** @description warnings describe problems that do not prevent a sign-in. */
+            warnings?: string[];
+        };
         /** @description SignInStart begins a sign-in. */
         SignInStart: {
             /** @description link makes the signing key the person's own. Otherwise it is a one-time key, and the relay keeps the person's key in escrow. */
@@ -3903,6 +3994,19 @@ export interface components {
             url: string;
             /** @description state accompanies the code. The client must ignore a code that comes with any other state. */
             state: string;
+        };
+        /** @description SignInTest is a test that has started. It is valid for ten minutes. */
+        SignInTest: {
+            /** @description url is the provider's page. */
+            url: string;
+            /** @description state identifies the test. */
+            state: string;
+        };
+        /** @description SignInTestFinish completes a test. Only the owner who started it can. */
+        SignInTestFinish: {
+            state: string;
+            /** @description confirmation is the code that the browser has shown. */
+            confirmation: string;
         };
         /** @description Skip summarizes the triggers that started no run for one reason. */
         Skip: {
@@ -4254,8 +4358,11 @@ export type SettingsView = components['schemas']['SettingsView'];
 export type SignInFinish = components['schemas']['SignInFinish'];
 export type SignInFinished = components['schemas']['SignInFinished'];
 export type SignInInfo = components['schemas']['SignInInfo'];
+export type SignInReport = components['schemas']['SignInReport'];
 export type SignInStart = components['schemas']['SignInStart'];
 export type SignInStarted = components['schemas']['SignInStarted'];
+export type SignInTest = components['schemas']['SignInTest'];
+export type SignInTestFinish = components['schemas']['SignInTestFinish'];
 export type Skip = components['schemas']['Skip'];
 export type StepResult = components['schemas']['StepResult'];
 export type Tag = components['schemas']['Tag'];
@@ -5784,6 +5891,73 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["SignInStarted"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    SignInTestCallback: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/plain": unknown;
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    FinishSignInTest: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SignInTestFinish"];
+            };
+        };
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SignInReport"];
+                };
+            };
+            default: components["responses"]["Error"];
+        };
+    };
+    StartSignInTest: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description OK */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SignInTest"];
                 };
             };
             default: components["responses"]["Error"];

@@ -40,8 +40,9 @@ WITH u AS (
         AND EXISTS (SELECT FROM ingest.people p WHERE p.community_id = $1 AND p.id = $2 AND p.user_name IS NULL)
     RETURNING id, scim_id, user_name, scim_attributes
 ), moved AS (
-    INSERT INTO ingest.scim_members (community_id, handle, person)
-    SELECT $1, s.handle, $2 FROM ingest.scim_members s WHERE s.person = (SELECT id FROM u) AND s.community_id = $1
+    INSERT INTO ingest.scim_members (community_id, handle, person, added_by)
+    SELECT $1, s.handle, $2, s.added_by FROM ingest.scim_members s
+    WHERE s.person = (SELECT id FROM u) AND s.community_id = $1
     ON CONFLICT DO NOTHING
 )
 UPDATE ingest.people p
@@ -102,10 +103,13 @@ type Claims struct {
 	// SessionID is the sid claim, and ExternalID the claim that the settings name. Both can be empty.
 	SessionID, ExternalID string
 	Name, Picture         string
-	// VerifiedEmail is in lower case. It is empty unless the provider has verified the address.
+	// VerifiedEmail has its ASCII letters in lower case. It is empty unless the provider has verified it.
 	VerifiedEmail string
 	// Groups is sorted.
 	Groups []string
+	// EmailUnknown and GroupsUnknown say why the provider has not told the value, which is then empty. Their
+	// messages are meant for clients.
+	EmailUnknown, GroupsUnknown error
 }
 
 // Once identifies a token that is accepted only once. It is remembered until Expiry.
@@ -162,14 +166,14 @@ func (s *Store) SignIn(ctx context.Context, l Login) (a Admission, err error) {
 
 func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, err error) {
 	provider, err := readProvider(ctx, tx.Reader)
-	role := provider.roleOf(l.Claims.Groups)
+	role, refusal := provider.Admit(l.Claims)
 	switch {
 	case err != nil:
 		return a, err
-	case provider.Issuer != l.Provider.Issuer:
+	case !provider.sameClient(l.Provider):
 		return a, errProviderChanged
-	case role == "":
-		return a, ErrNotAdmitted
+	case refusal != nil:
+		return a, refusal
 	}
 	if err := l.Nonce.use(ctx, tx); err != nil {
 		return a, err
@@ -191,6 +195,9 @@ func (s *Store) signIn(ctx context.Context, tx *txn.Tx, l Login) (a Admission, e
 		err = link(ctx, tx, provider, &p, l.OwnKey)
 	}
 	if err != nil {
+		return a, err
+	}
+	if err := settleSuspension(ctx, tx, p); err != nil {
 		return a, err
 	}
 	if err := s.startSession(ctx, tx, p, l); err != nil {
@@ -327,8 +334,8 @@ func (s *Store) startSession(ctx context.Context, tx *txn.Tx, p Person, l Login)
 }
 
 // apply grants p a lease, stores the claims and returns the key's role. join adds the key if it is not
-// a member. A member's role changes only when the claimed role does, so a moderator's choice lasts
-// until then. Owners keep theirs.
+// a member. A member's role changes only when the claimed role does, so a promotion by hand lasts
+// until then. Owners keep theirs. See limitRole for demotions.
 func (s *Store) apply(
 	ctx context.Context, tx *txn.Tx, p Person, c Claims, claimed access.Role, join bool,
 ) (access.Role, error) {
@@ -341,17 +348,21 @@ func (s *Store) apply(
 		return "", err
 	}
 	role, err := tx.Role(ctx, p.PubKey)
+	if err != nil {
+		return "", err
+	}
+	allowed, err := limitRole(ctx, tx, p, role, claimed)
 	if err != nil || role == "" && !join {
 		return "", err
 	}
 	changed := claimed != cmp.Or(p.Role, access.RoleMember)
-	if role == "" || changed && role != claimed && role != access.RoleOwner {
+	if role == "" || changed && role != allowed && role != access.RoleOwner {
 		action := audit.MemberRoleChanged
 		if role == "" {
 			action = audit.MemberAdded
 		}
-		tx.Audit(action, p.object().With("role", string(claimed)))
-		role = claimed
+		tx.Audit(action, p.object().With("role", string(allowed)))
+		role = allowed
 		if err := membership.Admit(ctx, tx, p.PubKey, role); err != nil {
 			return "", err
 		}

@@ -29,7 +29,7 @@ const (
 
 const (
 	// endSession is the SET clause that stops a person's renewals.
-	endSession = `session = session + 1, sid = NULL, refresh_token = NULL, renew_at = NULL`
+	endSession = `session = session + 1, sid = NULL, refresh_token = NULL, renew_at = NULL, failures = 0`
 
 	// Index: people_pkey.
 	sqlEndSession = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1 AND id = $2`
@@ -111,7 +111,8 @@ type Reason string
 const (
 	Expired     Reason = "expired"      // it was not renewed in time
 	Refused     Reason = "refused"      // the provider rejected the refresh token
-	NotAdmitted Reason = "not_admitted" // the person is no longer in an admitted group
+	Unconfirmed Reason = "unconfirmed"  // the provider keeps failing for this person, but renews others
+	NotAdmitted Reason = "not_admitted" // the person is no longer in an admitted group or domain
 	LoggedOut   Reason = "logged_out"   // back-channel logout
 	Deactivated Reason = "deactivated"  // SCIM
 	KeyReplaced Reason = "key_replaced"
@@ -139,6 +140,11 @@ func endLease(ctx context.Context, tx *txn.Tx, p Person, reason Reason, credenti
 	if err := tx.Exec(ctx, "end session", sqlEndSession, tx.Community, p.ID); err != nil {
 		return err
 	}
+	return suspend(ctx, tx, p, reason)
+}
+
+// suspend is like EndLease, but a renewal can restore the lease.
+func suspend(ctx context.Context, tx *txn.Tx, p Person, reason Reason) error {
 	tag, err := tx.Conn.Exec(ctx, sqlEndLease, tx.Community, p.PubKey[:])
 	if err != nil {
 		return fmt.Errorf("end lease: %w", err)
@@ -243,8 +249,8 @@ func (s *Store) SaveRefreshToken(ctx context.Context, p Person, token string) er
 // Renew extends p's lease because the provider has confirmed the account, or ends it if the claims no
 // longer admit the person. It takes the community lock only if something has changed.
 func (s *Store) Renew(ctx context.Context, provider Provider, p Person, claims Claims) error {
-	role := provider.roleOf(claims.Groups)
-	if role == "" {
+	role, refusal := provider.Admit(claims)
+	if refusal != nil {
 		return s.End(ctx, p, NotAdmitted)
 	}
 	if role == p.Role && claims.VerifiedEmail == p.VerifiedEmail && slices.Equal(claims.Groups, p.Groups) &&

@@ -21,14 +21,15 @@ SELECT p.id::text, p.pubkey, p.name, p.verified_email, p.escrowed_key IS NOT NUL
 FROM ingest.people p WHERE p.community_id = $1 AND p.id > $2 AND p.pubkey IS NOT NULL ORDER BY p.id LIMIT $3`
 
 	// A lease was last renewed leaseFor(pubkey) before its end. $1 is MinLease less the tolerated delay,
-	// and $2 is leaseSpread. Indexes: people_renewal, leases_pkey, community_hosts_community.
+	// and $2 is leaseSpread. A lease that ended before $3 failures was ended on purpose.
+	// Indexes: people_renewal, leases_pkey, community_hosts_community.
 	sqlUnrenewed = `
 SELECT (SELECT h.host FROM ingest.community_hosts h WHERE h.community_id = p.community_id
     ORDER BY h.is_primary DESC, h.host LIMIT 1)
 FROM ingest.people p
 WHERE p.renew_at IS NOT NULL AND EXISTS (SELECT FROM ingest.communities c
     WHERE c.id = p.community_id AND c.archived_at IS NULL OFFSET 0) AND EXISTS (SELECT FROM ingest.leases l
-    WHERE l.community_id = p.community_id AND l.pubkey = p.pubkey
+    WHERE l.community_id = p.community_id AND l.pubkey = p.pubkey AND (l.until > '-infinity' OR p.failures >= $3)
         AND l.until < now() + $1::interval + $2::interval * get_byte(p.pubkey, 0) / 256 OFFSET 0)
 GROUP BY p.community_id ORDER BY 1 LIMIT 20`
 )
@@ -52,6 +53,6 @@ func (s *Store) List(ctx context.Context, community int64, after string, limit i
 // Unrenewed returns the hosts of up to 20 communities in which someone's renewals have been failing
 // for longer than delay.
 func (s *Store) Unrenewed(ctx context.Context, delay time.Duration) ([]string, error) {
-	rows, _ := s.db.Pool.Query(ctx, sqlUnrenewed, MinLease-delay, leaseSpread)
+	rows, _ := s.db.Pool.Query(ctx, sqlUnrenewed, MinLease-delay, leaseSpread, giveUpAfter)
 	return pgx.CollectRows(rows, pgx.RowTo[string])
 }

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 
 	"github.com/jackc/pgx/v5"
 
@@ -23,7 +21,8 @@ const (
 	// providerColumns are the values that scanProvider reads, for a row p of ingest.identity_providers.
 	providerColumns = `p.community_id, (SELECT c.uuid::text FROM ingest.communities c WHERE c.id = p.community_id),
     p.issuer, p.client_id, p.client_secret, p.scopes, p.groups_claim, p.external_id_claim,
-    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key, p.prompt_consent`
+    p.admin_groups, p.member_groups, p.guest_groups, p.required, NOT p.escrow, p.exempt_key, p.prompt_consent,
+    p.domains, p.groups_set_by`
 
 	// Index: identity_providers_pkey.
 	sqlProvider = `SELECT ` + providerColumns + ` FROM ingest.identity_providers p WHERE p.community_id = $1`
@@ -36,8 +35,9 @@ const (
 
 	sqlInsertProvider = `
 INSERT INTO ingest.identity_providers (community_id, issuer, client_id, client_secret, scopes, groups_claim,
-    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13, $14)`
+    external_id_claim, admin_groups, member_groups, guest_groups, required, escrow, exempt_key, prompt_consent,
+    domains, groups_set_by)
+VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, NOT $12, $13, $14, $15, $16)`
 
 	// Index: people_pkey.
 	sqlEndSessions = `UPDATE ingest.people SET ` + endSession + ` WHERE community_id = $1`
@@ -89,7 +89,7 @@ var (
 	ErrNotModerator = fault.New(fault.Restricted, "only owners and admins can inspect company sign-in").
 			WithCode(errcode.ModeratorRequired)
 
-	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer")
+	errNoClientSecret = fault.New(fault.Invalid, "client_secret is required for a new issuer or client")
 	errNotClosed      = fault.New(fault.Invalid, "only a closed community can require sign-in").WithCode(errcode.Conflict)
 	errExemptKey      = fault.New(fault.Invalid, "exempt_key must be an owner's key that is not linked to an account")
 )
@@ -101,6 +101,7 @@ type Provider struct {
 
 	communityUUID string
 	sealedSecret  []byte
+	groupsSetBy   []byte
 }
 
 // label returns the context to which the client secret is bound.
@@ -113,29 +114,12 @@ func (p Provider) StateLabel() []string {
 	return []string{"state", p.communityUUID, p.ClientID, string(p.sealedSecret)}
 }
 
-// roleOf returns the role that groups give, or "" if they are not admitted.
-func (p Provider) roleOf(groups []string) access.Role {
-	in := func(list []string) bool {
-		return slices.ContainsFunc(list, func(group string) bool { return slices.Contains(groups, group) })
-	}
-	switch {
-	case in(p.AdminGroups):
-		return access.RoleAdmin
-	case in(p.MemberGroups):
-		return access.RoleMember
-	case in(p.GuestGroups):
-		return access.RoleGuest
-	case len(p.MemberGroups) == 0:
-		return access.RoleMember
-	}
-	return ""
-}
-
 func scanProvider(row pgx.CollectableRow) (p Provider, err error) {
 	var exempt []byte
 	err = row.Scan(&p.Community, &p.communityUUID, &p.Issuer, &p.ClientID, &p.sealedSecret, &p.Scopes, &p.GroupsClaim,
 		&p.ExternalIDClaim, &p.AdminGroups, &p.MemberGroups, &p.GuestGroups, &p.Required, &p.ForbidEscrow, &exempt,
-		&p.PromptConsent)
+		&p.PromptConsent, &p.Domains, &p.groupsSetBy)
+	p.AdmitAll = len(p.MemberGroups)+len(p.Domains) == 0
 	copy(p.ExemptKey[:], exempt)
 	return p, err
 }
@@ -185,8 +169,8 @@ func authorize(ctx context.Context, r txn.Reader, least access.Role) error {
 	return nil
 }
 
-// SaveProvider stores valid settings on behalf of an owner. A new issuer ends every lease, and never
-// receives the keys of the old one's people.
+// SaveProvider stores valid settings on behalf of an owner. A new issuer or client ends every lease.
+// A new issuer never reaches the old one's accounts, and a new client only with the operator's approval.
 func (s *Store) SaveProvider(ctx context.Context, community int64, actor nostr.PubKey, settings api.Provider) error {
 	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
@@ -200,22 +184,26 @@ func (s *Store) SaveProvider(ctx context.Context, community int64, actor nostr.P
 		if err != nil {
 			return err
 		}
+		if err := switchClient(ctx, tx, old, p); err != nil {
+			return err
+		}
 		b := &pgx.Batch{}
-		if p.Issuer != old.Issuer {
+		if !p.sameClient(old) {
 			b.Queue(sqlEndSessions, community)
 			b.Queue(sqlDeleteLeases, community)
+		}
+		if p.Issuer != old.Issuer {
 			b.Queue(sqlForgetExternalIDs, community, p.Issuer, old.Issuer != "")
 		}
 		b.Queue(sqlDeleteProvider, community)
 		b.Queue(sqlInsertProvider, community, p.Issuer, p.ClientID, p.sealedSecret, p.Scopes, p.GroupsClaim,
 			p.ExternalIDClaim, p.AdminGroups, p.MemberGroups, p.GuestGroups, p.Required, p.ForbidEscrow, p.ExemptKey[:],
-			p.PromptConsent)
+			p.PromptConsent, p.Domains, p.groupsAuthor(old, actor))
 		b.Queue(sqlSyncLeases, community, p.Required, p.ExemptKey[:])
 		if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 			return fmt.Errorf("store provider: %w", err)
 		}
-		tx.Audit(audit.ProviderSaved, audit.Community().With("issuer", p.Issuer).With("exempt_key", p.ExemptKey.String()).
-			With("required", strconv.FormatBool(p.Required)).With("escrow", strconv.FormatBool(!p.ForbidEscrow)))
+		tx.Audit(audit.ProviderSaved, p.object())
 		tx.RevokeAll()
 		return tx.BumpACL(ctx)
 	})
@@ -237,7 +225,7 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 		return p, err
 	case p.Required && !tx.CommunityState().Closed: // non-members have no lease
 		return p, errNotClosed
-	case p.ClientSecret == "" && p.Issuer != old.Issuer:
+	case p.ClientSecret == "" && !p.sameClient(old):
 		return p, errNoClientSecret
 	case p.ClientSecret == "":
 		return p, nil
@@ -250,13 +238,17 @@ func (s *Store) complete(ctx context.Context, tx *txn.Tx, old Provider, settings
 }
 
 // RemoveProvider turns sign-in off on behalf of an owner. Members keep their access without a lease,
-// except that people whose lease has ended are banned. Escrowed keys are kept for the same issuer.
+// except that people whose lease has ended are banned. Escrowed keys are kept for the same client.
 func (s *Store) RemoveProvider(ctx context.Context, community int64, actor nostr.PubKey) error {
 	_, err := s.db.ModifyActive(ctx, community, actor, func(tx *txn.Tx) error {
 		if err := authorize(ctx, tx.Reader, access.RoleOwner); err != nil {
 			return err
 		}
-		if _, err := readProvider(ctx, tx.Reader); err != nil {
+		old, err := readProvider(ctx, tx.Reader)
+		if err != nil {
+			return err
+		}
+		if err := pinClient(ctx, tx, old); err != nil {
 			return err
 		}
 		b := &pgx.Batch{}

@@ -1,14 +1,16 @@
 package oidc
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"net/mail"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
-	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
@@ -21,20 +23,19 @@ const (
 	maxGroups     = 1000
 )
 
-// errBadToken is wrapped by errors whose text is safe to show.
-var errBadToken = errors.New("the provider's ID token is not valid")
-
 // claimSet is the decoded JSON of an ID token or a UserInfo response.
 type claimSet map[string]any
 
-// find returns the claim with the given name, or else follows it as a dotted path.
+// find returns the claim with the given name, or else follows it as a dotted path. The names on the path
+// can contain dots themselves, as URLs do.
 func (set claimSet) find(name string) any {
 	if value, ok := set[name]; ok {
 		return value
 	}
-	first, rest, _ := strings.Cut(name, ".")
-	if nested, ok := set[first].(map[string]any); ok {
-		return claimSet(nested).find(rest)
+	for i := range len(name) {
+		if nested, ok := set[name[:i]].(map[string]any); ok && name[i] == '.' {
+			return claimSet(nested).find(name[i+1:])
+		}
 	}
 	return nil
 }
@@ -47,56 +48,129 @@ func text(value any, limit int) string {
 	return ""
 }
 
-// verifiedEmail returns the address if the provider vouches for it. Entra says so with xms_edov, and
-// some providers send a string.
+// lowerASCII leaves other letters alone, because Unicode folds some of them to ASCII. "İnitech.example"
+// would become another company's domain.
+func lowerASCII(s string) string {
+	return strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII {
+			return r
+		}
+		return unicode.ToLower(r)
+	}, s)
+}
+
+// flag reports whether a claim is true. Some providers send a string.
+func (set claimSet) flag(name string) bool {
+	value, _ := strconv.ParseBool(fmt.Sprint(set[name])) // anything else is false
+	return value
+}
+
+// verifiedEmail returns the address if the provider vouches for it. Entra says so with xms_edov.
 func (set claimSet) verifiedEmail() string {
-	address := strings.ToLower(text(set["email"], maxClaimBytes))
+	address := lowerASCII(text(set["email"], maxClaimBytes))
 	parsed, err := mail.ParseAddress(address)
-	verified := set["email_verified"] == true || set["email_verified"] == "true" || set["xms_edov"] == true
-	if err != nil || parsed.Address != address || !verified {
+	verified := set.flag("email_verified") || set.flag("xms_edov")
+	// Whoever compares the address may trim it.
+	if err != nil || parsed.Address != address || strings.ContainsFunc(address, unicode.IsSpace) || !verified {
 		return ""
 	}
 	return address
 }
 
-// groups returns the distinct values of a claim that is a string or an array of strings.
-func (set claimSet) groups(claim string) (groups []string) {
-	values, ok := set.find(claim).([]any)
-	if !ok {
-		values = []any{set.find(claim)}
+// identifier returns a string, an integer that JSON holds exactly, or the value of a SCIM-style object
+// (RFC 9068). It returns "" for anything else.
+func identifier(value any) string {
+	const maxExact = 1 << 53
+	if object, ok := value.(map[string]any); ok {
+		value = object["value"]
 	}
-	for _, value := range values {
-		if group := text(value, maxClaimBytes); group != "" {
-			groups = append(groups, group)
-		}
+	if number, ok := value.(float64); ok && number == math.Trunc(number) && math.Abs(number) < maxExact {
+		return strconv.FormatInt(int64(number), 10)
 	}
-	slices.Sort(groups)
-	groups = slices.Compact(groups)
-	return groups[:min(len(groups), maxGroups)]
+	return text(value, maxClaimBytes)
 }
 
-// parseClaims combines an ID token's claims with those from UserInfo. Either can be nil.
-func parseClaims(p account.Provider, token, userInfo claimSet) account.Claims {
-	source := func(name string) claimSet {
-		if token.find(name) != nil {
-			return token
+// values returns the distinct, sorted identifiers in a claim. It is one identifier, an array of them, or an
+// object that has them as keys, as Zitadel's roles are.
+func (set claimSet) values(claim string) (values []string) {
+	switch found := set.find(claim).(type) {
+	case []any:
+		for _, item := range found {
+			values = append(values, identifier(item))
 		}
-		return userInfo
+	case map[string]any:
+		for key, item := range found {
+			if item != nil && item != false {
+				values = append(values, identifier(key))
+			}
+		}
+	default:
+		values = append(values, identifier(found))
 	}
-	value := func(name string, limit int) string { return text(source(name).find(name), limit) }
-	c := account.Claims{
-		Subject: value("sub", maxClaimBytes), SessionID: value("sid", maxClaimBytes),
-		ExternalID: value(p.ExternalIDClaim, maxClaimBytes), Name: value("name", maxClaimBytes),
-		VerifiedEmail: token.verifiedEmail(), Groups: source(p.GroupsClaim).groups(p.GroupsClaim),
+	slices.Sort(values)
+	return slices.DeleteFunc(slices.Compact(values), func(value string) bool { return value == "" })
+}
+
+// limitGroups returns at most maxGroups of a sorted list, and never drops one that gives a role.
+func limitGroups(p account.Provider, groups []string) []string {
+	named := slices.Concat(p.AdminGroups, p.MemberGroups, p.GuestGroups)
+	for i := len(groups) - 1; i >= 0 && len(groups) > maxGroups; i-- {
+		if !slices.Contains(named, groups[i]) {
+			groups = slices.Delete(groups, i, i+1)
+		}
 	}
-	if c.Name == "" {
-		c.Name = value("preferred_username", maxClaimBytes)
+	return groups
+}
+
+// sources holds what a provider has said about an account. Either set can be nil.
+type sources struct {
+	token, userInfo claimSet
+	// failure is the error of the UserInfo request.
+	failure error
+}
+
+// of returns the set to take a claim from.
+func (s sources) of(name string) claimSet {
+	if s.token.find(name) != nil {
+		return s.token
 	}
-	if c.VerifiedEmail == "" {
-		c.VerifiedEmail = userInfo.verifiedEmail()
+	return s.userInfo
+}
+
+func (s sources) find(name string) any { return s.of(name).find(name) }
+
+// vouched is like of, but hides an address that is not verified. A person can enter any.
+func (s sources) vouched(name string) claimSet {
+	if name == "email" && s.of(name).verifiedEmail() == "" {
+		return nil
 	}
-	c.Picture = value("picture", maxURLBytes)
-	return c
+	return s.of(name)
+}
+
+// unknown says why a claim is absent although the account may have it, or returns nil.
+func (s sources) unknown(name string) error {
+	elsewhere, _ := s.token["_claim_names"].(map[string]any)
+	switch {
+	case s.find(name) != nil:
+		return nil
+	case name != "email" && elsewhere[name] != nil, name == "groups" && s.token.flag("hasgroups"):
+		return errOverage
+	case s.failure != nil:
+		return describedError{s.failure}
+	}
+	return nil
+}
+
+func (s sources) parse(p account.Provider) account.Claims {
+	value := func(name string) string { return text(s.find(name), maxClaimBytes) }
+	return account.Claims{
+		Subject: value("sub"), SessionID: value("sid"), Name: cmp.Or(value("name"), value("preferred_username")),
+		Picture:       text(s.find("picture"), maxURLBytes),
+		ExternalID:    identifier(s.vouched(p.ExternalIDClaim).find(p.ExternalIDClaim)),
+		VerifiedEmail: cmp.Or(s.token.verifiedEmail(), s.userInfo.verifiedEmail()),
+		Groups:        limitGroups(p, s.vouched(p.GroupsClaim).values(p.GroupsClaim)),
+		EmailUnknown:  s.unknown("email"), GroupsUnknown: s.unknown(p.GroupsClaim),
+	}
 }
 
 // verify returns the claims of the ID token in a token response, or nil if there is none.
@@ -106,11 +180,11 @@ func (c *client) verify(ctx context.Context, response *oauth2.Token) (set claimS
 		return nil, nil
 	}
 	token, err := c.verifier.Verify(ctx, raw)
-	if _, expired := errors.AsType[*oidc.TokenExpiredError](err); expired {
-		return nil, fmt.Errorf("%w: it has expired", errBadToken)
+	if err == nil {
+		err = token.Claims(&set)
 	}
-	if err != nil || token.Claims(&set) != nil {
-		return nil, fmt.Errorf("%w: its signature, issuer or audience is wrong", errBadToken)
+	if err != nil {
+		return nil, c.explainToken(raw, err)
 	}
 	switch party, named := set["azp"]; {
 	case named && party != c.ClientID:
@@ -121,26 +195,31 @@ func (c *client) verify(ctx context.Context, response *oauth2.Token) (set claimS
 	return set, nil
 }
 
-// claims returns what the provider says about subject. It asks the UserInfo endpoint if the ID token,
-// which can be nil, omits the address or the groups.
+// claims returns what the provider says about subject. The ID token can be nil.
 func (c *client) claims(
 	ctx context.Context, response *oauth2.Token, token claimSet, subject string,
 ) (account.Claims, error) {
+	found, err := c.gather(ctx, response, token, subject)
+	return found.parse(c.Provider), err
+}
+
+// gather asks the UserInfo endpoint if the ID token omits the address or the groups. A failure there only
+// leaves them unknown, because the settings may need neither, and AD FS refuses every such request.
+func (c *client) gather(ctx context.Context, response *oauth2.Token, token claimSet, subject string) (sources, error) {
 	if token != nil && token["sub"] != subject {
-		return account.Claims{}, fmt.Errorf("%w: it is about another account", errBadToken)
+		return sources{}, fmt.Errorf("%w: it is about another account", errBadToken)
 	}
-	var userInfo claimSet
-	if c.remote.UserInfoEndpoint() != "" && (token["email"] == nil || token.find(c.GroupsClaim) == nil) {
-		info, err := c.remote.UserInfo(c.context(ctx), oauth2.StaticTokenSource(response))
-		if err == nil {
-			err = info.Claims(&userInfo)
-		}
-		if err != nil {
-			return account.Claims{}, err
-		}
-		if info.Subject != subject {
-			return account.Claims{}, fmt.Errorf("%w: UserInfo is about another account", errBadToken)
-		}
+	found := sources{token: token}
+	if c.remote.UserInfoEndpoint() == "" || token["email"] != nil && token.find(c.GroupsClaim) != nil {
+		return found, nil
 	}
-	return parseClaims(c.Provider, token, userInfo), nil
+	switch info, err := c.remote.UserInfo(c.context(ctx), oauth2.StaticTokenSource(response)); {
+	case err != nil:
+		found.failure = withStatus(err)
+	case info.Subject != subject:
+		return sources{}, fmt.Errorf("%w: UserInfo is about another account", errBadToken)
+	default:
+		found.failure = info.Claims(&found.userInfo)
+	}
+	return found, nil
 }

@@ -2,6 +2,7 @@ package oidc
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -10,6 +11,32 @@ import (
 
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
 )
+
+func TestValues_ReadsEveryShape(t *testing.T) {
+	var set claimSet
+	require.NoError(t, json.Unmarshal([]byte(`{"one":"a","list":["b","a","a",null],"numbers":[7,1.5,1e30],
+		"objects":[{"value":"a","display":"b"}],"keys":{"a":{"1":"x"},"b":true,"c":false,"d":null},
+		"https://a.test/claims":{"roles":["a"]}}`), &set))
+	for claim, want := range map[string]string{
+		"one": "a", "list": "a b", "numbers": "7", "objects": "a", "keys": "a b", "https://a.test/claims.roles": "a",
+		"absent": "",
+	} {
+		require.Equal(t, want, strings.Join(set.values(claim), " "), claim)
+	}
+}
+
+func TestParse_KeepsRoleGroupsBeyondLimit(t *testing.T) {
+	groups := []any{"staff"}
+	for i := range maxGroups {
+		groups = append(groups, strconv.Itoa(i))
+	}
+	var provider account.Provider
+	provider.GroupsClaim = "groups"
+	provider.MemberGroups = []string{"staff"}
+	c := sources{token: claimSet{"groups": groups}}.parse(provider)
+	require.Len(t, c.Groups, maxGroups)
+	require.Contains(t, c.Groups, "staff")
+}
 
 // FuzzClaims checks that Postgres can store whatever a provider asserts. Any owner can choose one.
 func FuzzClaims(f *testing.F) {
@@ -23,7 +50,7 @@ func FuzzClaims(f *testing.F) {
 		var provider account.Provider
 		provider.GroupsClaim = groupsClaim
 		provider.ExternalIDClaim = "oid"
-		c := parseClaims(provider, sets[0], sets[1])
+		c := sources{token: sets[0], userInfo: sets[1]}.parse(provider)
 		require.LessOrEqual(t, len(c.Groups), maxGroups)
 		for _, value := range append(c.Groups, c.Subject, c.SessionID, c.ExternalID, c.Name, c.VerifiedEmail, c.Picture) {
 			require.True(t, utf8.ValidString(value) && !strings.ContainsRune(value, 0), "%q", value)

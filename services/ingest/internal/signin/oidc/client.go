@@ -1,25 +1,25 @@
-// Package oidc is the OpenID Connect client behind company sign-in (ADR 89). It serves the routes of
-// package signin and renews leases. Package people stores the results.
+// Package oidc is the OpenID Connect client behind company sign-in (ADR 89). It serves the sign-in
+// routes and renews leases. Package account stores the results.
 //
 // Ingest redeems every code itself, and never accepts an ID token from a client.
 package oidc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/oauth2"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/apiary-relay/apiary/pkg/safehttp"
 	"github.com/apiary-relay/apiary/services/ingest/internal/signin/account"
@@ -35,21 +35,33 @@ const (
 	// discoveryTTL is how long a provider's endpoints and signing keys are cached.
 	discoveryTTL  = time.Hour
 	cachedIssuers = 256
+	// retryInterval is how often anonymous requests can make a replica fetch an issuer's document or keys.
+	retryInterval = 5 * time.Second
 )
 
-var errInsecure = errors.New("a provider's URLs must use https")
+// algorithms lists the accepted signatures. HS256 is absent because an owner knows the client secret, and
+// could sign tokens with it.
+var algorithms = []string{
+	oidc.RS256, oidc.RS384, oidc.RS512, oidc.ES256, oidc.ES384, oidc.ES512, oidc.PS256, oidc.PS384, oidc.PS512,
+	oidc.EdDSA,
+}
 
 // directory reaches providers, and caches their discovery documents. It is safe for concurrent use.
 type directory struct {
-	http    *http.Client
-	allowed []string
-	cache   *lru.Cache[string, discovered]
+	http, public *http.Client
+	allowed      []string
+	cache        *lru.Cache[string, discovered]
+	lookups      singleflight.Group
 }
 
 type discovered struct {
 	*oidc.Provider
-	authStyle oauth2.AuthStyle
-	expiry    time.Time
+	authStyle  oauth2.AuthStyle
+	algorithms []string
+	// logoutKeys is apart from the provider's key set, so that forged tokens cannot delay sign-ins or renewals.
+	logoutKeys oidc.KeySet
+	err        error
+	expiry     time.Time
 }
 
 func newDirectory(allowed []string) (*directory, error) {
@@ -59,8 +71,12 @@ func newDirectory(allowed []string) (*directory, error) {
 	if err != nil {
 		return nil, err
 	}
+	public, err := safehttp.New(safehttp.Config{Timeout: pictureTimeout, MaxResponseBytes: maxResponseBytes})
+	if err != nil {
+		return nil, err
+	}
 	cache, _ := lru.New[string, discovered](cachedIssuers) // fails only if the size is not positive
-	return &directory{http: client, allowed: allowed, cache: cache}, nil
+	return &directory{http: client, public: public, allowed: allowed, cache: cache}, nil
 }
 
 // checkURL accepts https. It accepts http for loopback and for hosts that the operator has named.
@@ -89,6 +105,7 @@ func (d *directory) discover(ctx context.Context, issuer string) (discovered, er
 	var document struct {
 		Keys        string   `json:"jwks_uri"`
 		AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
+		Algorithms  []string `json:"id_token_signing_alg_values_supported"`
 	}
 	if err := provider.Claims(&document); err != nil {
 		return discovered{}, err
@@ -107,20 +124,73 @@ func (d *directory) discover(ctx context.Context, issuer string) (discovered, er
 	if len(document.AuthMethods) > 0 && !slices.Contains(document.AuthMethods, "client_secret_basic") {
 		found.authStyle = oauth2.AuthStyleInParams
 	}
+	if len(document.Algorithms) == 0 {
+		document.Algorithms = []string{oidc.RS256}
+	}
+	found.algorithms = slices.DeleteFunc(slices.Clone(algorithms), func(name string) bool {
+		return !slices.Contains(document.Algorithms, name)
+	})
+	if len(found.algorithms) == 0 {
+		return discovered{}, fmt.Errorf("the provider signs only with %.64q; %w",
+			strings.Join(document.Algorithms, ", "), errAlgorithm)
+	}
+	throttled := *d.http
+	throttled.Transport = &throttle{RoundTripper: d.http.Transport}
+	found.logoutKeys = oidc.NewRemoteKeySet(oidc.ClientContext(ctx, &throttled), document.Keys)
 	d.cache.Add(issuer, found)
 	return found, nil
 }
 
+// lookUp returns an issuer's cached document, or the cached failure to get it. Anyone can cause a call, so
+// it sends the provider one request at a time, and no caller can cancel that request for the others.
+func (d *directory) lookUp(ctx context.Context, issuer string) discovered {
+	result, _, _ := d.lookups.Do(issuer, func() (any, error) {
+		found, ok := d.cache.Get(issuer)
+		if ok && time.Now().Before(found.expiry) {
+			return found, nil
+		}
+		found, err := d.discover(context.WithoutCancel(ctx), issuer)
+		if err != nil {
+			found = discovered{err: err, expiry: time.Now().Add(retryInterval)}
+			d.cache.Add(issuer, found)
+		}
+		return found, nil
+	})
+	return result.(discovered)
+}
+
+// throttle sends at most one request per retryInterval, and fails the others.
+type throttle struct {
+	http.RoundTripper
+	last atomic.Int64 // Unix nanoseconds
+}
+
+func (t *throttle) RoundTrip(req *http.Request) (*http.Response, error) {
+	last := t.last.Load()
+	now := time.Now().UnixNano()
+	if time.Duration(now-last).Abs() < retryInterval || !t.last.CompareAndSwap(last, now) {
+		return nil, errNoKeys
+	}
+	return t.RoundTripper.RoundTrip(req)
+}
+
 // fetchPicture returns the PNG or JPEG file at a URL, or nil. Clients load no pictures from other
-// servers, so they upload a copy.
-func (d *directory) fetchPicture(ctx context.Context, address string) []byte {
+// servers, so they upload a copy. The person chooses the URL and gets the response, so it must be public or
+// on the server where they have signed in.
+func (c *client) fetchPicture(ctx context.Context, address string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, pictureTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil || d.checkURL(address) != nil {
+	if err != nil {
 		return nil
 	}
-	resp, err := d.http.Do(req)
+	via := c.public
+	if strings.HasPrefix(c.oauth.Endpoint.AuthURL, req.URL.Scheme+"://"+req.URL.Host+"/") {
+		via = c.http
+	} else if req.URL.Scheme != "https" {
+		return nil
+	}
+	resp, err := via.Do(req)
 	if err != nil {
 		return nil
 	}
@@ -135,24 +205,27 @@ func (d *directory) fetchPicture(ctx context.Context, address string) []byte {
 // client is one community's registration at its provider.
 type client struct {
 	account.Provider
-	remote   *oidc.Provider
-	http     *http.Client
-	oauth    oauth2.Config
-	verifier *oidc.IDTokenVerifier
+	remote *oidc.Provider
+	// http also reaches the internal hosts that the operator has allowed, and public does not.
+	http, public *http.Client
+	oauth        oauth2.Config
+	algorithms   []string
+	// verifier is for the provider's own responses, and logouts for tokens that anyone can send.
+	verifier, logouts *oidc.IDTokenVerifier
 }
 
 // client returns the client for p.
-func (d *directory) client(ctx context.Context, p account.Provider, secret string) (c *client, err error) {
-	found, ok := d.cache.Get(p.Issuer)
-	if !ok || time.Now().After(found.expiry) {
-		if found, err = d.discover(ctx, p.Issuer); err != nil {
-			return nil, err
-		}
+func (d *directory) client(ctx context.Context, p account.Provider, secret string) (*client, error) {
+	found := d.lookUp(ctx, p.Issuer)
+	if found.err != nil {
+		return nil, found.err
 	}
 	endpoint := found.Endpoint()
 	endpoint.AuthStyle = found.authStyle
+	config := &oidc.Config{ClientID: p.ClientID, SupportedSigningAlgs: found.algorithms}
 	return &client{
-		Provider: p, remote: found.Provider, http: d.http, verifier: found.Verifier(&oidc.Config{ClientID: p.ClientID}),
+		Provider: p, remote: found.Provider, http: d.http, public: d.public, algorithms: found.algorithms,
+		verifier: found.Verifier(config), logouts: oidc.NewVerifier(p.Issuer, found.logoutKeys, config),
 		oauth: oauth2.Config{
 			ClientID: p.ClientID, ClientSecret: secret, Endpoint: endpoint,
 			Scopes: append([]string{oidc.ScopeOpenID}, p.Scopes...),
@@ -163,29 +236,35 @@ func (d *directory) client(ctx context.Context, p account.Provider, secret strin
 // context makes package oauth2 use c's HTTP client.
 func (c *client) context(ctx context.Context) context.Context { return oidc.ClientContext(ctx, c.http) }
 
-// errorCode matches the error codes of RFC 6749 and its extensions.
-var errorCode = regexp.MustCompile(`^[a-z_]{1,32}$`)
+// page returns the provider's page for a sign-in.
+func (c *client) page(state, nonce, verifier string) string {
+	// Google asks for access_type instead of the offline_access scope. Others ignore it.
+	options := []oauth2.AuthCodeOption{oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier), oauth2.AccessTypeOffline}
+	if c.PromptConsent {
+		options = append(options, oauth2.ApprovalForce)
+	}
+	return c.oauth.AuthCodeURL(state, options...)
+}
 
-// describe explains a failed request to a provider. It never quotes a response, which could repeat a
-// secret or come from an internal server.
-func describe(err error) string {
-	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return strings.TrimSpace(fmt.Sprintf("the token endpoint returned status %d %s",
-			e.Response.StatusCode, errorCode.FindString(e.ErrorCode)))
+// redeemCode returns the provider's tokens for a code, and the claims of the verified ID token.
+func (c *client) redeemCode(ctx context.Context, code, nonce, verifier string) (*oauth2.Token, claimSet, error) {
+	response, err := c.oauth.Exchange(c.context(ctx), code, oauth2.VerifierOption(verifier))
+	if err != nil {
+		return nil, nil, err
 	}
-	_, mismatch := errors.AsType[*oidc.IssuerMismatchError](err)
-	_, unreachable := errors.AsType[*url.Error](err)
+	token, err := c.verify(ctx, response)
 	switch {
-	case errors.Is(err, safehttp.ErrBlocked):
-		return "the provider is at an internal address; the operator must list it in --ingest.sign-in-allow"
-	case errors.Is(err, errInsecure):
-		return errInsecure.Error()
-	case errors.Is(err, errBadToken):
-		return err.Error()
-	case mismatch:
-		return "the provider's discovery document names another issuer; check the path and the trailing slash"
-	case unreachable:
-		return "the provider cannot be reached: " + safehttp.Describe(err)
+	case err != nil:
+		return nil, nil, err
+	case token == nil:
+		return nil, nil, fmt.Errorf("%w: it is missing", errBadToken)
+	case token["nonce"] != nonce:
+		return nil, nil, fmt.Errorf("%w: it belongs to another sign-in", errBadToken)
 	}
-	return "the provider sent an unexpected response"
+	return response, token, nil
+}
+
+// refresh redeems a refresh token.
+func (c *client) refresh(ctx context.Context, token string) (*oauth2.Token, error) {
+	return c.oauth.TokenSource(c.context(ctx), &oauth2.Token{RefreshToken: token}).Token()
 }

@@ -6,10 +6,8 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"fmt"
 	"time"
 
-	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
 	"github.com/apiary-relay/apiary/pkg/api"
@@ -67,14 +65,7 @@ func (s *Server) start(
 	}
 	text := base64.RawURLEncoding.EncodeToString(sealed)
 	c.oauth.RedirectURL = st.Redirect
-	// Google asks for access_type instead of the offline_access scope. Others ignore it.
-	options := []oauth2.AuthCodeOption{
-		oidc.Nonce(st.Nonce), oauth2.S256ChallengeOption(st.Verifier), oauth2.AccessTypeOffline,
-	}
-	if c.PromptConsent {
-		options = append(options, oauth2.ApprovalForce)
-	}
-	return api.SignInStarted{URL: c.oauth.AuthCodeURL(text, options...), State: text}, nil
+	return api.SignInStarted{URL: c.page(text, st.Nonce, st.Verifier), State: text}, nil
 }
 
 // openState returns the state of a sign-in that key has started at c, or errState.
@@ -131,7 +122,7 @@ func (s *Server) redeem(
 		Session: admitted.Session,
 	}
 	if admitted.First {
-		result.Picture = s.providers.fetchPicture(ctx, l.Claims.Picture)
+		result.Picture = c.fetchPicture(ctx, l.Claims.Picture)
 	}
 	return result, nil
 }
@@ -139,18 +130,9 @@ func (s *Server) redeem(
 // exchange redeems a code and verifies the ID token.
 func (c *client) exchange(ctx context.Context, st state, code string) (l account.Login, err error) {
 	c.oauth.RedirectURL = st.Redirect
-	response, err := c.oauth.Exchange(c.context(ctx), code, oauth2.VerifierOption(st.Verifier))
+	response, token, err := c.redeemCode(ctx, code, st.Nonce, st.Verifier)
 	if err != nil {
 		return l, err
-	}
-	token, err := c.verify(ctx, response)
-	switch {
-	case err != nil:
-		return l, err
-	case token == nil:
-		return l, fmt.Errorf("%w: it is missing", errBadToken)
-	case token["nonce"] != st.Nonce:
-		return l, fmt.Errorf("%w: it belongs to another sign-in", errBadToken)
 	}
 	l = account.Login{
 		Provider: c.Provider, Nonce: account.Once{ID: st.Nonce, Expiry: time.Unix(st.Expiry, 0)},
@@ -172,7 +154,7 @@ func (s *Server) logOut(ctx context.Context, raw string) error {
 	if err != nil {
 		return err
 	}
-	token, err := c.verifier.VerifyLogout(ctx, raw)
+	token, err := c.logouts.VerifyLogout(ctx, raw)
 	if err != nil || time.Since(token.IssuedAt).Abs() > maxLogoutAge {
 		return errLogout
 	}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,13 +25,11 @@ const (
 	renewalBatch = 16
 	// renewalTimeout limits one renewal.
 	renewalTimeout = 12 * time.Second
+	// recordTimeout limits storing its outcome.
+	recordTimeout = 2 * time.Second
 	// expiryPage limits the leases that one transaction ends.
 	expiryPage = 100
 )
-
-// refusals are the error codes with which a provider rejects a person. Any other error, such as
-// invalid_client for a client secret that has expired, counts as an outage.
-var refusals = []string{"invalid_grant", "access_denied", "interaction_required", "login_required"}
 
 // Wake tells Run that a lease is due. It does not block.
 func (s *Server) Wake() {
@@ -48,6 +44,7 @@ func (s *Server) Run(ctx context.Context, ready func()) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	defer s.providers.http.CloseIdleConnections()
+	defer s.providers.public.CloseIdleConnections()
 	running := map[int64]bool{}
 	finished := make(chan int64, maxWorkers)
 	ready()
@@ -108,8 +105,25 @@ func (s *Server) logFailure(ctx context.Context, err error) {
 	}
 }
 
-// renew asks the provider about one person. A failure leaves the lease to run out.
+// renew asks the provider about one person, and acts on the answer.
 func (s *Server) renew(ctx context.Context, community int64, p account.Person) (outcome string, err error) {
+	outcome, err = s.ask(ctx, community, p)
+	// The provider may have used up the deadline.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	defer cancel()
+	switch outcome {
+	case outcomeOK:
+		return outcome, s.People.RenewalSucceeded(ctx, p)
+	case outcomeRefused:
+		return outcome, s.People.End(ctx, p, account.Refused)
+	case outcomeUnclear:
+		return outcome, errors.Join(err, s.People.RenewalUnclear(ctx, p))
+	}
+	return outcome, errors.Join(err, s.People.RenewalFailed(ctx, p))
+}
+
+// ask redeems p's refresh token, and applies the claims if that succeeds.
+func (s *Server) ask(ctx context.Context, community int64, p account.Person) (outcome string, err error) {
 	c, err := s.clientOf(ctx, community)
 	if err != nil || c.Issuer != p.Issuer { // a new issuer must not see the old one's tokens
 		return outcomeFailed, err
@@ -118,29 +132,41 @@ func (s *Server) renew(ctx context.Context, community int64, p account.Person) (
 	if err != nil {
 		return outcomeFailed, err
 	}
-	response, err := c.oauth.TokenSource(c.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token()
-	if e, ok := errors.AsType[*oauth2.RetrieveError](err); ok &&
-		e.Response.StatusCode < http.StatusInternalServerError && slices.Contains(refusals, e.ErrorCode) {
-		return outcomeRefused, s.People.End(ctx, p, account.Refused)
-	}
+	response, err := c.refresh(ctx, refreshToken)
 	if err != nil {
-		return outcomeFailed, fault.New(fault.Overloaded, describe(err))
+		return classify(err), fault.New(fault.Overloaded, describe(err))
 	}
 	if response.RefreshToken != refreshToken {
 		if err := s.People.SaveRefreshToken(ctx, p, response.RefreshToken); err != nil {
 			return outcomeFailed, err
 		}
 	}
-	claims := account.Claims{VerifiedEmail: p.VerifiedEmail, Groups: p.Groups}
-	token, err := c.verify(ctx, response)
-	if err == nil && (token != nil || c.remote.UserInfoEndpoint() != "") {
-		claims, err = c.claims(ctx, response, token, p.Subject)
-	}
+	known := account.Claims{Subject: p.Subject, VerifiedEmail: p.VerifiedEmail, Groups: p.Groups}
+	claims, err := c.renewedClaims(ctx, response, known)
 	if err != nil {
-		return outcomeFailed, fault.New(fault.Overloaded, describe(err))
+		return classify(err), fault.New(fault.Overloaded, describe(err))
 	}
 	if err := s.People.Renew(ctx, c.Provider, p, claims); err != nil {
 		return outcomeFailed, err
 	}
 	return outcomeOK, nil
+}
+
+// renewedClaims returns the claims that follow from a renewal's response. It fails if the account was known
+// to have groups and they are unknown now, because neither keeping nor dropping them would be right.
+func (c *client) renewedClaims(
+	ctx context.Context, response *oauth2.Token, known account.Claims,
+) (account.Claims, error) {
+	token, err := c.verify(ctx, response)
+	if err != nil || token == nil && c.remote.UserInfoEndpoint() == "" {
+		return known, err
+	}
+	claims, err := c.claims(ctx, response, token, known.Subject)
+	if err == nil && len(known.Groups) > 0 {
+		err = claims.GroupsUnknown
+	}
+	if claims.EmailUnknown != nil {
+		claims.VerifiedEmail = known.VerifiedEmail
+	}
+	return claims, err
 }

@@ -55,6 +55,11 @@ func (s *Server) Handle(m *httpapi.Mux) {
 	httpapi.Handle(m, api.SetProvider, s.putProvider)
 	httpapi.Handle(m, api.RemoveProvider, s.deleteProvider)
 	httpapi.Handle(m, api.ListPeople, s.listPeople)
+	httpapi.Handle(m, api.StartSignInTest, s.startTrial)
+	httpapi.Handle(m, api.FinishSignInTest, s.finishTrial)
+	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
+		return m.Limit(r.Context(), func(ctx context.Context) error { return s.confirmTrial(ctx, w, r.URL) })
+	}, api.SignInTestCallback)
 	m.HandleRaw(func(w http.ResponseWriter, r *http.Request) error {
 		r.Body = http.MaxBytesReader(w, r.Body, maxLogoutBytes)
 		token := r.PostFormValue("logout_token")
@@ -102,6 +107,7 @@ func (s *Server) providerFault(ctx context.Context, reason fault.Reason, err err
 const (
 	outcomeOK      = "ok"
 	outcomeRefused = "refused"
+	outcomeUnclear = "unclear" // only for renewals; see classify
 	outcomeFailed  = "failed"
 )
 

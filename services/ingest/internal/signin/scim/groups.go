@@ -65,11 +65,11 @@ SELECT ARRAY(SELECT m.handle FROM ingest.scim_members m WHERE m.community_id = $
 	// Index: groups_pkey.
 	sqlSaveGroup = `UPDATE ingest.groups SET scim_id = $3, external_id = $4 WHERE community_id = $1 AND handle = $2`
 
-	// Indexes: people_scim_id, scim_members_pkey.
+	// Adds users $3 on behalf of owner $4. Indexes: people_scim_id, scim_members_pkey.
 	sqlAddMembers = `
 WITH changed AS (
-    INSERT INTO ingest.scim_members (community_id, handle, person)
-    SELECT $1, $2, p.id FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
+    INSERT INTO ingest.scim_members (community_id, handle, person, added_by)
+    SELECT $1, $2, p.id, $4::bytea FROM unnest($3::uuid[]) AS q (id) ` + joinPerson + `
     ON CONFLICT DO NOTHING RETURNING person
 )` + selectChangedKeys
 
@@ -281,7 +281,8 @@ func (g scimGroups) setMembers(ctx context.Context, tx *txn.Tx, handle string, m
 	b := &pgx.Batch{}
 	b.Queue(sqlKeepMembers, tx.Community, handle, members, g.only).
 		QueryRow(func(row pgx.Row) error { return row.Scan(&departed) })
-	b.Queue(sqlAddMembers, tx.Community, handle, members).QueryRow(func(row pgx.Row) error { return row.Scan(&joined) })
+	b.Queue(sqlAddMembers, tx.Community, handle, members, tx.Actor[:]).
+		QueryRow(func(row pgx.Row) error { return row.Scan(&joined) })
 	b.Queue(sqlCountMembers, tx.Community, handle).QueryRow(func(row pgx.Row) error { return row.Scan(&count) })
 	if err := tx.Conn.SendBatch(ctx, b).Close(); err != nil {
 		return fmt.Errorf("store group members: %w", err)

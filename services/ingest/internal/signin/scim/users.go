@@ -89,6 +89,9 @@ UPDATE ingest.people
 SET scim_id = $3, user_name = $4, external_id = nullif($5, ''), scim_attributes = $6, updated_at = now()
 WHERE community_id = $1 AND id = $2`
 
+	// Makes owner $3 answer for the groups of person $2. Index: scim_members_person.
+	sqlTakeOverGroups = `UPDATE ingest.scim_members SET added_by = $3 WHERE person = $2 AND community_id = $1`
+
 	// Keeps the external ID, so that the account cannot sign in. Indexes: scim_members_person, people_pkey.
 	sqlDropUser = `
 WITH left_groups AS (DELETE FROM ingest.scim_members WHERE person = $2 AND community_id = $1)
@@ -218,9 +221,12 @@ func (u users) save(ctx context.Context, tx *txn.Tx, id string, doc document) er
 	if err := tx.Exec(ctx, "store user", sqlSaveUser, tx.Community, person, id, name, externalID, attributes); err != nil {
 		return err
 	}
-	// A change of the external ID decides who can sign in as this user.
+	// A change of the external ID decides who can sign in as this user, and so who gets the groups.
 	if isNew || externalID != before.ExternalID {
 		tx.Audit(audit.PersonProvisioned, audit.Object{Type: "person", ID: person})
+		if err := tx.Exec(ctx, "attribute groups", sqlTakeOverGroups, tx.Community, person, tx.Actor[:]); err != nil {
+			return err
+		}
 	}
 	return u.setActive(ctx, tx, person, active)
 }
