@@ -48,6 +48,7 @@ func TestGroups(t *testing.T) {
 		"only what the group gave is removed":      testGroupKeepsOtherMemberships,
 		"a removal ejects from a huddle":           testGroupHuddle,
 		"someone who leaves is not added again":    testGroupRespectsLeaving,
+		"unarchiving adds those who waited":        testGroupUnarchive,
 		"agents leave and the last owner stays":    testGroupAgentsAndOwners,
 		"an admin cannot enter a channel silently": testGroupEscalation,
 		"a notice cannot be hidden or forged":      testGroupNotice,
@@ -218,6 +219,16 @@ func testGroupKeepsOtherMemberships(f *groupFixture) {
 	f.requireMembers("lead", "ann", "ben")
 	f.remove("brand", "ben")
 	f.requireMembers("lead", "ann")
+}
+
+func testGroupUnarchive(f *groupFixture) {
+	f.link(design)
+	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "true"))
+	f.add(design, "ann")
+	f.requireMembers("lead")
+	f.inStudio(f.socket, nostr.KindEditMetadata, nostrtest.Tag("archived", "false"))
+	f.add(design, "ben")
+	f.requireMembers("lead", "ann", "ben")
 }
 
 func testGroupRespectsLeaving(f *groupFixture) {

@@ -79,11 +79,12 @@ WITH deleted AS (
 )
 SELECT * FROM deleted ORDER BY channel_id, pubkey`
 
-	// $3 holds the lowest changed position in each of channels $2. Those in $4 have a new ACL version
-	// already. Only the first change sets the due time, so that later ones are signed with it.
+	// For each of channels $2, $3 holds the lowest changed position, and $4 an ACL version that needs no
+	// increment. Only the first change sets the due time, so that later ones are signed with it.
 	// Index: channels_pkey.
 	sqlRecordChanges = `
-UPDATE ingest.channels SET acl_version = acl_version + (id <> ALL (coalesce($4::bigint[], '{}')))::integer,
+UPDATE ingest.channels
+SET acl_version = acl_version + (acl_version <> ($4::bigint[])[array_position($2::bigint[], id)])::integer,
     members_due_at = CASE WHEN last_listed < ($3::bytea[])[array_position($2::bigint[], id)] THEN members_due_at
         ELSE coalesce(members_due_at, now() + make_interval(secs => $5)) END
 WHERE community_id = $1 AND id = ANY ($2)
@@ -337,8 +338,9 @@ func (ch *Channel) record(ctx context.Context, tx *txn.Tx, changes []changedMemb
 	return err
 }
 
-// recordChanges raises the ACL version of each affected channel, once per Tx, which makes fan-out recheck
-// access. It makes the member lists due that show a change. It returns the channels' IDs by database key.
+// recordChanges raises the ACL version of each affected channel, which makes fan-out recheck the access of
+// the changed keys. Successive changes in a Tx share a version. It makes the member lists due that show a
+// change, and returns the channels' IDs by database key.
 func recordChanges(ctx context.Context, tx *txn.Tx, changes []changedMember) (map[int64]string, error) {
 	affected := map[int64]string{}
 	if len(changes) == 0 {
@@ -346,23 +348,28 @@ func recordChanges(ctx context.Context, tx *txn.Tx, changes []changedMember) (ma
 	}
 	var channels []int64
 	var lowest [][]byte
+	var named []uint64
+	keys := map[int64][]nostr.PubKey{}
 	for _, c := range changes {
+		keys[c.channel] = append(keys[c.channel], c.Key)
 		switch i := slices.Index(channels, c.channel); {
 		case i < 0:
 			channels = append(channels, c.channel)
 			lowest = append(lowest, c.position)
+			named = append(named, tx.NamedVersion(c.channel))
 		case bytes.Compare(c.position, lowest[i]) < 0:
 			lowest[i] = c.position
 		}
 	}
 	bumped := &tx.Effects.Access.Channels
 	rows, _ := tx.Conn.Query(ctx, sqlRecordChanges, // ForEachRow returns the error
-		tx.Community, channels, lowest, *bumped, policy.MemberListDelay.Seconds())
+		tx.Community, channels, lowest, named, policy.MemberListDelay.Seconds())
 	var id int64
 	var version uint64
 	key := policy.ChannelKey{Community: tx.Community}
 	if _, err := pgx.ForEachRow(rows, []any{&id, &key.H, &version}, func() error {
 		affected[id] = key.H
+		tx.NameKeys(id, version, keys[id]...)
 		if !slices.Contains(*bumped, id) {
 			*bumped = append(*bumped, id)
 		}

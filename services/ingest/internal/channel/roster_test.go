@@ -68,6 +68,16 @@ func TestAdd_KeepsExistingMembers(t *testing.T) {
 	require.Equal(t, rolesByKey("alice", "owner", "bob", "member"), h.members())
 }
 
+func TestRoster_NamesAllKeysOfAVersionOnce(t *testing.T) {
+	h := newChannelFixture(t)
+	before := h.channelVersion()
+	published := h.mustSend("alice", nostr.KindPutUser, pTags("bob", "carol")...)
+	changes := published[h.Community].GetAccessChanges()
+	require.Len(t, changes, 1)
+	require.Equal(t, before+1, changes[0].GetAclVersion())
+	require.Equal(t, [][]byte{storetest.Key("bob"), storetest.Key("carol")}, changes[0].GetPubkeys())
+}
+
 func TestMemberCount_FollowsEveryChange(t *testing.T) {
 	h := newChannelFixture(t)
 	count := func() int { return h.Count(`SELECT member_count FROM ingest.channels`) }

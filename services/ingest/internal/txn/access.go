@@ -71,12 +71,32 @@ func (tx *Tx) BumpACL(ctx context.Context, keys ...nostr.PubKey) error {
 
 // NameKeys states that a channel's ACL version differs from the version before it only in the
 // membership of keys, so that fan-out rechecks no others. The caller must have just incremented the
-// version, and must list agents too. Without the call or without keys, fan-out rechecks everybody.
+// version, unless it is the NamedVersion, and must list agents too. Without the call, fan-out rechecks
+// everybody.
 func (tx *Tx) NameKeys(channel int64, version uint64, keys ...nostr.PubKey) {
-	if len(keys) > 0 && len(keys) <= maxNamedKeys {
-		tx.Effects.Access.named = append(tx.Effects.Access.named,
-			&busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: keyBytes(keys)})
+	change := &tx.Effects.Access
+	named := &busv1.AccessChange{ChannelId: channel, AclVersion: version, Pubkeys: keyBytes(keys)}
+	// Fan-out believes the first announcement of a version, so there must be only one.
+	i := slices.IndexFunc(change.named, func(c *busv1.AccessChange) bool {
+		return c.GetChannelId() == channel && c.GetAclVersion() == version
+	})
+	if i >= 0 {
+		named.Pubkeys = slices.Concat(change.named[i].GetPubkeys(), named.GetPubkeys())
+		change.named = slices.Delete(change.named, i, i+1)
 	}
+	if n := len(named.GetPubkeys()); n > 0 && n <= maxNamedKeys {
+		change.named = append(change.named, named)
+	}
+}
+
+// NamedVersion returns a channel's latest ACL version that the Tx has named keys for, or 0.
+func (tx *Tx) NamedVersion(channel int64) uint64 {
+	for _, c := range slices.Backward(tx.Effects.Access.named) {
+		if c.GetChannelId() == channel {
+			return c.GetAclVersion()
+		}
+	}
+	return 0
 }
 
 // NamedChanges returns the ACL versions of the Tx that concern only some keys. Package events calls it
