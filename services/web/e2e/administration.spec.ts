@@ -87,7 +87,8 @@ test("a community owner manages a member's channel", async ({ owner, newPage }) 
 
   await test.step("the last owner hands over and leaves", async () => {
     await fromChannelMenu(member, "Leave channel");
-    await member.getByLabel("New owner").selectOption("Amy");
+    await field(member, "New owner").fill("Am");
+    await member.getByRole("option", { name: "Amy" }).click();
     await submitDialog(member, "Leave channel");
     await expect(button(member, "Join channel")).toBeVisible();
   });

@@ -7,7 +7,8 @@ import { upload } from "../relay/media";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
 import { changeChannel, channelPath } from "../state/channels";
-import { currentKey, saveProfile, useIsGuest, usePeople, useProfile } from "../state/people";
+import { currentKey, saveProfile, useIsGuest, usePeople, useProfile, useRole } from "../state/people";
+import { usePresence } from "../state/presence";
 import { ActionButton, CopyField, openDialog, openForm } from "../ui/actions";
 import { humanize } from "../ui/format";
 import { Avatar, Person } from "../ui/people";
@@ -54,12 +55,12 @@ export const openProfile = (pubkey: string) =>
 
 function ProfileCard({ pubkey }: { pubkey: string }) {
   const { name, about, shown } = useProfile(pubkey);
-  const { roles, online, relayKey, retired } = usePeople();
+  const { relayKey, retired } = usePeople();
   const owner = useOwner(pubkey);
-  // The role is unknown for a non-member, and to a guest, who cannot read the member list.
-  const role = roles[pubkey];
+  const role = useRole(pubkey);
+  const online = usePresence(pubkey);
   const imported = retired[pubkey]?.imported;
-  const presence = imported ? "Imported author" : online[pubkey] ? "Online" : "Offline";
+  const presence = imported ? "Imported author" : online ? "Online" : "Offline";
   const status = [owner && "Agent", role && humanize(role), presence].filter(Boolean).join(" · ");
   const isGuest = useIsGuest();
   const openConversation = async () => {

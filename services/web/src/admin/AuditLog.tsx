@@ -6,10 +6,10 @@ import { ChannelLabel } from "../chat/ChannelLabel";
 import { useApi } from "../relay/http";
 import type { AuditEntry as Entry } from "../relay/schema";
 import { useAllChannels } from "../state/channels";
-import { useDirectory } from "../state/people";
 import { IconButton, openDialog } from "../ui/actions";
 import { describeError, formatDateTime } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
+import { PersonSelect } from "../ui/PersonSelect";
 import { Name, Person } from "../ui/people";
 import { Async, Empty, Status } from "../ui/states";
 import { actionLabel, commonActions, objectLabel, routineActions } from "./auditLabels";
@@ -89,7 +89,6 @@ function FilterBar({ filters, entries, onChange }: FilterBarProps) {
       .map((value) => ({ value, label: actionLabel(value) }))
       .sort((a, b) => a.label.localeCompare(b.label)),
   ];
-  const actors = useDirectory().map(({ pubkey, name }) => ({ value: pubkey, label: name }));
   const channels = (useAllChannels().data ?? [])
     .filter(({ type }) => type !== "direct")
     .map(({ id, name }) => ({ value: id, label: name }));
@@ -101,7 +100,12 @@ function FilterBar({ filters, entries, onChange }: FilterBarProps) {
   return (
     <SimpleGrid cols={{ base: 2, md: 5 }} spacing="xs">
       <NativeSelect label="Action" data={actions} {...bind("action")} />
-      <NativeSelect label="Actor" data={[all, ...actors]} {...bind("actor")} />
+      <PersonSelect
+        label="Actor"
+        placeholder="All"
+        defaultValue={filters.actor}
+        onChange={(actor) => onChange({ ...filters, actor })}
+      />
       <TextInput label="From" type="date" {...bind("since")} />
       <TextInput label="To" type="date" {...bind("until")} />
       <NativeSelect label="Channel" data={[all, ...channels]} {...bind("channel")} />

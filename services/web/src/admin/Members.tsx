@@ -15,24 +15,34 @@ import { Kind, now } from "../relay/events";
 import { useApi } from "../relay/http";
 import { publish } from "../relay/socket";
 import { useOwner } from "../state/agents";
-import { isManager, type Profile, useDirectory, useMyRole, usePeople } from "../state/people";
+import { useList } from "../state/lists";
+import { tellApart } from "../state/namesakes";
+import {
+  byName,
+  communityMembers,
+  everybody,
+  isManager,
+  type Profile,
+  useMyRole,
+  usePeople,
+  useUsers,
+} from "../state/people";
 import { IconButton, openForm, showError, showSuccess } from "../ui/actions";
 import { humanize, plural } from "../ui/format";
 import { DataTable, Page } from "../ui/layout";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
 import { AgentBadge, Person } from "../ui/people";
-import { Empty, Status } from "../ui/states";
+import { ShowMore } from "../ui/ShowMore";
+import { Async, Empty, Status } from "../ui/states";
 import { Approvals } from "./Approvals";
 import { durations } from "./durations";
 import { ImportedAuthors } from "./ImportedAuthors";
 import { Invites, openInvite } from "./Invites";
 import { openReplaceKey, openTakeOver } from "./transfer";
 
-const maxRows = 100;
-
 export function Members() {
-  const count = usePeople(({ roles }) => Object.keys(roles).length);
+  const count = useList(communityMembers).total;
   const [tab, setTab] = useState("People");
   const invite = (
     <Button size="xs" leftSection={<UserPlus />} onClick={openInvite}>
@@ -40,7 +50,7 @@ export function Members() {
     </Button>
   );
   return (
-    <Page title="Members" subtitle={plural(count, "member")} actions={invite}>
+    <Page title="Members" subtitle={count ? plural(count, "member") : undefined} actions={invite}>
       <Group>
         <SegmentedControl
           aria-label="View"
@@ -60,22 +70,27 @@ export function Members() {
 function MemberTable() {
   const roles = usePeople((people) => people.roles);
   const [filter, setFilter] = useState("");
-  const loaded = usePeople((people) => people.directoryLoaded);
-  const people = matchNames(useDirectory(), filter);
+  const members = useUsers(communityMembers, filter);
+  // Agents and the visitors of an open community follow the last member.
+  const others = useUsers(members.data !== undefined && !members.showMore && everybody, filter);
+  const showMore = members.showMore ?? others.showMore;
+  const listed = new Map([...(members.data ?? []), ...(others.data ?? [])].map((one) => [one.pubkey, one]));
+  const all = tellApart([...listed.values()]);
+  const people = matchNames(showMore ? all : all.sort(byName), filter);
   return (
     <>
       <NameFilter value={filter} onChange={setFilter} />
       {people.length === 0 ? (
-        <Empty icon={SearchX} title="No matching names" />
+        <Async result={members}>{() => <Empty icon={SearchX} title="No matching names" />}</Async>
       ) : (
         <DataTable
-          rows={people.slice(0, maxRows)}
+          rows={people}
           rowKey={({ pubkey }) => pubkey}
           columns={{
-            Name: ({ pubkey, name, event }) => (
+            Name: ({ pubkey, name, named }) => (
               <UnstyledButton display="block" onClick={() => openProfile(pubkey)}>
                 <Person pubkey={pubkey} name={name} />
-                {!event && loaded && <MissingProfile role={roles[pubkey]} />}
+                {!named && <MissingProfile role={roles[pubkey]} />}
               </UnstyledButton>
             ),
             Role: ({ pubkey }) => <Role pubkey={pubkey} role={roles[pubkey]} />,
@@ -83,9 +98,7 @@ function MemberTable() {
           }}
         />
       )}
-      {people.length > maxRows && (
-        <Text c="dimmed">Filter by name to find the other {people.length - maxRows}.</Text>
-      )}
+      <ShowMore onClick={showMore} />
     </>
   );
 }

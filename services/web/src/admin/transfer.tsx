@@ -1,4 +1,4 @@
-import { Checkbox, Select, Text, TextInput } from "@mantine/core";
+import { Checkbox, Text, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { keyOfCode } from "../account/recoveryCode";
 import { Kind } from "../relay/events";
@@ -7,8 +7,9 @@ import type { PendingTransfer } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { keySuffix } from "../state/namesakes";
-import { type Profile, useDirectory } from "../state/people";
+import type { Profile } from "../state/people";
 import { openForm, showSuccess, showWarning } from "../ui/actions";
+import { PersonSelect } from "../ui/PersonSelect";
 
 type Transfer = Pick<PendingTransfer, "pubkey"> & Partial<PendingTransfer>;
 
@@ -85,22 +86,6 @@ export function openTakeOver({ name, pubkey }: Profile) {
   });
 }
 
-function MemberField() {
-  const options = useDirectory().map(({ pubkey, name }) => ({ value: pubkey, label: name }));
-  return (
-    <Select
-      name="member"
-      label="Member"
-      placeholder="Search by name"
-      nothingFoundMessage="No matches"
-      data={options}
-      limit={20}
-      searchable
-      required
-    />
-  );
-}
-
 export function openAssignAuthor({ name, pubkey }: Profile) {
   openForm({
     title: `Who is ${name}?`,
@@ -110,7 +95,7 @@ export function openAssignAuthor({ name, pubkey }: Profile) {
           The member gets this author's messages, private channels and direct messages. Each of those is told
           that you did this. It cannot be undone, and a matching name proves nothing.
         </Text>
-        <MemberField />
+        <PersonSelect name="member" label="Member" required />
       </>
     ),
     submit: "Assign",

@@ -4,6 +4,7 @@ import { navigate } from "wouter/use-hash-location";
 import { HuddleButton } from "../huddle";
 import { stars } from "../state/channelFlags";
 import { type Channel, ensureJoined, useChannelName } from "../state/channels";
+import { useLiveMembership } from "../state/members";
 import { ActionButton, IconButton, showError } from "../ui/actions";
 import { plural } from "../ui/format";
 import { Header } from "../ui/layout";
@@ -26,7 +27,8 @@ export function ChannelHeader({ channel }: { channel: Channel }) {
 }
 
 function ChannelActions({ channel }: { channel: Channel }) {
-  const count = Object.keys(channel.members).length;
+  useLiveMembership(channel);
+  const count = channel.memberCount;
   return (
     <>
       {channel.archived && <Status tone="warn">Archived</Status>}

@@ -5,17 +5,19 @@ import { Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { publish } from "../relay/socket";
 import { type Channel, useChannel, useChannelRole } from "../state/channels";
+import { refreshLists } from "../state/lists";
+import { membersOf } from "../state/members";
 import { tellApart } from "../state/namesakes";
-import { byName, isManager, type Profile, useIsGuest, useProfiles } from "../state/people";
+import { byName, isManager, type Listed, useIsGuest, useUsers } from "../state/people";
 import { IconButton, openDialog, showError, showWarning } from "../ui/actions";
-import { formatNumber, humanize } from "../ui/format";
+import { humanize } from "../ui/format";
 import { matchNames } from "../ui/match";
 import { NameFilter } from "../ui/NameFilter";
 import { Person } from "../ui/people";
+import { ShowMore } from "../ui/ShowMore";
 import { Status } from "../ui/states";
 import { openAddPeople, setChannelRole } from "./channelDialogs";
 
-const maxRows = 50;
 const ranks = ["owner", "admin", "member", "bot", "guest"];
 
 export const openChannelMembers = (id: string) => openDialog("Channel members", <ChannelMembers id={id} />);
@@ -25,13 +27,16 @@ function ChannelMembers({ id }: { id: string }) {
   const role = useChannelRole(channel);
   const isGuest = useIsGuest() || role === "guest";
   const [filter, setFilter] = useState("");
-  const people = useProfiles(Object.keys(channel?.members ?? {}));
+  const { data, showMore } = useUsers(membersOf(id), filter);
   if (!channel) return null;
-  const seniority = ({ pubkey }: Profile) => ["admin", "owner"].indexOf(channel.members[pubkey] ?? "");
-  const matches = matchNames(
-    tellApart(people).sort((a, b) => seniority(b) - seniority(a) || byName(a, b)),
-    filter,
-  );
+  const seniority = ({ role = "" }: Listed) => ["admin", "owner"].indexOf(role);
+  const people = tellApart(data ?? []);
+  // Sorting a part of a long list would move its rows with every page.
+  if (!showMore) people.sort((a, b) => seniority(b) - seniority(a) || byName(a, b));
+  const matches = matchNames(people, filter);
+  // An unfiltered list starts with all owners. Otherwise the relay refuses to demote the last one.
+  const owners = people.filter((person) => person.role === "owner");
+  const isLastOwner = (person: Listed) => !filter && owners.length === 1 && person === owners[0];
   const editable = channel.type !== "direct";
   return (
     <Stack gap="sm">
@@ -42,24 +47,20 @@ function ChannelMembers({ id }: { id: string }) {
         </Button>
       )}
       <Stack component="ul" gap="xs" m={0} p={0}>
-        {matches.slice(0, maxRows).map((person) => (
+        {matches.map((person) => (
           <Group component="li" key={person.pubkey} justify="space-between" wrap="nowrap" mih={28}>
             <Person pubkey={person.pubkey} name={person.name} />
             <Group gap="xs" flex="none">
-              {channel.members[person.pubkey] !== "member" && editable && (
-                <Status>{humanize(channel.members[person.pubkey] ?? "")}</Status>
-              )}
-              {editable && isManager(role) && (
+              {person.role !== "member" && editable && <Status>{humanize(person.role ?? "")}</Status>}
+              {editable && isManager(role) && !isLastOwner(person) && (
                 <MemberMenu channel={channel} person={person} isOwner={role === "owner"} />
               )}
             </Group>
           </Group>
         ))}
       </Stack>
-      {matches.length === 0 && <Text c="dimmed">No member has that name.</Text>}
-      {matches.length > maxRows && (
-        <Text c="dimmed">Filter by name to find the other {formatNumber(matches.length - maxRows)}.</Text>
-      )}
+      {data && matches.length === 0 && <Text c="dimmed">No member has that name.</Text>}
+      <ShowMore onClick={showMore} />
     </Stack>
   );
 }
@@ -69,15 +70,15 @@ async function removeMember(channel: string, pubkey: string) {
     ["h", channel],
     ["p", pubkey],
   ]);
+  refreshLists();
   if (response.remaining_agents) {
     showWarning("This person still has agents in the channel, because someone else added them.");
   }
 }
 
-function MemberMenu({ channel, person, isOwner }: { channel: Channel; person: Profile; isOwner: boolean }) {
-  const current = channel.members[person.pubkey];
-  const owners = Object.values(channel.members).filter((role) => role === "owner").length;
-  if (current === "owner" && (!isOwner || owners === 1)) return null;
+function MemberMenu({ channel, person, isOwner }: { channel: Channel; person: Listed; isOwner: boolean }) {
+  const current = person.role;
+  if (current === "owner" && !isOwner) return null;
   // An archived channel allows only demotions.
   const highest = channel.archived ? ranks.indexOf(current ?? "") : 0;
   const roles = ranks

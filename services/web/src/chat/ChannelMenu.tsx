@@ -19,9 +19,9 @@ import {
 } from "lucide-react";
 import { navigate } from "wouter/use-hash-location";
 import { openChannelLevel } from "../notifications/channelLevel";
-import { me } from "../relay/session";
 import { stars } from "../state/channelFlags";
 import { type Channel, useChannelRole } from "../state/channels";
+import { hasOtherOwner, useMembers } from "../state/members";
 import { setLevel, useMuted } from "../state/mute";
 import { isManager, useIsGuest } from "../state/people";
 import { IconButton, showError } from "../ui/actions";
@@ -45,9 +45,8 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
   const manages = isManager(role);
   const isGuest = useIsGuest();
   // The last owner cannot leave, and an archived channel cannot be handed over.
-  const isLastOwner = !Object.entries(channel.members).some(
-    ([key, held]) => held === "owner" && key !== me(),
-  );
+  const members = useMembers(channel.archived && channel.role === "owner" && channel.id).data;
+  const isLastOwner = channel.role === "owner" && !hasOtherOwner(members ?? []);
   const editable = channel.type !== "direct" && !channel.archived;
   return (
     <Menu width={220}>
@@ -101,7 +100,7 @@ export function ChannelMenu({ channel }: { channel: Channel }) {
           </Menu.Item>
         )}
         {channel.type !== "direct" && channel.joined && !(channel.archived && isLastOwner) && (
-          <Menu.Item leftSection={<DoorOpen />} onClick={() => confirmLeave(channel)}>
+          <Menu.Item leftSection={<DoorOpen />} onClick={() => confirmLeave(channel).catch(showError)}>
             Leave channel
           </Menu.Item>
         )}

@@ -1,10 +1,11 @@
-import { Checkbox, NativeSelect, TextInput } from "@mantine/core";
+import { Checkbox, TextInput } from "@mantine/core";
 import { navigate } from "wouter/use-hash-location";
 import { Kind } from "../relay/events";
 import { me } from "../relay/session";
 import { type Channel, changeChannel, channelPath } from "../state/channels";
-import { byName, useProfiles } from "../state/people";
+import { hasOtherOwner, membersOf, useMembers } from "../state/members";
 import { openForm } from "../ui/actions";
+import { PersonSelect } from "../ui/PersonSelect";
 import { PeopleField, peopleTags } from "../ui/people";
 
 /** Has the relay refuse a name that another channel has, if the user can see that channel. */
@@ -95,39 +96,34 @@ export function openEditChannel(channel: Channel, manages: boolean) {
 export const setChannelRole = (channel: Channel, pubkey: string, role: string) =>
   changeChannel(Kind.AddToChannel, ["h", channel.id], ["p", pubkey], ["role", role]);
 
-function SuccessorField({ candidates }: { candidates: string[] }) {
-  const people = useProfiles(candidates).toSorted(byName);
-  return (
-    <NativeSelect
-      name="successor"
-      label="New owner"
-      description="You are the only owner, so someone must take over."
-      data={[
-        { value: "", label: "Choose a member" },
-        ...people.map(({ pubkey, name }) => ({ value: pubkey, label: name })),
-      ]}
-      required
-    />
-  );
-}
-
 /** A channel needs an owner, so its last owner hands it over or, if alone, archives it. */
-export function confirmLeave(channel: Channel) {
-  const others = Object.keys(channel.members).filter((pubkey) => pubkey !== me());
-  if (others.length === 0)
+export async function confirmLeave(channel: Channel) {
+  const source = membersOf(channel.id);
+  const members = channel.role === "owner" ? (await source.load({ q: "" })).items : undefined;
+  if (members?.length === 1)
     return confirmArchive(channel, "You are its only member, so you cannot leave it. ");
-  const needsSuccessor = !others.some((pubkey) => channel.members[pubkey] === "owner");
+  const needsSuccessor = members && !hasOtherOwner(members);
   openForm({
     title: `Leave #${channel.name}?`,
     body: (
       <>
         {channel.type === "open" ? "You can still read it." : "To return, a member must add you again."}
-        {needsSuccessor && <SuccessorField candidates={others} />}
+        {needsSuccessor && (
+          <PersonSelect
+            name="successor"
+            label="New owner"
+            description="You are the only owner, so someone must take over."
+            source={source}
+            exclude={[me()]}
+            required
+          />
+        )}
       </>
     ),
     submit: "Leave channel",
     destructive: true,
     onSubmit: async (field) => {
+      if (needsSuccessor && !field("successor")) throw new Error("Select a new owner.");
       if (needsSuccessor) await setChannelRole(channel, field("successor"), "owner");
       await changeChannel(Kind.LeaveChannel, ["h", channel.id]);
       if (channel.type === "private") navigate("/");
@@ -172,10 +168,15 @@ export function confirmDeleteChannel(channel: Channel) {
   });
 }
 
+/** A large channel's later members are offered too. Adding a member again changes nothing. */
+function NewMembersField({ channel }: { channel: string }) {
+  return <PeopleField exclude={useMembers(channel).data?.map(({ pubkey }) => pubkey)} />;
+}
+
 export function openAddPeople(channel: Channel) {
   openForm({
     title: `Add people to #${channel.name}`,
-    body: <PeopleField exclude={Object.keys(channel.members)} />,
+    body: <NewMembersField channel={channel.id} />,
     submit: "Add",
     onSubmit: (field) =>
       Promise.all(

@@ -1,16 +1,20 @@
-import { useEffect, useMemo } from "react";
-import { type Channel, useAllChannels, useChannels } from "../state/channels";
+import { useEffect } from "react";
+import { type Channel, visibleChannels } from "../state/channels";
 import { groupTag, refreshGroups, useGroups } from "../state/groups";
+import { type Reader, readLeading, type Source, useReader } from "../state/lists";
+import { membersOf } from "../state/members";
 import { keySuffix, nameKey, qualifiedName } from "../state/namesakes";
-import { loadProfiles, type Profile, usePeople, useProfiles } from "../state/people";
+import { everybody, type Profile, profileOf, useProfiles } from "../state/people";
 import { findReferences, longestFirst, type Reference, type Syntax } from "../ui/markup";
 import type { Draft } from "./useDraft";
 
 /** The values of a mention tag, which notifies the whole channel. */
 export const groups = ["channel", "here"];
 
-/** How long a message waits for the members' names before it is sent without them. */
-const profileTimeoutMs = 3000;
+/** How long a message waits for the names in it before it is sent without them. */
+const lookupTimeoutMs = 5000;
+/** The number of names in one message that are searched for, if they are not in the first page. */
+const maxSearches = 20;
 
 /** Returns the text that mentions a user whose name is not unique. */
 export const qualifiedMention = (profile: Profile) => `@${qualifiedName(profile)}`;
@@ -23,20 +27,24 @@ export interface Target extends Reference {
   handle?: string;
   /** Tells people with the same name apart, or describes a group of people. */
   hint?: string;
+  /** Whether the person is in the channel. */
+  member?: boolean;
 }
 
-function peopleTargets(people: Profile[], reserved: string[]): Target[] {
+function peopleTargets(people: Profile[], reserved: string[], members: Set<string>): Target[] {
   const byName = Map.groupBy(people, ({ name }) => nameKey(name));
   return [...byName].flatMap(([key, namesakes]) =>
     namesakes.flatMap((profile): Target[] => {
       const { name: shown, pubkey: person } = profile;
+      const member = members.has(person);
       if (namesakes.length === 1 && !reserved.includes(key))
-        return [{ name: shown, person, source: `@${shown}` }];
+        return [{ name: shown, person, member, source: `@${shown}` }];
       const name = profile.shown?.name ?? shown; // the hint has the mark of a borrowed name
       return [
         {
           name,
           person,
+          member,
           source: qualifiedMention(profile),
           hint: [keySuffix(person), profile.about?.slice(0, 24)].filter(Boolean).join(" · "),
         },
@@ -46,21 +54,27 @@ function peopleTargets(people: Profile[], reserved: string[]): Target[] {
   );
 }
 
-/**
- * Returns the members of the community and of the user's channels, which adds guests and agents.
- * Other known profiles are left out, because they outlast a removal or a ban.
- */
-function useMembers(channel: Channel, enabled: boolean): string[] {
-  const roles = usePeople((people) => people.roles);
-  const joined = useChannels().data;
-  return useMemo(() => {
-    if (!enabled) return [];
-    const members = [channel, ...(joined ?? [])]
-      .filter(({ type }) => type !== "direct")
-      .map((c) => c.members);
-    return [...new Set([...channel.peers, ...[...members, roles].flatMap(Object.keys)])];
-  }, [enabled, channel, joined, roles]);
+/** Returns the distinct texts that follow a pattern's matches. They may go on after the name. */
+const fragments = (text: string, pattern: RegExp) =>
+  [...new Set([...text.matchAll(pattern)].map((match) => match[1] ?? ""))].slice(-maxSearches);
+
+/** Finds at least the people and channels that the texts after @ and # can refer to. */
+async function lookUpNames(read: Reader, channel: Channel, names: string[], links: string[]) {
+  const find = async <T>(source: Source<T>, texts: string[]) =>
+    (await Promise.all(texts.map((text) => readLeading(read, source, text)))).flat();
+  const [users, members, channels] = await Promise.all([
+    find(everybody, names),
+    find(membersOf(channel.id), names),
+    find(visibleChannels, links),
+  ]);
+  return {
+    people: [...new Set([...users, ...members].map(({ pubkey }) => pubkey))],
+    members: new Set(members.map(({ pubkey }) => pubkey)),
+    channels: [...new Map(channels.map((found) => [found.id, found])).values()],
+  };
 }
+
+type Names = Awaited<ReturnType<typeof lookUpNames>>;
 
 function tagOf({ person, channel, group, handle, source }: Partial<Target>): string[][] {
   if (person) return [["p", person]];
@@ -76,27 +90,31 @@ const isBound = (reference: Reference) => tagOf(reference).length > 0;
  * its key. Text that was typed counts only if it is the whole name of exactly one person.
  */
 export function useMentions(channel: Channel, { text, picked }: Draft, syntax: Syntax) {
-  const hasAtSign = /(?<![A-Za-z0-9])@/.test(text);
-  const members = useMembers(channel, hasAtSign);
+  const names = fragments(text, /(?<![A-Za-z0-9])@([^\p{Cc}@]{0,60})/gu);
+  const links = fragments(text, /(?:^|[\s(])#(?![\s#])([^\p{Cc}#]{0,60})/gu);
+  const hasAtSign = names.length > 0;
+  const lookUp = (read: Reader) => lookUpNames(read, channel, names, links);
+  const key = names.length + links.length > 0 && JSON.stringify([channel.id, names, links]);
+  const { data: known, read } = useReader(key, lookUp);
   const userGroups = useGroups((state) => state.groups);
   useEffect(() => {
     if (hasAtSign) refreshGroups();
   }, [hasAtSign]);
-  const channels = useAllChannels(/(^|[\s(])#(?![\s#])/.test(text)).data ?? [];
-  const resolve = (people: Profile[]) => {
+  const resolve = (people: Profile[], { members = new Set(), channels = [] }: Partial<Names> = {}) => {
     const targets: Target[] = [
       ...(channel.type === "direct" ? [] : groups.map((name) => ({ name, group: name, source: `@${name}` }))),
       ...userGroups.map(({ handle, name }) => ({ name: handle, handle, source: `@${handle}`, hint: name })),
-      ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)]),
+      ...peopleTargets(people, [...groups, ...userGroups.map(({ handle }) => handle)], members),
       ...channels
-        .filter(({ type, archived }) => type !== "direct" && !archived)
+        .filter(({ archived }) => !archived)
         .map(({ id, name }) => ({ name, channel: id, source: `#${name}` })),
     ];
     const references = [...picked.toSorted(longestFirst), ...targets.toSorted(longestFirst)];
     return { targets, found: findReferences(text, references, syntax) };
   };
-  const { targets, found } = resolve(useProfiles(members));
-  const canRead = (pubkey: string) => channel.type === "open" || pubkey in channel.members;
+  const { targets, found } = resolve(useProfiles(known?.people ?? []), known);
+  const canRead = (pubkey: string) =>
+    channel.type === "open" || !known?.people.includes(pubkey) || known.members.has(pubkey);
   const warnings = found.flatMap((reference) => {
     const name = reference.source.slice(1);
     if (!isBound(reference))
@@ -105,10 +123,12 @@ export function useMentions(channel: Channel, { text, picked }: Draft, syntax: S
     return `${name} is not in this conversation and will not see this.`;
   });
 
-  /** Returns the tags of the message. Pasted text can be sent before the members' names have loaded. */
+  /** Returns the tags of the message. Pasted text can be sent before its names have been looked up. */
   const loadTags = async () => {
-    const people = members.length > 0 ? await loadProfiles(members, profileTimeoutMs) : [];
-    const tags = resolve(people).found.flatMap(tagOf);
+    const timeout = () => new Promise<undefined>((done) => setTimeout(done, lookupTimeoutMs));
+    const latest = key ? await Promise.race([lookUp(read).catch(() => undefined), timeout()]) : undefined;
+    const result = latest ?? known;
+    const tags = resolve(result?.people.map(profileOf) ?? [], result).found.flatMap(tagOf);
     return [...new Map(tags.map((tag) => [tag.join(), tag])).values()];
   };
   return { targets, warnings, loadTags, found: found.filter(isBound) };

@@ -29,7 +29,7 @@ const Note = ({ children }: { children: ReactNode }) => (
 );
 
 function TargetView({ target, channel }: { target: Target; channel: Channel }) {
-  const { person, name, source, group, handle, hint } = target;
+  const { person, name, source, group, handle, hint, member } = target;
   if (handle) {
     return (
       <>
@@ -42,10 +42,7 @@ function TargetView({ target, channel }: { target: Target; channel: Channel }) {
     );
   }
   if (person) {
-    const notes = [
-      hint,
-      channel.type !== "open" && !(person in channel.members) && "Not in this conversation",
-    ];
+    const notes = [hint, channel.type !== "open" && !member && "Not in this conversation"];
     return (
       <>
         <Person pubkey={person} />
@@ -74,10 +71,10 @@ function matchTargets(targets: Target[], typed: string, channel: Channel): Sugge
         .split(/[\s_-]/)
         .some((word) => word.startsWith(query)));
   // Groups come last, so that a hasty Enter does not notify everyone.
-  const rank = ({ name, person, group, handle }: Target) => {
+  const rank = ({ name, member, group, handle }: Target) => {
     if (name.toLowerCase() === query) return 0;
     if (group || handle) return 3;
-    return person && person in channel.members ? 1 : 2;
+    return member ? 1 : 2;
   };
   return targets
     .filter((target) => (target.person || target.channel || target.group || target.handle) && matches(target))

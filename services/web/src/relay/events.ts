@@ -10,6 +10,8 @@ export const Kind = {
   Reaction: 7,
   Message: 9,
   Report: 1984,
+  MemberAdded: 8000,
+  MemberRemoved: 8001,
   IdentityArchived: 8002,
   AddToChannel: 9000,
   RemoveFromChannel: 9001,
@@ -42,7 +44,7 @@ export const Kind = {
   Repository: 30617,
   Workflow: 30620,
   Channel: 39000,
-  ChannelMembers: 39002,
+  ChannelAdmins: 39001,
   /** Unlike a thread summary, it has no h tag. */
   ChannelPins: 39005,
   ThreadSummary: 39005,

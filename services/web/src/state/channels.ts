@@ -3,22 +3,33 @@
 
 import type { Filter } from "nostr-tools/filter";
 import { useEffect, useMemo } from "react";
-import useSWR, { mutate } from "swr";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, Kind, oldestFirst, tagsNamed, tagValue, tagValues } from "../relay/events";
+import { type Event, Kind, tagsNamed, tagValue, tagValues } from "../relay/events";
+import { api, isTransient } from "../relay/http";
+import type { Channel as ListedChannel } from "../relay/schema";
 import { me } from "../relay/session";
 import { publish, queryStored, subscribe, useConnection } from "../relay/socket";
 import { flagsFilter, receiveFlags } from "./channelFlags";
+import { refreshLists, type Source, useList, useReader } from "./lists";
 import { byName, isManager, useMyRole, useProfiles } from "./people";
 
 /** The relay accepts 128 channels in a subscription that also asks for stored events. */
 const maxChannelsPerRequest = 100;
 /** The relay's limit on results per filter. */
 const maxResults = 1000;
-const maxDirectoryPages = 10;
+/** The relay's limit on channels per page. */
+const maxPageSize = 500;
+const retryDelayMs = 2000;
 
-export interface Channel {
+/** What only the relay's directory tells about a channel. */
+interface Standing {
+  /** The user's own role. It is undefined unless they have joined. */
+  role?: string;
+  memberCount: number;
+}
+
+export interface Channel extends Standing {
   id: string;
   name: string;
   /** The topic, or else the description. */
@@ -37,8 +48,6 @@ export interface Channel {
   updatedAt: number;
   /** The other users in a direct conversation. */
   peers: string[];
-  /** Channel roles by public key. */
-  members: Record<string, string>;
   /** The e and a tags of the pinned events, in display order. */
   pins: string[][];
 }
@@ -53,16 +62,15 @@ interface Store {
 
 const useStore = create<Store>(() => ({ byId: new Map() }));
 const metadata = new Map<string, Event>();
-const memberLists = new Map<string, Event>();
 const pinLists = new Map<string, Event>();
 const latestByKind = new Map<number, Map<string, Event>>([
   [Kind.Channel, metadata],
-  [Kind.ChannelMembers, memberLists],
   [Kind.ChannelPins, pinLists],
 ]);
 const stateKinds = [...latestByKind.keys()];
-/** The user's own joins and departures. A long member list shows them only after some seconds. */
-const memberships = new Map<string, boolean>();
+/** request numbers the response that gave a standing, because responses can overtake each other. */
+const standings = new Map<string, Standing & { request: number }>();
+let lastRequest = 0;
 const followed = new Set<string>();
 
 const idOf = (event: Event) => tagValue(event, "d");
@@ -73,15 +81,10 @@ export const backingChannelTtl = "3600";
 const backsHuddle = (event: Event) =>
   tagValue(event, "ttl") === backingChannelTtl && tagsNamed(event, "private").length > 0;
 
-function parseChannel(event: Event): Channel {
+function parseChannel(event: Event, { role, memberCount }: Standing): Channel {
   const id = idOf(event);
   const has = (name: string) => tagsNamed(event, name).length > 0;
   const visibility = has("private") ? "private" : "open";
-  const list = memberLists.get(id);
-  const members = Object.fromEntries(list ? tagsNamed(list, "p").map((tag) => [tag[1], tag[3]]) : []);
-  const joined = memberships.get(id) ?? me() in members;
-  if (joined) members[me()] ??= "member";
-  else delete members[me()];
   return {
     id,
     name: tagValue(event, "name") || id,
@@ -92,10 +95,11 @@ function parseChannel(event: Event): Channel {
     archived: has("archived"),
     closed: has("closed"),
     restricted: has("restricted"),
-    joined,
+    joined: Boolean(role),
+    role,
+    memberCount,
     updatedAt: event.created_at,
     peers: tagValues(event, "p").filter((pubkey) => pubkey !== me()),
-    members,
     pins: pinLists.get(id)?.tags.filter(([name]) => name === "e" || name === "a") ?? [],
   };
 }
@@ -110,20 +114,79 @@ function listJoined(byId: Store["byId"]): Channel[] {
 function apply(events: Event[], complete: string[] = []) {
   const described = new Set(events.filter(({ kind }) => kind === Kind.Channel).map(idOf));
   for (const id of complete.filter((id) => !described.has(id))) {
-    for (const map of [...latestByKind.values(), memberships]) map.delete(id);
+    for (const map of latestByKind.values()) map.delete(id);
   }
   for (const event of events) {
     const latest = latestByKind.get(event.kind);
     if (event.created_at >= (latest?.get(idOf(event))?.created_at ?? 0)) latest?.set(idOf(event), event);
   }
+  publishChannels([...complete, ...events.map(idOf)], complete);
+}
+
+/** Updates the store. A channel appears once both its metadata and its standing are known. */
+function publishChannels(ids: string[], complete: string[] = []) {
   const state = useStore.getState();
   const byId = new Map(state.byId);
-  for (const id of new Set([...complete, ...events.map(idOf)])) {
+  for (const id of new Set(ids)) {
     const event = metadata.get(id);
-    const channel = event && !backsHuddle(event) ? parseChannel(event) : null;
+    const standing = standings.get(id);
+    if (event ? !standing : !complete.includes(id)) continue;
+    const channel = event && standing && !backsHuddle(event) ? parseChannel(event, standing) : null;
     if (JSON.stringify(channel) !== JSON.stringify(byId.get(id))) byId.set(id, channel);
   }
   useStore.setState({ byId, joined: state.joined && listJoined(byId) });
+}
+
+/** Applies listed channels. The user is in none of the others among asked. */
+function applyStandings(request: number, listed: ListedChannel[], asked: string[]) {
+  const byId = new Map(listed.map((channel) => [channel.id, channel]));
+  const ids = [...byId.keys(), ...asked];
+  for (const id of ids) {
+    const known = standings.get(id);
+    if (request <= (known?.request ?? 0)) continue;
+    const { role, member_count = known?.memberCount ?? 0 } = byId.get(id) ?? {};
+    standings.set(id, { role, memberCount: member_count, request });
+  }
+  publishChannels(ids);
+}
+
+/** Loads the user's role in channels, and their member counts. */
+export async function loadStandings(ids: string[]) {
+  for (let i = 0; i < ids.length; i += maxChannelsPerRequest) {
+    const id = ids.slice(i, i + maxChannelsPerRequest);
+    const request = ++lastRequest;
+    applyStandings(request, (await api("GET /api/channels", { query: { id } })).channels, id);
+  }
+}
+
+export const standingIn = (id: string): Standing | undefined => standings.get(id);
+
+export function adjustMemberCount(id: string, change: number) {
+  const standing = standings.get(id);
+  if (standing) standing.memberCount += change;
+  publishChannels([id]);
+}
+
+/** Loads the standings in all of the user's channels, and returns their IDs. */
+async function loadJoined(): Promise<string[]> {
+  const request = ++lastRequest;
+  const listed: ListedChannel[] = [];
+  let cursor: string | undefined;
+  do {
+    const page = await api("GET /api/channels", { query: { joined: true, limit: maxPageSize, cursor } });
+    listed.push(...page.channels);
+    cursor = page.next;
+  } while (cursor);
+  applyStandings(request, listed, [...standings.keys()]);
+  return listed.map(({ id }) => id);
+}
+
+/** Runs load until it succeeds or fails for good. */
+function keepTrying(load: () => Promise<unknown>) {
+  load().catch((error) => {
+    console.warn(error);
+    if (isTransient(error)) setTimeout(keepTrying, retryDelayMs, load);
+  });
 }
 
 const stateFilters = (ids: string[]): Filter[] =>
@@ -177,12 +240,10 @@ function markLoaded() {
   useStore.setState(({ byId }) => ({ joined: listJoined(byId), error: undefined }));
 }
 
-const ownLists = (): Filter => ({ kinds: [Kind.ChannelMembers], "#p": [me()], limit: maxResults });
-
 /** Reloads all known channels. It also works without the socket. Failures go to useChannels. */
 export async function refreshChannels() {
   try {
-    const ids = (await queryStored(ownLists())).map(idOf);
+    const ids = await loadJoined();
     await reload([...new Set([...ids, ...metadata.keys()])]);
     void follow(ids);
     markLoaded();
@@ -206,10 +267,16 @@ export function useChannels() {
 
 const wanted: string[] = [];
 
+function followWanted() {
+  const ids = [...new Set(wanted.splice(0))];
+  void follow(ids);
+  keepTrying(() => loadStandings(ids.filter((id) => !standings.has(id))));
+}
+
 /** Returns any channel that the user can see, after loading it if necessary. */
 export function useChannel(id: string): Channel | undefined {
   useEffect(() => {
-    if (id && !followed.has(id) && wanted.push(id) === 1) setTimeout(() => follow(wanted.splice(0)));
+    if (id && !followed.has(id) && wanted.push(id) === 1) setTimeout(followWanted);
   }, [id]);
   return useStore(({ byId }) => byId.get(id) ?? undefined);
 }
@@ -220,33 +287,60 @@ export const useChannelLoading = (id: string) => useStore(({ byId }) => !byId.ha
 /** Reports whether a channel has turned out to be deleted or hidden. */
 export const isUnavailable = (id: string) => useStore.getState().byId.get(id) === null;
 
-const directoryKey = "all channels";
-
-async function fetchDirectory(): Promise<Event[]> {
-  const events: Event[] = [];
-  let position = {};
-  for (let pages = 0; pages < maxDirectoryPages; pages++) {
-    const page = await queryStored({ kinds: [Kind.Channel], limit: maxResults, ...position });
-    events.push(...page.sort(oldestFirst));
-    if (page.length < maxResults) break;
-    position = { until: page[0]?.created_at, before_id: page[0]?.id };
-  }
-  return events;
+function fromListed({ id, name, type, about = "", topic, role, ...listed }: ListedChannel): Channel {
+  return {
+    id,
+    name: name || id,
+    topic: topic || about,
+    about,
+    type: listed.private ? "private" : "open",
+    layout: type,
+    archived: Boolean(listed.archived),
+    closed: Boolean(listed.closed),
+    restricted: Boolean(listed.restricted),
+    joined: Boolean(role),
+    role,
+    memberCount: listed.member_count,
+    updatedAt: 0,
+    peers: [],
+    pins: [],
+  };
 }
 
-/**
- * Loads every channel that the user can see, sorted by name. Only those that useChannel has loaded
- * list their members. The cost grows with the community, so leave enabled false until it is needed.
- */
-export function useAllChannels(enabled = true) {
-  const { data: events, error, mutate } = useSWR(enabled && directoryKey, fetchDirectory);
-  const byId = useStore((store) => enabled && store.byId);
-  const data = useMemo(() => {
-    if (!events || !byId) return undefined;
-    const others = events.filter((event) => !byId.get(idOf(event)) && !backsHuddle(event)).map(parseChannel);
+const channelSource = (limit?: number): Source<Channel> => ({
+  id: `channels by ${limit}`,
+  load: async (query) => {
+    const { channels, next } = await api("GET /api/channels", { query: { ...query, limit } });
+    const items = channels.filter((listed) => !listed.private || String(listed.ttl) !== backingChannelTtl);
+    return { items: items.map(fromListed), next };
+  },
+});
+
+/** The channels that the user can see, without conversations. */
+export const visibleChannels = channelSource();
+
+/** Adds the loaded channels, which are more current and include conversations, and sorts all by name. */
+function useWithLoaded(listed?: Channel[]) {
+  const byId = useStore((store) => listed && store.byId);
+  return useMemo(() => {
+    if (!listed || !byId) return undefined;
+    const others = listed.filter(({ id }) => !byId.get(id));
     return [...others, ...byId.values()].filter((channel) => channel !== null).sort(byName);
-  }, [events, byId]);
-  return { data, error, mutate };
+  }, [listed, byId]);
+}
+
+/** Returns at least the channels whose name contains a text. In a large community, that is the first page. */
+export function useChannelSearch(text: string, enabled = true) {
+  const { data, error, mutate } = useList(enabled && visibleChannels, text);
+  return { data: useWithLoaded(data), error, mutate };
+}
+
+/** Loads every channel that the user can see. The cost grows with the community, so prefer useChannelSearch. */
+export function useAllChannels(enabled = true) {
+  const { data, error, mutate } = useReader(enabled && "all", (read) =>
+    read(channelSource(maxPageSize), "", Number.POSITIVE_INFINITY),
+  );
+  return { data: useWithLoaded(data?.items), error, mutate };
 }
 
 export const hasJoined = (channel: Channel) => channel.joined;
@@ -254,7 +348,7 @@ export const hasJoined = (channel: Channel) => channel.joined;
 /** Returns the role whose powers the user has. Community admins act as owners, except in conversations. */
 export function useChannelRole(channel?: Channel): string | undefined {
   const moderates = isManager(useMyRole());
-  return channel && moderates && channel.type !== "direct" ? "owner" : channel?.members[me()];
+  return channel && moderates && channel.type !== "direct" ? "owner" : channel?.role;
 }
 
 /** Reports whether the user may change the channel and its members, and delete others' messages. */
@@ -272,10 +366,9 @@ export const channelPath = (id: string, thread?: string) => `/channels/${id}${th
 export async function changeChannel(kind: number, ...tags: string[][]): Promise<string> {
   const response = await publish(kind, tags);
   const id = response.channel_id ?? tags.find(([name]) => name === "h")?.[1] ?? "";
-  if (kind === Kind.JoinChannel || kind === Kind.LeaveChannel) memberships.set(id, kind === Kind.JoinChannel);
-  await reload([id]);
+  await Promise.all([reload([id]), loadStandings([id])]);
   if (metadata.has(id)) void follow([id]);
-  else void mutate<Event[]>(directoryKey, (events) => events?.filter((event) => idOf(event) !== id));
+  refreshLists();
   return id;
 }
 
@@ -285,26 +378,31 @@ export async function ensureJoined(channel?: Channel) {
 
 function receiveNotice(notice: Event) {
   const id = tagValue(notice, "h");
-  memberships.set(id, notice.kind === Kind.AddedToChannel);
-  (followed.has(id) ? reload([id]) : follow([id])).catch(console.warn);
+  keepTrying(() => Promise.all([followed.has(id) ? reload([id]) : follow([id]), loadStandings([id])]));
+}
+
+async function startFollowing() {
+  try {
+    await follow(await loadJoined());
+    markLoaded();
+  } catch (error) {
+    useStore.setState({ error });
+    throw error;
+  }
 }
 
 /** Loads the user's channels and their flags, and keeps them up to date. Call it once. */
 export function syncChannels() {
-  const ids: string[] = [];
   subscribe({
     filters: [
-      ownLists(),
       flagsFilter(),
       { kinds: [Kind.AddedToChannel, Kind.RemovedFromChannel], "#p": [me()], limit: 0 },
     ],
     onEvent: (event) => {
-      if (event.kind === Kind.ChannelMembers) ids.push(idOf(event));
-      else if (event.kind === Kind.AppData) void receiveFlags(event);
+      if (event.kind === Kind.AppData) void receiveFlags(event);
       else receiveNotice(event);
     },
-    onGap: () => memberships.clear(),
-    onStart: () => follow(ids.splice(0)).then(markLoaded),
+    onStart: () => keepTrying(startFollowing),
     onRevoked: refreshChannels, // the HTTP status tells why
   });
   useConnection.subscribe(({ status }, previous) => {

@@ -22,7 +22,7 @@ export const nameKey = (name: string) =>
     .replace(/(\([a-z0-9]{6}\))+$/, "");
 
 /** Returns the profiles in the same order, with qualified names for namesakes. */
-export function tellApart(people: Profile[]): Profile[] {
+export function tellApart<T extends Profile>(people: T[]): T[] {
   const counts = new Map<string, number>();
   for (const key of people.map(({ name }) => nameKey(name))) counts.set(key, (counts.get(key) ?? 0) + 1);
   return people.map((person) =>

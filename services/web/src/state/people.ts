@@ -1,23 +1,28 @@
 import type { Filter } from "nostr-tools/filter";
-import { useEffect, useMemo } from "react";
+import { useEffect } from "react";
 import { create } from "zustand";
 import { useShallow } from "zustand/shallow";
-import { type Event, isHex32, Kind, now, parseObject, tagsNamed, tagValue } from "../relay/events";
-import { api, query } from "../relay/http";
-import type { Name } from "../relay/schema";
+import { type Event, isHex32, Kind, now, parseObject, tagValue } from "../relay/events";
+import { api, isTransient, query } from "../relay/http";
+import type { Name, User } from "../relay/schema";
 import { me, useSession } from "../relay/session";
 import { onOnline, publish, queryStored, subscribe } from "../relay/socket";
-import { useCommunity } from "./community";
+import { refreshLists, type Source, useList } from "./lists";
 import { qualifiedName, tellApart } from "./namesakes";
 import { type RetiredKeys, succession, withRetired } from "./retired";
 import { restoreProfiles, savedProfile, saveProfiles } from "./savedProfiles";
 
-/** The relay's limit on keys per presence query. */
+/** Keeps the results of one lookup within the relay's limit. */
 const maxLookupKeys = 500;
 /** The relay's limit on results per filter. */
 const maxResults = 1000;
 /** How long lookups and updates wait for others to share their request or rendering. */
 const batchDelayMs = 30;
+/** How long the relay needs to index a name. Changes within this time also share a reload of the lists. */
+const indexDelayMs = 1000;
+const retryDelayMs = 2000;
+/** How long a list waits for its profiles. */
+const profileTimeoutMs = 3000;
 
 export interface Profile {
   pubkey: string;
@@ -34,24 +39,19 @@ export interface Profile {
 }
 
 interface People {
-  /** Whether the roles have arrived. */
+  /** Whether the user's own role has arrived. */
   loaded: boolean;
-  /** Whether useDirectory has loaded the profiles. */
-  directoryLoaded: boolean;
   relayKey: string;
   profiles: Record<string, Profile>;
-  online: Record<string, boolean>;
-  /** Community roles by public key. */
-  roles: Record<string, string>;
+  /** The community roles that lists and changes have revealed, by public key. */
+  roles: Record<string, string | undefined>;
   retired: RetiredKeys;
 }
 
 export const usePeople = create<People>(() => ({
   loaded: false,
-  directoryLoaded: false,
   relayKey: "",
   profiles: {},
-  online: {},
   roles: {},
   retired: {},
 }));
@@ -60,16 +60,8 @@ export const isManager = (role?: string) => role === "owner" || role === "admin"
 
 export const useMyRole = () => usePeople((state) => state.roles[me()]);
 
-/**
- * Reports whether the user is a guest, or may yet turn out to be. A guest cannot read the member list.
- * An open community may have no members, so a missing list proves nothing there.
- */
-export function useIsGuest(): boolean {
-  const closed = Boolean(useCommunity().data?.limitation?.restricted_writes);
-  return usePeople(
-    ({ roles, loaded }) => !loaded || roles[me()] === "guest" || (closed && Object.keys(roles).length === 0),
-  );
-}
+/** Reports whether the user is a guest, or may yet turn out to be. */
+export const useIsGuest = () => usePeople(({ roles, loaded }) => !loaded || roles[me()] === "guest");
 
 const placeholders = new Map<string, Profile>();
 
@@ -79,7 +71,8 @@ const unnamed = (key: string) => (key ? `Unnamed ${key.slice(0, 4)}` : "Unknown"
 function placeholder(pubkey: string): Profile {
   const key = isHex32(pubkey) ? pubkey : "";
   const saved = savedProfile(key);
-  const name = key === usePeople.getState().relayKey ? "Apiary" : (saved?.name ?? unnamed(key));
+  const name =
+    key === usePeople.getState().relayKey ? "Apiary" : (saved?.name ?? unnamed(key));
   if (placeholders.get(key)?.name !== name)
     placeholders.set(key, { pubkey: key, name, picture: saved?.picture });
   return placeholders.get(key) as Profile;
@@ -136,20 +129,13 @@ function receiveNames(pubkeys: string[], names: Name[]) {
   usePeople.setState({ profiles });
 }
 
-let rolesUpdatedAt = 0;
-
 /** Applies events in one update, because every avatar on screen subscribes to the store. */
 function receive(events: Event[]) {
   const state = usePeople.getState();
-  let { profiles, online, roles } = state;
+  let { profiles, roles } = state;
   for (const event of events) {
-    if (event.kind === Kind.Presence) {
-      if (online === state.online) online = { ...online };
-      online[event.pubkey === state.relayKey ? tagValue(event, "p") : event.pubkey] =
-        event.content !== "offline";
-    } else if (event.kind === Kind.Members && event.created_at >= rolesUpdatedAt) {
-      rolesUpdatedAt = event.created_at;
-      roles = Object.fromEntries(tagsNamed(event, "member").map((tag) => tag.slice(1)));
+    if (event.kind === Kind.MemberAdded || event.kind === Kind.MemberRemoved) {
+      roles = { ...roles, [tagValue(event, "p")]: tagValue(event, "role") || undefined };
     } else if (
       event.kind === Kind.Profile &&
       event.created_at > (profiles[event.pubkey]?.event?.created_at ?? 0)
@@ -160,13 +146,14 @@ function receive(events: Event[]) {
     }
   }
   const retired = withRetired(state.retired, events);
-  usePeople.setState({ profiles, online, roles, retired });
+  usePeople.setState({ profiles, roles, retired });
   if (retired === state.retired) return;
   for (const [pubkey, { replacedBy }] of Object.entries(retired))
     if (replacedBy && requested.has(pubkey)) lookUp(replacedBy);
 }
 
 const arrived: Event[] = [];
+let refreshDue = false;
 
 function flushArrived() {
   const events = arrived.splice(0);
@@ -176,12 +163,19 @@ function flushArrived() {
     if (requested.delete(renamed)) lookUp(renamed);
   }
   receive(events);
+  if (refreshDue) return;
+  refreshDue = true;
+  setTimeout(() => {
+    refreshDue = false;
+    refreshLists();
+  }, indexDelayMs);
 }
 
 const requested = new Set<string>();
 const queued: string[] = [];
+const failed: string[] = [];
 
-/** Loads a user's profile and presence once. Calls in quick succession share a request. */
+/** Loads a user's profile once. Calls in quick succession share a request. */
 function lookUp(pubkey: string) {
   if (requested.has(pubkey) || !isHex32(pubkey) || pubkey === usePeople.getState().relayKey) return;
   requested.add(pubkey);
@@ -196,7 +190,6 @@ async function fetchPeople(authors: string[]) {
   const [events, names] = await Promise.all([
     queryStored(
       { kinds: [Kind.Profile], authors },
-      { kinds: [Kind.Presence], authors },
       announcements(authors),
     ),
     fetchNames(authors),
@@ -214,17 +207,17 @@ async function fetchPeople(authors: string[]) {
 function flushLookups() {
   while (queued.length > 0) {
     // A failed lookup is repeated after the next reconnect.
-    const lookup = fetchPeople(queued.splice(0, maxLookupKeys)).catch(console.warn);
+    const keys = queued.splice(0, maxLookupKeys);
+    const lookup = fetchPeople(keys).catch(() => failed.push(...keys));
     lookups = lookups.then(() => lookup);
   }
 }
 
-/** Loads profiles, and returns those that are known after that or after timeoutMs. */
-export async function loadProfiles(pubkeys: string[], timeoutMs: number): Promise<Profile[]> {
-  pubkeys.forEach(lookUp);
+/** Loads the profiles of a page of people. The names in the page lack the marks of borrowed names. */
+export async function loadProfiles(users: User[]) {
+  for (const { pubkey } of users) lookUp(pubkey);
   flushLookups();
-  await Promise.race([lookups, new Promise((resolve) => setTimeout(resolve, timeoutMs))]);
-  return pubkeys.map(profileOf);
+  await Promise.race([lookups, new Promise((resolve) => setTimeout(resolve, profileTimeoutMs))]);
 }
 
 /** Returns a profile for each key, with a placeholder for those that are not known. */
@@ -260,43 +253,78 @@ export async function loadRetiredKeys(): Promise<number> {
   return pubkeys.length;
 }
 
-let directoryRequested = false;
+function receiveRoles(users: User[]) {
+  const listed = Object.fromEntries(users.map(({ pubkey, role }) => [pubkey, role]));
+  usePeople.setState(({ roles }) => ({ roles: { ...roles, ...listed } }));
+}
 
-async function loadDirectory() {
-  const events = await queryStored({ kinds: [Kind.Profile], limit: maxResults });
-  const outsiders = events.map(({ pubkey }) => pubkey).filter((key) => !usePeople.getState().roles[key]);
-  await loadInGroups(outsiders, announcements);
-  receive(events);
-  usePeople.setState({ directoryLoaded: true });
-  if (events.length < maxResults) return;
-  const { roles, profiles } = usePeople.getState();
-  for (const pubkey of Object.keys(roles)) if (!profiles[pubkey]) lookUp(pubkey);
+async function receiveUsers(page: { users: User[]; next?: string; total?: number }) {
+  receiveRoles(page.users);
+  await loadProfiles(page.users);
+  return { items: page.users, next: page.next, total: page.total };
+}
+
+/** Everybody who has access and a name, including agents. A guest finds those who share a channel. */
+export const everybody: Source<User> = {
+  id: "users",
+  load: async (query) => receiveUsers(await api("GET /api/users", { query })),
+};
+
+/** The community's owners, admins and other members. It includes those without a name. */
+export const communityMembers: Source<User> = {
+  id: "members",
+  load: async (query) => receiveUsers(await api("GET /api/members", { query })),
+};
+
+async function loadRole(pubkey: string) {
+  const { users } = await api("GET /api/members", { query: { pubkey: [pubkey] } });
+  receiveRoles([users[0] ?? { pubkey }]);
+}
+
+/** Returns a user's role in the community. It is undefined for a non-member, and to a guest. */
+export function useRole(pubkey: string): string | undefined {
+  useEffect(() => {
+    if (isHex32(pubkey) && !(pubkey in usePeople.getState().roles)) loadRole(pubkey).catch(console.warn);
+  }, [pubkey]);
+  return usePeople(({ roles }) => roles[pubkey]);
+}
+
+async function loadOwnRole() {
+  try {
+    await loadRole(me());
+    usePeople.setState({ loaded: true });
+  } catch (error) {
+    if (isTransient(error)) setTimeout(loadOwnRole, retryDelayMs);
+  }
 }
 
 /** Orders people or channels by name. */
 export const byName = (a: { name: string }, b: { name: string }) => a.name.localeCompare(b.name);
 
-/**
- * Returns all members and all other users with a profile, sorted by name. That loads every profile
- * in the community, so leave enabled false until the list is shown. The result is empty until then.
- * Names that look alike are qualified. Replaced keys and imported authors are left out.
- */
-export function useDirectory(enabled = true): Profile[] {
-  const profiles = usePeople((state) => enabled && state.profiles);
-  const roles = usePeople((state) => enabled && state.roles);
-  const retired = usePeople((state) => enabled && state.retired);
-  useEffect(() => {
-    if (!enabled || directoryRequested) return;
-    directoryRequested = true;
-    loadDirectory().catch(() => {
-      directoryRequested = false;
-    });
-  }, [enabled]);
-  return useMemo(() => {
-    const active = Object.keys({ ...roles, ...profiles }).filter((pubkey) => !(pubkey in (retired || {})));
-    return tellApart(active.map(profileOf)).sort(byName);
-  }, [profiles, roles, retired]);
+/** A profile with the role that its list gives it. named is false if the user has not set a name. */
+export type Listed = Profile & { role?: string; named: boolean };
+
+/** Like useList, but returns profiles. The caller must filter them by the text. */
+export function useUsers(source: Source<User> | false, text = "") {
+  const list = useList(source, text);
+  const profiles = useProfiles(list.data?.map(({ pubkey }) => pubkey) ?? []);
+  const data = list.data?.map(
+    ({ pubkey, role, name }, i): Listed => ({
+      ...(profiles[i] as Profile),
+      pubkey,
+      role,
+      named: Boolean(name),
+    }),
+  );
+  return { ...list, data };
 }
+
+/**
+ * Returns at least the people whose name matches a text, sorted by name. In a large community, that is
+ * the first page of them. Names that look alike are qualified.
+ */
+export const useDirectory = (enabled = true, text = ""): Profile[] =>
+  tellApart(useUsers(enabled && everybody, text).data ?? []).sort(byName);
 
 /** Updates the user's profile, keeping the fields that other clients have set. */
 export async function saveProfile(changes: { name: string; about?: string; picture?: string }) {
@@ -310,28 +338,26 @@ export async function saveProfile(changes: { name: string; about?: string; pictu
   useSession.setState({ pendingName: undefined });
 }
 
-/** Keeps profiles, roles and presence up to date, and announces the user's presence. */
+/** Keeps profiles and roles up to date, and announces the user's presence. */
 export function syncPeople(relayKey: string) {
   restoreProfiles();
   usePeople.setState({ relayKey });
   subscribe({
     filters: [
-      { kinds: [Kind.Members] },
-      { kinds: [Kind.Profile, Kind.Presence, Kind.IdentityArchived], limit: 0 },
+      { kinds: [Kind.Profile, Kind.MemberAdded, Kind.MemberRemoved, Kind.IdentityArchived], limit: 0 },
     ],
     onEvent: (event) => arrived.push(event) === 1 && setTimeout(flushArrived, batchDelayMs),
     onGap: () => {
-      directoryRequested = false;
+      usePeople.setState(({ roles }) => ({ roles: { [me()]: roles[me()] } }));
+      queued.push(...requested);
+      flushLookups();
+      refreshLists();
     },
-    onStart: () => {
-      flushArrived();
-      usePeople.setState({ loaded: true });
-    },
+    // A user who has become a guest cannot read the event that says so.
+    onCaughtUp: loadOwnRole,
   });
   onOnline(() => {
-    // Presence changes are not replayed after a reconnect.
-    usePeople.setState({ online: { [me()]: true } });
-    queued.push(...requested);
+    queued.push(...failed.splice(0));
     flushLookups();
     publish(Kind.Presence, [], "online").catch(console.warn);
     const name = useSession.getState().pendingName;

@@ -4,8 +4,10 @@ import { useImage } from "../relay/blobs";
 import { type Event, tagValue, webhookName } from "../relay/events";
 import { me } from "../relay/session";
 import { useOwner } from "../state/agents";
-import { useDirectory, usePeople, useProfile } from "../state/people";
+import { everybody, usePeople, useProfile } from "../state/people";
+import { usePresence } from "../state/presence";
 import logo from "./logo.svg";
+import { usePersonOptions } from "./PersonSelect";
 import { Status } from "./states";
 
 export function Avatar({
@@ -18,7 +20,7 @@ export function Avatar({
   presence?: boolean;
 }) {
   const { name, picture, pubkey: current } = useProfile(pubkey);
-  const online = usePeople((people) => people.online[current]);
+  const online = usePresence(presence && current);
   const isRelay = usePeople((people) => people.relayKey === pubkey);
   const image = useImage(picture).data;
   if (isRelay) return <img src={logo} alt="" width={size} height={size} />;
@@ -34,7 +36,7 @@ export function Avatar({
       style={{ width: size, height: size, fontSize: Math.max(10, size * 0.38), background }}
     >
       {image && <img src={image} alt="" />}
-      {presence && online && <span className="presence" role="img" aria-label="Online" />}
+      {online && <span className="presence" role="img" aria-label="Online" />}
     </span>
   );
 }
@@ -103,9 +105,9 @@ export function Author({ message }: { message: Event }) {
 /** A form field named "people" whose value is a comma-separated list of public keys. */
 export function PeopleField({ exclude = [me()] }: { exclude?: string[] }) {
   const [open, setOpen] = useState(false); // closed after each pick, because it covers the submit button
-  const options = useDirectory()
-    .filter(({ pubkey }) => !exclude.includes(pubkey))
-    .map(({ pubkey, name }) => ({ value: pubkey, label: name }));
+  const [search, setSearch] = useState("");
+  const [picked, setPicked] = useState<string[]>([]);
+  const options = usePersonOptions(everybody, search, picked, exclude);
   return (
     <MultiSelect
       name="people"
@@ -113,11 +115,15 @@ export function PeopleField({ exclude = [me()] }: { exclude?: string[] }) {
       placeholder="Search by name"
       nothingFoundMessage="No matches"
       data={options}
-      limit={20}
+      filter={({ options }) => options}
+      onSearchChange={setSearch}
       dropdownOpened={open}
       onDropdownOpen={() => setOpen(true)}
       onDropdownClose={() => setOpen(false)}
-      onChange={() => setOpen(false)}
+      onChange={(keys) => {
+        setPicked(keys);
+        setOpen(false);
+      }}
       searchable
       hidePickedOptions
       data-autofocus

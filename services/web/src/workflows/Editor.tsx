@@ -84,7 +84,7 @@ export default function Editor({ workflow }: { workflow?: Workflow }) {
         </Text>
       )}
       <DefinitionForm workflow={workflow} />
-      {workflow?.event.pubkey === me() && isManager(channel?.members[me()]) && <Secrets id={workflow.id} />}
+      {workflow?.event.pubkey === me() && isManager(channel?.role) && <Secrets id={workflow.id} />}
     </Page>
   );
 }

@@ -2,7 +2,7 @@ import { Button } from "@mantine/core";
 import { MessagesSquare } from "lucide-react";
 import { Redirect } from "wouter";
 import { openCreateChannel } from "../chat/channelDialogs";
-import { type Channel, channelPath, useAllChannels, useChannels } from "../state/channels";
+import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
 import { useIsGuest, usePeople } from "../state/people";
 import { Header } from "../ui/layout";
 import { Async, Empty } from "../ui/states";
@@ -19,14 +19,17 @@ export function Home() {
   const joined = useChannels().data;
   const last = useLastChannel(({ id }) => id);
   const own = joined?.find(({ id, archived }) => id === last && !archived) ?? firstOf(joined);
-  const all = useAllChannels(!own);
+  const all = useChannelSearch("", !own);
   const rolesLoaded = usePeople((people) => people.loaded);
-  const first = own ?? firstOf(all.data);
+  const general = useChannelSearch("general", !own).data;
+  const first = own ?? (all.data && general && firstOf([...all.data, ...general]));
   if (first) return <Redirect to={channelPath(first.id)} replace />;
   return (
     <>
       <Header title="Welcome" />
-      <Async result={{ ...all, data: rolesLoaded ? all.data : undefined }}>{() => <NoChannels />}</Async>
+      <Async result={{ ...all, data: rolesLoaded && general ? all.data : undefined }}>
+        {() => <NoChannels />}
+      </Async>
     </>
   );
 }

@@ -1,33 +1,33 @@
 import { Text, UnstyledButton } from "@mantine/core";
 import { MessageSquare } from "lucide-react";
+import { useState } from "react";
 import { openProfile } from "../account/profile";
 import { openConversationWith } from "../chat/channelDialogs";
 import { me } from "../relay/session";
-import { useCommunity } from "../state/community";
-import { type Profile, useDirectory, useIsGuest, usePeople } from "../state/people";
+import { tellApart } from "../state/namesakes";
+import { everybody, type Profile, useIsGuest, useUsers } from "../state/people";
 import { IconButton, showError } from "../ui/actions";
 import { humanize, plural } from "../ui/format";
 import { Page } from "../ui/layout";
 import { AgentBadge, Avatar } from "../ui/people";
-import { Status } from "../ui/states";
+import { Async, Status } from "../ui/states";
 import { Listing } from "./Listing";
 
 /** The directory. A guest sees the people who share a channel with them. */
 export default function People() {
-  const roles = usePeople((people) => people.roles);
   const isGuest = useIsGuest();
-  const membersOnly = useCommunity().data?.limitation?.restricted_writes && !isGuest;
-  // Profiles outlive membership. An agent has access through its owner, whom its auth tag names.
-  const isCurrent = ({ pubkey, event }: Profile) =>
-    !membersOnly || pubkey in roles || event?.tags.some(([name]) => name === "auth");
-  const people = useDirectory().filter((person) => person.event && isCurrent(person));
+  const [filter, setFilter] = useState("");
+  const list = useUsers(everybody, filter);
+  const count = !filter && !list.showMore && list.data?.length;
   return (
-    <Page title="People" subtitle={plural(people.length, "person", "people")}>
-      <Listing items={people}>
-        {(person) => (
-          <Row key={person.pubkey} person={person} role={roles[person.pubkey]} mayWrite={!isGuest} />
+    <Page title="People" subtitle={count ? plural(count, "person", "people") : undefined}>
+      <Async result={list}>
+        {(people) => (
+          <Listing items={tellApart(people)} onFilter={setFilter} onEnd={list.showMore}>
+            {(person) => <Row key={person.pubkey} person={person} role={person.role} mayWrite={!isGuest} />}
+          </Listing>
         )}
-      </Listing>
+      </Async>
     </Page>
   );
 }

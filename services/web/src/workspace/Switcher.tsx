@@ -6,8 +6,8 @@ import { navigate } from "wouter/use-hash-location";
 import { ChannelIcon } from "../chat/ChannelLabel";
 import { openConversationWith } from "../chat/channelDialogs";
 import { me } from "../relay/session";
-import { type Channel, channelPath, useAllChannels, useChannels } from "../state/channels";
-import { profileOf, useDirectory, useIsGuest } from "../state/people";
+import { type Channel, channelPath, useChannelSearch, useChannels } from "../state/channels";
+import { profileOf, useDirectory, useIsGuest, useProfiles } from "../state/people";
 import { showError } from "../ui/actions";
 import { matchNames } from "../ui/match";
 import { Avatar } from "../ui/people";
@@ -34,10 +34,11 @@ function channelOption(channel: Channel): Option {
 }
 
 /** Returns the places to go, in the order that breaks ties between equally good matches. */
-function useOptions(): Option[] {
+function useOptions(query: string): Option[] {
   const joined = useChannels().data ?? [];
-  const all = useAllChannels().data ?? joined;
-  const people = useDirectory();
+  const all = useChannelSearch(query).data ?? joined;
+  const people = useDirectory(true, query);
+  useProfiles(joined.flatMap(({ peers }) => peers)); // conversations are named after them
   const isGuest = useIsGuest();
   const rank = (channel: Channel) => 2 * Number(channel.archived) + Number(!channel.joined);
   const known = new Set([me(), ...joined.flatMap(({ peers }) => (peers.length === 1 ? peers : []))]);
@@ -60,7 +61,7 @@ export function Switcher() {
   const [query, setQuery] = useState("");
   // Options keep arriving, so the selection is kept by ID and not by position.
   const [selectedId, setSelectedId] = useState("");
-  const options = matchNames(useOptions(), query).slice(0, maxOptions);
+  const options = matchNames(useOptions(query), query).slice(0, maxOptions);
   const selected = Math.max(
     0,
     options.findIndex(({ id }) => id === selectedId),

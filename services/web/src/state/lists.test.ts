@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createReader, readLeading } from "./lists";
+
+/** Serves names in pages of two, and records the requests. */
+function sourceOf(...names: string[]) {
+  const requests: string[] = [];
+  const load = async ({ q, cursor = "0" }: { q: string; cursor?: string }) => {
+    requests.push(`${q}:${cursor}`);
+    const matches = names.filter((name) => name.startsWith(q));
+    const end = Number(cursor) + 2;
+    return {
+      items: matches.slice(Number(cursor), end),
+      next: end < matches.length ? String(end) : undefined,
+    };
+  };
+  return { id: "names", load, requests };
+}
+
+test("a list that fits in one page is requested once", async () => {
+  const source = sourceOf("Al", "Bo");
+  const read = createReader();
+  for (const text of ["", "A", "Zed"]) assert.deepEqual((await read(source, text)).items, ["Al", "Bo"]);
+  assert.deepEqual(source.requests, [":0"]);
+});
+
+test("a longer list is searched and paged by the relay", async () => {
+  const source = sourceOf("Al", "Bea", "Ben", "Bo", "Zed");
+  const read = createReader();
+  assert.deepEqual((await read(source, "Z")).items, ["Zed"]);
+  assert.deepEqual((await read(source, "B", 2)).items, ["Bea", "Ben", "Bo"]);
+});
+
+test("a name is found at the start of a sentence, behind its namesakes", async () => {
+  const source = sourceOf("Ann", "Ann Ames", "Ann Lee", "Ann Zed");
+  const found = await readLeading(createReader(), source, "Ann Zed, are you there?");
+  assert.deepEqual(found, ["Ann", "Ann Ames", "Ann Zed"]);
+});

@@ -1,0 +1,67 @@
+// The members of a channel. Only the screens that show them load them.
+
+import { useEffect } from "react";
+import { type Event, Kind, parseObject, tagsNamed, tagValue } from "../relay/events";
+import { api } from "../relay/http";
+import type { User } from "../relay/schema";
+import { me } from "../relay/session";
+import { subscribe } from "../relay/socket";
+import { adjustMemberCount, type Channel, loadStandings, standingIn } from "./channels";
+import { refreshLists, type Source, useList } from "./lists";
+import { loadProfiles } from "./people";
+
+/** In a larger channel, a change of members must not make every member ask the relay. */
+const maxReloaded = 100;
+
+const countChanges: Record<string, number> = { member_joined: 1, member_left: -1, member_removed: -1 };
+
+/** Lists owners, then admins, then the other members. */
+export const membersOf = (channel: string): Source<User> => ({
+  id: `members of ${channel}`,
+  load: async (query) => {
+    const { users, next } = await api("GET /api/channels/{channel}/members", { path: { channel }, query });
+    await loadProfiles(users);
+    return { items: users, next };
+  },
+});
+
+/** Returns at least the members whose name matches a text. */
+export const useMembers = (channel: string | false, text = "") =>
+  useList(channel !== false && membersOf(channel), text);
+
+/** Reports whether the first page of members, which starts with the owners, has an owner besides the user. */
+export const hasOtherOwner = (members: User[]) =>
+  members.some(({ pubkey, role }) => role === "owner" && pubkey !== me());
+
+function receive(id: string, event: Event) {
+  const standing = standingIn(id);
+  const reload = () => loadStandings([id]).catch(console.warn);
+  if (event.kind === Kind.SystemMessage) {
+    const { type = "", target } = parseObject<Record<string, string>>(event.content);
+    const change = countChanges[type];
+    if (!change) return;
+    if (target === me() || (standing?.memberCount ?? 0) <= maxReloaded) void reload();
+    else adjustMemberCount(id, change);
+    refreshLists();
+  } else if (tagValue(event, "h")) {
+    void reload();
+  } else if (tagsNamed(event, "p").find(([, key]) => key === me())?.[2] !== standing?.role) {
+    void reload(); // the user has inherited the channel
+  }
+}
+
+/** Keeps a channel's member count and the user's role in it up to date while it is on screen. */
+export function useLiveMembership({ id, type, joined }: Channel) {
+  useEffect(() => {
+    if (type === "direct") return;
+    const close = subscribe({
+      filters: [
+        { kinds: [Kind.SystemMessage], "#h": [id], limit: 0 },
+        { kinds: [Kind.AddToChannel, Kind.ChannelAdmins], "#h": [id], "#p": [me()], limit: 0 },
+      ],
+      onEvent: (event) => receive(id, event),
+      onStart: () => loadStandings([id]).catch(console.warn),
+    });
+    return () => void close();
+  }, [id, type, joined]);
+}

@@ -1,0 +1,81 @@
+// Who is online, among the people whose indicator is displayed. Following everybody would cost the relay
+// the square of the number of people online.
+
+import { useEffect } from "react";
+import { create } from "zustand";
+import { type Event, isHex32, Kind, tagValue } from "../relay/events";
+import { me } from "../relay/session";
+import { queryStored, subscribe } from "../relay/socket";
+import { usePeople } from "./people";
+
+/** If more indicators are displayed, the latest ones work. */
+const maxWatched = 50;
+/** How long changes of the screen wait for others to share a subscription. */
+const batchDelayMs = 100;
+
+const useOnline = create<Record<string, boolean>>(() => ({}));
+/** The number of indicators for each key, latest last. */
+const displayed = new Map<string, number>();
+let watched: string[] = [];
+/** The watched keys whose presence has been loaded. */
+const loaded = new Set<string>();
+let unsubscribe: (() => unknown) | undefined;
+let updateDue = false;
+
+function statusOf(event: Event): [string, boolean] {
+  const fromRelay = event.pubkey === usePeople.getState().relayKey;
+  return [fromRelay ? tagValue(event, "p") : event.pubkey, event.content !== "offline"];
+}
+
+async function load(authors: string[]) {
+  if (authors.length === 0) return;
+  const events = await queryStored({ kinds: [Kind.Presence], authors });
+  for (const key of authors) if (watched.includes(key)) loaded.add(key);
+  useOnline.setState(Object.fromEntries([...authors.map((key) => [key, false]), ...events.map(statusOf)]));
+}
+
+function update() {
+  updateDue = false;
+  const keys = [...displayed.keys()].slice(-maxWatched);
+  if (keys.length === watched.length && keys.every((key) => watched.includes(key))) return;
+  const dropped = watched.filter((key) => !keys.includes(key));
+  for (const key of dropped) loaded.delete(key);
+  useOnline.setState(Object.fromEntries(dropped.map((key) => [key, false])));
+  watched = keys;
+  const previous = unsubscribe;
+  let started = false;
+  unsubscribe =
+    keys.length === 0
+      ? undefined
+      : subscribe({
+          filters: [
+            { kinds: [Kind.Presence], authors: keys, limit: 0 },
+            { kinds: [Kind.Presence], "#p": keys, limit: 0 }, // the relay reports who has disconnected
+          ],
+          onEvent: (event) => useOnline.setState(Object.fromEntries([statusOf(event)])),
+          onCaughtUp: () => {
+            if (started) loaded.clear(); // changes are not replayed after a reconnect
+            started = true;
+            load(keys.filter((key) => !loaded.has(key))).catch(console.warn);
+          },
+        });
+  previous?.();
+}
+
+function display(pubkey: string, change: number) {
+  const count = (displayed.get(pubkey) ?? 0) + change;
+  if (change > 0 || count === 0) displayed.delete(pubkey);
+  if (count > 0) displayed.set(pubkey, count);
+  if (!updateDue) setTimeout(update, batchDelayMs);
+  updateDue = true;
+}
+
+/** Reports whether a user is online, and follows that while the component is mounted. */
+export function usePresence(pubkey: string | false | undefined): boolean {
+  useEffect(() => {
+    if (!pubkey || !isHex32(pubkey) || pubkey === me()) return;
+    display(pubkey, 1);
+    return () => display(pubkey, -1);
+  }, [pubkey]);
+  return useOnline((online) => Boolean(pubkey && (pubkey === me() || online[pubkey])));
+}

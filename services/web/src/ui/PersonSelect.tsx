@@ -1,0 +1,48 @@
+import { Select, type SelectProps } from "@mantine/core";
+import { useState } from "react";
+import type { User } from "../relay/schema";
+import type { Source } from "../state/lists";
+import { tellApart } from "../state/namesakes";
+import { everybody, type Profile, useProfiles, useUsers } from "../state/people";
+import { matchNames } from "./match";
+
+const maxOptions = 20;
+
+/** Returns the options of a field that searches for people. Those who are picked stay among them. */
+export function usePersonOptions(source: Source<User>, search: string, picked: string[], exclude: string[]) {
+  const found = useUsers(source, search).data ?? [];
+  const others = useProfiles(picked.filter((key) => !found.some(({ pubkey }) => pubkey === key)));
+  const people = tellApart([...found, ...others]);
+  const option = ({ pubkey, name }: Profile) => ({ value: pubkey, label: name });
+  const matches = matchNames(people, search)
+    .filter(({ pubkey }) => !exclude.includes(pubkey) && !picked.includes(pubkey))
+    .slice(0, maxOptions);
+  return [...matches, ...people.filter(({ pubkey }) => picked.includes(pubkey))].map(option);
+}
+
+interface Props extends Omit<SelectProps, "data" | "onChange"> {
+  source?: Source<User>;
+  exclude?: string[];
+  onChange?(pubkey: string): void;
+}
+
+/** A field that finds one person by name. Its value is a public key. */
+export function PersonSelect({ source = everybody, exclude = [], onChange, ...props }: Props) {
+  const [search, setSearch] = useState("");
+  const [picked, setPicked] = useState(props.defaultValue ?? "");
+  return (
+    <Select
+      placeholder="Search by name"
+      nothingFoundMessage="No matches"
+      data={usePersonOptions(source, search, picked ? [picked] : [], exclude)}
+      filter={({ options }) => options}
+      onSearchChange={setSearch}
+      onChange={(pubkey) => {
+        setPicked(pubkey ?? "");
+        onChange?.(pubkey ?? "");
+      }}
+      searchable
+      {...props}
+    />
+  );
+}

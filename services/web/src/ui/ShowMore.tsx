@@ -1,0 +1,11 @@
+import { Button } from "@mantine/core";
+
+/** The button below a list that has more pages. Without onClick, there are none. */
+export function ShowMore({ onClick }: { onClick?(): void }) {
+  if (!onClick) return null;
+  return (
+    <Button variant="default" mx="auto" onClick={onClick}>
+      Show more
+    </Button>
+  );
+}
