@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { Kind } from "../src/relay/events";
-import { button, composer, field, link, message, openAs, say, test } from "./fixtures";
+import { button, composer, field, message, openAs, say, test } from "./fixtures";
 
 test("people and channels beyond the first page are found", async ({ owner, newPage }) => {
   const create = (h: string) => owner.publish(Kind.CreateChannel, { h, name: h });
@@ -53,7 +53,7 @@ test("people and channels beyond the first page are found", async ({ owner, newP
   });
 
   await test.step("among the community's members", async () => {
-    await link(page, "Members").click();
+    await page.goto(`${owner.origin}/#/admin/members`);
     await expect(page.getByText("103 members")).toBeVisible();
     await button(page, "Show more").click();
     await expect(page.getByRole("row", { name: /Zoe Quist/ })).toBeVisible();

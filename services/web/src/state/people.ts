@@ -71,8 +71,7 @@ const unnamed = (key: string) => (key ? `Unnamed ${key.slice(0, 4)}` : "Unknown"
 function placeholder(pubkey: string): Profile {
   const key = isHex32(pubkey) ? pubkey : "";
   const saved = savedProfile(key);
-  const name =
-    key === usePeople.getState().relayKey ? "Apiary" : (saved?.name ?? unnamed(key));
+  const name = key === usePeople.getState().relayKey ? "Apiary" : (saved?.name ?? unnamed(key));
   if (placeholders.get(key)?.name !== name)
     placeholders.set(key, { pubkey: key, name, picture: saved?.picture });
   return placeholders.get(key) as Profile;
@@ -188,10 +187,7 @@ const announcements = (pubkeys: string[]) => ({ kinds: [Kind.IdentityArchived], 
 
 async function fetchPeople(authors: string[]) {
   const [events, names] = await Promise.all([
-    queryStored(
-      { kinds: [Kind.Profile], authors },
-      announcements(authors),
-    ),
+    queryStored({ kinds: [Kind.Profile], authors }, announcements(authors)),
     fetchNames(authors),
   ]);
   receive(events);
