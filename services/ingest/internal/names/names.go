@@ -13,6 +13,7 @@ import (
 	"github.com/apiary-relay/apiary/pkg/access"
 	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/eventlog"
+	"github.com/apiary-relay/apiary/pkg/fault"
 	"github.com/apiary-relay/apiary/pkg/httpapi"
 	"github.com/apiary-relay/apiary/pkg/nostr"
 	"github.com/apiary-relay/apiary/pkg/nostr/wire"
@@ -126,7 +127,7 @@ func (s *Server) Handle(m *httpapi.Mux) { httpapi.Handle(m, api.LookUpNames, s.L
 // LookUp implements api.LookUpNames.
 func (s *Server) LookUp(ctx context.Context, c httpapi.Caller, in api.NameLookup) (list api.NameList, err error) {
 	if c.Grant.LimitsChannels() {
-		return api.NameList{Names: []api.Name{}}, nil
+		return list, fault.New(fault.Restricted, "a token that is limited to channels cannot look up names")
 	}
 	keys := make([][]byte, len(in.PubKeys))
 	for i := range keys {
