@@ -27,6 +27,7 @@ var sampleWildcards = strings.NewReplacer(
 	"/api/invites/{id}", "/api/invites/0123456789abcdef", "/api/tokens/{id}", "/api/tokens/0123456789abcdef",
 	"{id}", uuid.NewString(), "{run}", uuid.NewString(), "{blob}", strings.Repeat("a", 64), "{prefix}", "01234567",
 	"{handle}", "design", "{channel}", "general", "{name}", "KEY", "{method}", "listbannedpubkeys", "{path}", "Users",
+	"{pubkey}", strings.Repeat("a", 64), "{owner}", strings.Repeat("a", 64), "{repo}", "tools", "{code}", "BCDFGHJK",
 )
 
 var sampleBodies = map[*api.Route]string{

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/apiary-relay/apiary/pkg/access"
+	"github.com/apiary-relay/apiary/pkg/api"
 	"github.com/apiary-relay/apiary/pkg/postgres"
 	"github.com/apiary-relay/apiary/pkg/testkit/pgtest"
 	"github.com/apiary-relay/apiary/services/ingest/internal/genericplan"
@@ -35,6 +36,7 @@ var fragments = map[string]any{
 	"ReadsFile": access.ReadsFile, "OwnerOf": access.OwnerOf, "Owns": access.Owns,
 	"Lapsed": access.Lapsed, "LeasedUntil": access.LeasedUntil,
 	"Retired": access.Retired, "CurrentKey": access.CurrentKey,
+	"api.ScopeAccount": api.ScopeAccount,
 }
 
 // declarations maps qualified names, such as "events.sqlThreads", to their values.
